@@ -12,6 +12,10 @@ interface Addition {
   readonly text: string;
   readonly director: DirectorMachine;
   readonly startedMs: number;
+  /** Whom the director took for the leader at that time. */
+  leader?: string | undefined;
+  /** When another leader first answered a later text of this director. */
+  overtakenMs?: number;
   /** Its place in the list, from 1 on; `undefined` when that is not known. */
   place?: number;
   /** It was said to be not in the list. */
@@ -84,13 +88,13 @@ export class Lists {
     const { world, waiting } = this;
     const leader = this.leaderAmong(directors);
     if (leader !== this.leadership.leader) this.leadership = { leader, sinceMs: world.nowMs };
-    const latestMs = world.nowMs - ANSWER_MS;
     if (leader === undefined) return undefined;
-    if (Math.max(sinceMs, this.leadership.sinceMs) > latestMs) return undefined;
     for (const addition of waiting) {
-      const { text, director, startedMs } = addition;
+      const { text, director, startedMs, overtakenMs = Number.POSITIVE_INFINITY } = addition;
+      const wellMs = Math.max(sinceMs, this.leadership.sinceMs, settledSinceMs(world, [director, ...directors]));
+      const dueMs = Math.min(Math.max(wellMs, startedMs) + ANSWER_MS, Math.max(wellMs, overtakenMs) + OVERTAKEN_MS);
       if (!director.isUp || !text.startsWith(`${director.id}-${director.lives}-`)) waiting.delete(addition);
-      else if (Math.max(startedMs, settledSinceMs(world, [director, ...directors])) <= latestMs)
+      else if (dueMs <= world.nowMs)
         return `${text} has waited for ${Math.round(world.nowMs - startedMs)} ms although ${leader.id} leads and is well`;
     }
     return undefined;
@@ -114,11 +118,23 @@ export class Lists {
   private async add(director: DirectorMachine, addition: Addition): Promise<void> {
     const group = director.director?.group(LIST_GROUP);
     if (group === undefined) return;
+    addition.leader = group.leadership.leader;
     const reply = await group.propose(Buffer.from(addition.text), { timeoutMs: TIMEOUT_MS });
     addition.place = Number(Buffer.from(reply).toString());
+    this.noteOvertaken(addition, group.leadership.leader);
+  }
+
+  /** `answerer` has answered a text. Marks the earlier ones that its director had forwarded to another leader. */
+  private noteOvertaken({ director, startedMs }: Addition, answerer: string | undefined): void {
+    for (const other of this.waiting) {
+      if (other.director !== director || other.startedMs >= startedMs) continue;
+      if (![undefined, director.id, answerer].includes(other.leader)) other.overtakenMs ??= this.world.nowMs;
+    }
   }
 }
 
 const TIMEOUT_MS = 8_000;
 /** How long an addition may wait after there is a leader to which it can go: a dead connection is noticed after 2.5 s of silence. */
 const ANSWER_MS = 3_000;
+/** The same when a later text has shown that the way to the new leader is open. Lost packets may have to be sent again. */
+const OVERTAKEN_MS = 400;
