@@ -325,6 +325,7 @@ export class ClusterRuntime implements ClusterParts {
       id: group.id,
       snapshots: group.snapshots,
       receive: (node, from, message) => group.receive(node, from, message),
+      handoverExplained: (node, note) => group.handoverExplained?.(node, note),
       unreachable: (node) => group.unreachable(node),
       proposeHere: (command, options) => group.proposeHere(this.metadata.withLeaderTime(command), options),
     };

@@ -273,10 +273,16 @@ export class GroupEngine implements GroupHost {
     this.counters.messagesOut += 1;
     if (message.type === 'installSnapshot') this.snapshotter.send(to, message);
     else if (to !== undefined) {
+      if (message.type === 'timeoutNow') this.explainHandover(to, message.term);
       // A node that gives no signs of life may run an earlier version, which does not know such requests.
       const isUnknown = message.type === 'quietRequest' && this.liveness?.isHeard(to) !== true;
       this.parts.network.send(to, this.parts.id, this.parts.member, isUnknown ? heartbeatOf(message) : message);
     }
+  }
+
+  private explainHandover(to: NodeId, term: Term): void {
+    const why = this.leadershipLog.handoverReason;
+    if (why !== undefined) this.parts.network.explainHandover?.(to, { group: this.parts.id, term, why });
   }
 
   private onEvent(event: RaftEvent): void {

@@ -3,6 +3,7 @@ import type { RaftEvent, StepDownReason } from '../core/effects.js';
 import type { RaftMessage } from '../core/message.js';
 import type { GroupId } from '../replicated-group.js';
 import type { LeadershipCounts, SuccessionReason } from './counters.js';
+import type { HandoverNote } from './network.js';
 
 /**
  * Writes one log line for each change of leadership, with its reason, so that an operator can follow it at every director. It
@@ -18,7 +19,10 @@ export class LeadershipLog {
   private heir: NodeId | undefined;
   /** Why this director hands over. */
   private ownReason: string | undefined;
-
+  /** Why this director last stepped down. */
+  private lastReason: string | undefined;
+  /** The last reason that another director gave for a handover to this one. */
+  private note: (HandoverNote & { readonly from: NodeId }) | undefined;
   private readonly counts: LeadershipCounts;
 
   constructor(logger: Logger, group: GroupId, counts: LeadershipCounts) {
@@ -27,10 +31,21 @@ export class LeadershipLog {
     this.counts = counts;
   }
 
+  /** Why this director asks another one to take over. It may have stepped down already. */
+  get handoverReason(): string | undefined {
+    return this.ownReason ?? this.lastReason;
+  }
+
+  onNote(from: NodeId, note: HandoverNote): void {
+    this.note = { ...note, from };
+  }
+
   /** A leader has asked this director to take over, or another director that was asked wants this one's vote. */
   onRequest(from: NodeId, message: RaftMessage & { type: 'timeoutNow' | 'voteRequest' }): void {
-    if (message.type === 'timeoutNow') this.cause = handover(from);
-    else if (message.isTransfer && this.leader !== undefined) {
+    if (message.type === 'timeoutNow') {
+      const { note } = this;
+      this.cause = handover(from, note?.from === from && note.term === message.term ? note.why : undefined);
+    } else if (message.isTransfer && this.leader !== undefined) {
       this.heir = from;
       this.cause = handover(this.leader);
     }
@@ -73,6 +88,7 @@ export class LeadershipLog {
     const isHandover = reason === 'newerTerm' && ownReason !== undefined;
     this.counts.lost[isHandover ? 'handover' : reason] += 1;
     const why = isHandover ? `${by} has taken over, because ${ownReason}` : STEP_DOWN[reason](Math.round(forMs), by);
+    this.lastReason = why;
     const message = `this director leads no longer: ${why}${stallText(stalledMs)}`;
     this.logger[isHandover ? 'info' : 'warn']({ group: this.group, term, reason }, message);
   }
@@ -113,8 +129,8 @@ export class LeadershipLog {
   }
 }
 
-function handover(by: NodeId): { readonly reason: 'handover'; readonly text: string } {
-  return { reason: 'handover', text: `${by} has handed it over` };
+function handover(by: NodeId, why?: string): { readonly reason: 'handover'; readonly text: string } {
+  return { reason: 'handover', text: `${by} has handed it over${why === undefined ? '' : `, because ${why}`}` };
 }
 
 function stallText(stalledMs: number): string {

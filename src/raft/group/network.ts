@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
-import type { MemberId } from '../log-entry.js';
+import type { MemberId, Term } from '../log-entry.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 
@@ -14,6 +14,8 @@ export interface RaftNetwork {
    * instead.
    */
   send(to: NodeId, group: GroupId, from: MemberId, message: RaftMessage): void;
+  /** Sends a note, which may be lost. It arrives before the control messages that are sent after it. */
+  explainHandover?(to: NodeId, note: HandoverNote): void;
   /**
    * Calls `turn` once the event loop has handled its present events, together with the turns of the other groups. The
    * messages that they send leave together.
@@ -45,6 +47,15 @@ export interface RaftNetwork {
   forward(to: NodeId, group: GroupId, command: Uint8Array, options: ProposeOptions): Promise<Uint8Array>;
 }
 
+/** Tells the next leader why the present one hands over. It only serves the log. */
+export interface HandoverNote {
+  readonly group: GroupId;
+  /** The term in which the sender leads. */
+  readonly term: Term;
+  /** A clause that follows "because". Up to 255 bytes of it arrive. */
+  readonly why: string;
+}
+
 /** Knows which nodes are alive, and tells them that this one is. Quiet groups rely on it instead of heartbeats. */
 export interface Liveness {
   /** The present epoch of this node, which the others hear. */
@@ -69,6 +80,8 @@ export interface GroupInbox {
    * there.
    */
   receive(fromNode: NodeId, from: MemberId, message: RaftMessage): void;
+  /** The node is about to hand leadership over to this member. */
+  handoverExplained?(fromNode: NodeId, note: HandoverNote): void;
   /** Messages to the node have certainly been lost, because a connection broke. */
   unreachable(node: NodeId): void;
   /**

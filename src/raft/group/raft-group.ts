@@ -20,7 +20,7 @@ import { type GroupCounters, newGroupCounters, newLeadershipCounts, type RaftGro
 import { GroupDurations } from './durations.js';
 import { GroupEngine } from './engine.js';
 import { LeadershipTracker } from './leadership-tracker.js';
-import type { GroupInbox } from './network.js';
+import type { GroupInbox, HandoverNote } from './network.js';
 import type { RaftGroupParts } from './parts.js';
 import { CommandRouter } from './proposals/command-router.js';
 import { snapshotInSlices } from './snapshots/snapshot-in-slices.js';
@@ -132,6 +132,10 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   receive(fromNode: NodeId, from: MemberId, message: RaftMessage): void {
     this.engine?.receive(fromNode, from, message);
+  }
+
+  handoverExplained(fromNode: NodeId, note: HandoverNote): void {
+    this.engine?.leadershipLog.onNote(fromNode, note);
   }
 
   unreachable(node: NodeId): void {

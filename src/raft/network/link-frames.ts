@@ -10,13 +10,26 @@
  *   5 ping       answered at once by a pong
  *   6 pong
  *   7 alive      f64 epoch: the sender is alive; see node-liveness
+ *   8 handover   u16 group · f64 term · UTF-8 text: why the sender hands over the leadership that it has in this term
  * ```
  *
  * The first frame of each direction is a hello.
  */
 import { formatAddress, parseAddress, type SocketAddress } from '../../base/index.js';
+import type { HandoverNote } from '../group/network.js';
+import type { Term } from '../log-entry.js';
+import type { GroupId } from '../replicated-group.js';
 
-export const FRAME_KIND = { BATCH: 1, PART: 2, LAST_PART: 3, HELLO: 4, PING: 5, PONG: 6, ALIVE: 7 } as const;
+export const FRAME_KIND = {
+  BATCH: 1,
+  PART: 2,
+  LAST_PART: 3,
+  HELLO: 4,
+  PING: 5,
+  PONG: 6,
+  ALIVE: 7,
+  HANDOVER: 8,
+} as const;
 
 /** The first frame of each direction. It says who sends the others. */
 export interface LinkHello {
@@ -77,6 +90,26 @@ export function decodeAlive(frame: Buffer): number | undefined {
   return Number.isSafeInteger(epoch) && epoch > 0 ? epoch : undefined;
 }
 
+export function encodeHandover({ group, term, why }: HandoverNote): Buffer {
+  const frame = Buffer.alloc(HANDOVER_BYTES_MAX);
+  frame[0] = FRAME_KIND.HANDOVER;
+  frame.writeUInt16LE(group, 1);
+  frame.writeDoubleLE(term, 3);
+  return frame.subarray(0, HANDOVER_HEAD_BYTES + frame.write(why, HANDOVER_HEAD_BYTES));
+}
+
+/** Returns `undefined` for other frames. The text is for a line of the log, so control characters become spaces. */
+export function decodeHandover(frame: Buffer): HandoverNote | undefined {
+  if (frame[0] !== FRAME_KIND.HANDOVER) return undefined;
+  if (frame.length < HANDOVER_HEAD_BYTES || frame.length > HANDOVER_BYTES_MAX) return undefined;
+  const term = frame.readDoubleLE(3);
+  if (!Number.isSafeInteger(term) || term < 1) return undefined;
+  const why = frame.toString('utf8', HANDOVER_HEAD_BYTES).replace(/\p{Cc}/gu, ' ');
+  return { group: frame.readUInt16LE(1) as GroupId, term: term as Term, why };
+}
+
+const HANDOVER_HEAD_BYTES = 11;
+const HANDOVER_BYTES_MAX = HANDOVER_HEAD_BYTES + 255;
 const ALIVE_BYTES = 9;
 const HELLO_VERSION = 1;
 const HELLO_HEAD_BYTES = 12;

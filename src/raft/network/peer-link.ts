@@ -1,8 +1,17 @@
 import { RpcError } from '../../base/index.js';
 import { messageBytesAt, readMessages } from './decode-messages.js';
 import { FrameQueue } from './frame-queue.js';
-import { decodeAlive, decodeHello, FRAME_KIND, type LinkHello, PING_FRAME, PONG_FRAME } from './link-frames.js';
+import {
+  decodeAlive,
+  decodeHandover,
+  decodeHello,
+  FRAME_KIND,
+  type LinkHello,
+  PING_FRAME,
+  PONG_FRAME,
+} from './link-frames.js';
 import { LongAssembly } from './long-assembly.js';
+import type { PeerNetworkOptions } from './options.js';
 import type { Peer } from './peer.js';
 
 /** The traffic classes that links exist for. Snapshots are `bulk` and have calls of their own. */
@@ -72,6 +81,24 @@ export class PeerLink {
   }
 
   /**
+   * Call when something is about to be sent. Pings a peer that has not answered for a while, and returns true when it has not
+   * answered the ping in time either.
+   *
+   * @param probedMs the time of the last call for this peer
+   */
+  probe(nowMs: number, probedMs: number, { pingAfterMs, silenceMsMax }: PeerNetworkOptions): boolean {
+    // After a long pause, in which this process may have stood still, an answer may wait to be read.
+    if (this.pingedMs !== 0 && nowMs - probedMs > silenceMsMax / 2) this.pingedMs = nowMs - silenceMsMax / 2;
+    if (this.unansweredMs === 0) this.unansweredMs = nowMs;
+    else if (this.pingedMs !== 0) return nowMs - this.pingedMs > silenceMsMax;
+    else if (nowMs - this.unansweredMs > pingAfterMs) {
+      this.pingedMs = nowMs;
+      this.ping();
+    }
+    return false;
+  }
+
+  /**
    * Call when a newer link replaces this one. The director that dialed it ends it after the waiting frames. The other
    * one keeps it open until then, because frames on their way would be lost with the stream.
    */
@@ -118,6 +145,9 @@ export class PeerLink {
       case FRAME_KIND.ALIVE:
         this.onAlive(frame);
         break;
+      case FRAME_KIND.HANDOVER:
+        this.onHandover(frame);
+        break;
       default: // later versions may add kinds, which are ignored
     }
   }
@@ -126,6 +156,12 @@ export class PeerLink {
     const epoch = decodeAlive(frame);
     if (epoch === undefined) this.owner.onViolation(this, 'a sign of life that cannot be read');
     else this.owner.onAlive(epoch);
+  }
+
+  private onHandover(frame: Buffer): void {
+    const note = decodeHandover(frame);
+    if (note === undefined) this.owner.onViolation(this, 'a reason for a handover that cannot be read');
+    else this.owner.onHandover(note);
   }
 
   private onPart(frame: Buffer, isLast: boolean): void {

@@ -10,7 +10,7 @@ import {
 import { type CallContext, type ChannelPool, type Implementation, implement } from '../../rpc/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
 import { deferringWith } from '../group/defer.js';
-import type { GroupInbox, RaftNetwork } from '../group/network.js';
+import type { GroupInbox, HandoverNote, RaftNetwork } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
 import { priorityIn } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
@@ -18,7 +18,7 @@ import type { SnapshotStore } from '../snapshot-store.js';
 import { newPeerNetworkCounters, type PeerNetworkCounters } from './counters.js';
 import type { Envelope } from './decode-messages.js';
 import { forwardCommand, receiveParts } from './forwarding.js';
-import { encodeAlive } from './link-frames.js';
+import { encodeAlive, encodeHandover } from './link-frames.js';
 import { LongPace } from './long-pace.js';
 import { NodeLiveness } from './node-liveness.js';
 import type { PeerNetworkOptions } from './options.js';
@@ -169,14 +169,17 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     this.mark(peer);
   }
 
+  explainHandover(to: NodeId, note: HandoverNote): void {
+    if (!this.isClosed) this.peer(to).tell(encodeHandover(note));
+  }
+
   defer(turn: () => void): void {
     if (this.turns.push(turn) === 1) this.deferTurns(this.runTurns);
   }
 
-  /** Sends the waiting messages, except heartbeats, which may wait for those of other groups. */
-  flush(): void {
+  /** Sends the waiting messages, except heartbeats, which may wait `windowMs` for those of other groups. */
+  flush(windowMs = this.options.heartbeatWindowMs): void {
     if (this.dirty.length === 0) return;
-    const windowMs = this.options.heartbeatWindowMs;
     const { dirty } = this;
     this.dirty = [];
     for (const peer of dirty) {
@@ -268,6 +271,10 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     }
   }
 
+  deliverNote(fromNode: NodeId, note: HandoverNote): void {
+    this.groups.get(note.group)?.handoverExplained?.(fromNode, note);
+  }
+
   /** Whether nothing more may wait for a peer for which so many bytes wait already. */
   isOverBudget(peerBytes: number, isAppend: boolean): boolean {
     const { peerBytesMax, processBytesMax } = this.options;
@@ -331,19 +338,12 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     this.mark(peer);
     if (this.isWindowOpen) return;
     this.isWindowOpen = true;
-    this.clock.setTimer(
-      windowMs,
-      () => {
-        this.isWindowOpen = false;
-        const { dirty } = this;
-        this.dirty = [];
-        for (const waiting of dirty) {
-          waiting.isDirty = false;
-          waiting.flush();
-        }
-      },
-      { unref: true },
-    );
+    this.clock.setTimer(windowMs, () => this.closeWindow(), { unref: true });
+  }
+
+  private closeWindow(): void {
+    this.isWindowOpen = false;
+    this.flush(0);
   }
 
   private reportLost(): void {

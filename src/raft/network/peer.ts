@@ -10,6 +10,7 @@ import {
 import { backoffMs, type ChannelLease, methodRef, type NodeChannel } from '../../rpc/index.js';
 import type { RaftMessage } from '../core/message.js';
 import { traitsOf } from '../core/message-traits.js';
+import type { HandoverNote } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import { ActiveLink } from './active-link.js';
@@ -111,6 +112,12 @@ export class Peer {
     if (link?.out.length === 0) link.out.push(frame);
   }
 
+  /** Sends a frame ahead of the control messages that wait for `flush`. */
+  tell(frame: Uint8Array): void {
+    const nowMs = this.network.clock.nowMs();
+    this.inUse.control.choose(this.linkFor('control', nowMs), nowMs)?.out.push(frame);
+  }
+
   /** Dials the peer unless it answers on a link. */
   connect(): void {
     const nowMs = this.network.clock.nowMs();
@@ -196,6 +203,10 @@ export class Peer {
 
   onAlive(epoch: number): void {
     this.network.liveness.onAlive(this.node, epoch);
+  }
+
+  onHandover(note: HandoverNote): void {
+    this.network.deliverNote(this.node, note);
   }
 
   /** The peer sent a frame that no correct peer sends. It was dropped. */
@@ -302,21 +313,15 @@ export class Peer {
     const link = this.linkFor('control', nowMs);
     if (link === undefined) return;
     if (this.dialed.control !== link) this.watchUnused(this.dialed.control, nowMs);
-    const { pingAfterMs, connectMsMax, silenceMsMax } = this.network.options;
-    if (link.hello === undefined && link.unansweredMs !== 0 && nowMs - link.unansweredMs > connectMsMax) {
+    const { options } = this.network;
+    if (link.hello === undefined && link.unansweredMs !== 0 && nowMs - link.unansweredMs > options.connectMsMax) {
       this.onSilence(link.unansweredMs, nowMs);
       this.retryMs = nowMs; // The wait was pause enough.
       return;
     }
-    // After a long pause, in which this process may have stood still, an answer may wait to be read.
-    if (link.pingedMs !== 0 && nowMs - this.watchedMs > silenceMsMax / 2) link.pingedMs = nowMs - silenceMsMax / 2;
+    const isSilent = link.probe(nowMs, this.watchedMs, options);
     this.watchedMs = nowMs;
-    if (link.unansweredMs === 0) link.unansweredMs = nowMs;
-    else if (link.pingedMs === 0) {
-      if (nowMs - link.unansweredMs <= pingAfterMs) return;
-      link.pingedMs = nowMs;
-      link.ping();
-    } else if (nowMs - link.pingedMs > silenceMsMax) this.onSilence(link.unansweredMs, nowMs);
+    if (isSilent) this.onSilence(link.unansweredMs, nowMs);
   }
 
   /**
@@ -324,14 +329,10 @@ export class Peer {
    * same, so it is begun again when that takes too long.
    */
   private watchUnused(link: PeerLink | undefined, nowMs: number): void {
-    if (
-      link === undefined ||
-      link.hello !== undefined ||
-      nowMs - link.unansweredMs <= this.network.options.connectMsMax
-    )
-      return;
+    const { connectMsMax } = this.network.options;
+    if (link === undefined || link.hello !== undefined || nowMs - link.unansweredMs <= connectMsMax) return;
     link.unansweredMs = nowMs;
-    this.route?.lease.channel.onSilence(nowMs - this.network.options.connectMsMax);
+    this.route?.lease.channel.onSilence(nowMs - connectMsMax);
   }
 
   private onSilence(sinceMs: number, nowMs: number): void {
