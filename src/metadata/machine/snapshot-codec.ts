@@ -81,7 +81,7 @@ export function hashState(state: KvState): string {
 /** The chunks with room for their heads. Each is valid until the next one is requested. */
 function* chunks(state: KvState, keeps?: (key: string) => boolean): Generator<Buffer> {
   const fullBytes = CHUNK_HEAD_BYTES + (keeps === undefined ? LIMITS.kvSnapshotChunkBytes : SHORT_CHUNK_BYTES);
-  const writer = new ByteWriter(fullBytes + ROOM_BYTES);
+  const writer = new ByteWriter(Math.min(fullBytes, 2 * state.store.bytes) + ROOM_BYTES);
   writer.append(CHUNK_HEAD);
   for (const _ of writeRecords(state, writer, fullBytes, keeps)) {
     yield writer.view();

@@ -36,7 +36,8 @@ export async function instrument(file: string): Promise<Instrumented> {
       return ts.visitEachChild(root, visit, context);
     },
   ]);
-  const code = ts.createPrinter().printFile(transformed[0] as ts.SourceFile);
+  // V8 compiles the access to a constant into a few instructions.
+  const code = `const { ${COUNTERS} } = globalThis;\n${ts.createPrinter().printFile(transformed[0] as ts.SourceFile)}`;
   return { code, branches: counters.count, words: [...words] };
 }
 

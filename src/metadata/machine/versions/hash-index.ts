@@ -57,7 +57,7 @@ export class HashIndex {
   /** Adds a number that is not there. */
   add(hash: number, number: number): void {
     const part = this.parts[hash >>> PART_SHIFT] as Part;
-    if (part.used * 4 >= part.pairs.length) grow(part);
+    if (part.pairs === EMPTY || part.used * 4 >= part.pairs.length) grow(part);
     put(part, hash, number);
   }
 
@@ -81,7 +81,7 @@ interface Part {
 }
 
 function newPart(): Part {
-  return { pairs: new Int32Array(PLACES_MIN * 2).fill(NO_ROW), used: 0, isWhole: true };
+  return { pairs: EMPTY, used: 0, isWhole: true };
 }
 
 function put(part: Part, hash: number, number: number): void {
@@ -117,3 +117,5 @@ const PLACES_MIN = 16;
 const PLACES_MAX = 64;
 const DELETED = -2;
 const NOTHING = new Int32Array(0);
+/** All parts share these places until their first number is added. Nothing is written to them. */
+const EMPTY = new Int32Array(PLACES_MIN * 2).fill(NO_ROW);
