@@ -92,7 +92,8 @@ export class Acceptor {
       return { originalId: Buffer.from(proof), assignedId: Buffer.from(header.dcid) };
     }
     const { retryAboveHalfOpen } = options;
-    if (retryAboveHalfOpen === 0 || this.halfOpen.size > retryAboveHalfOpen) this.retry(header, host, port);
+    const isCrowded = retryAboveHalfOpen === 0 || this.halfOpen.size > retryAboveHalfOpen;
+    if (isCrowded || this.budget.wantsProof(host)) this.retry(header, host, port);
     else return this.halfOpen.hasRoom ? {} : this.refuse();
     return undefined;
   }

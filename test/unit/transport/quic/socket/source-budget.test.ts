@@ -29,6 +29,21 @@ describe('the budget for datagrams that open no connection', () => {
     expect(count).to.equal(ALL_PER_S);
   });
 
+  it('wants a Retry from a source that floods and from no other, until the flood is over', () => {
+    const budget = new SourceBudget();
+    const wantsProof = (host: string, nowMs: number) => budget.admits(host, nowMs) && budget.wantsProof(host);
+    budget.spend('a', 0);
+    expect(wantsProof('a', 0)).to.equal(false);
+    attempts(budget, 'a', 0);
+    expect([wantsProof('b', 0), wantsProof('a', 100), wantsProof('a', 1_100)]).to.deep.equal([false, true, false]);
+  });
+
+  it('wants a Retry from everybody while many sources flood', () => {
+    const budget = new SourceBudget();
+    for (let i = 0; i < ALL_PER_S / 2; i += 1) budget.spend(`forged ${i}`, 0);
+    expect(budget.wantsProof('a')).to.equal(true);
+  });
+
   it('is not used up by clients that answer their Retry', () => {
     expect(attempts(new SourceBudget(), 'a', 0, true)).to.equal(Number.POSITIVE_INFINITY);
   });
