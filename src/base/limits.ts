@@ -99,6 +99,11 @@ export const LIMITS = {
    * requests.
    */
   kvCountedKeysMax: 10_000,
+  /**
+   * Most keys, deleted keys and old versions that the ranges of one command may visit. What is skipped in the two ranges that skip
+   * most does not count.
+   */
+  kvVisitedKeysMax: 250_000,
   /** Most bytes of keys and values in the metadata store, including their history. */
   kvBytesMax: 1024 * MiB,
   /**

@@ -14,7 +14,7 @@ import type {
 import { decodeReply, encodeRequest } from '../metadata/index.js';
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
 import type { Call } from './grpc/method.js';
-import type { GrpcError } from './grpc/status.js';
+import { CANCELLED, type GrpcError } from './grpc/status.js';
 import { idOf } from './ids.js';
 import type { EtcdMember, MemberChange } from './members.js';
 import type { ClientMemory } from './memory.js';
@@ -110,13 +110,16 @@ export class EtcdContext {
 
   /**
    * Runs a part of a read when it is the caller's turn. It may take a few milliseconds, so others never wait long. All
-   * connections with the same certificate take turns together.
+   * connections with the same certificate take turns together. Nothing is read for a caller that has given up.
    *
    * @throws GrpcError
    */
-  async inTurn<Result>({ user, timeoutMs }: Caller, read: () => Result): Promise<Result> {
+  async inTurn<Result>(call: Caller, read: () => Result): Promise<Result> {
     try {
-      return await this.host.store.reads.run(this.nameOf(user), timeoutMs, read);
+      return await this.host.store.reads.run(this.nameOf(call.user), call.timeoutMs, () => {
+        if (call.isCancelled ?? call.signal?.aborted) throw CANCELLED;
+        return read();
+      });
     } catch (error) {
       throw etcdErrorOf(error);
     }
@@ -189,8 +192,8 @@ export class EtcdContext {
   }
 }
 
-/** Calls that never read much need no `waitingBytes`. */
-export type Caller = Pick<Call<MetadataUser>, 'user' | 'timeoutMs'> & Partial<Pick<Call<MetadataUser>, 'waitingBytes'>>;
+/** Calls that never read much need only these two fields. */
+export type Caller = Pick<Call<MetadataUser>, 'user' | 'timeoutMs'> & Partial<Call<MetadataUser>>;
 /** The id of clients without a certificate. */
 export const ANONYMOUS_ID = 'etcd' as NodeId;
 const PAGE_ITEMS = 1_000;

@@ -158,7 +158,8 @@ export class MetadataCluster {
       get level() {
         return level();
       },
-      countKeys: (range: KeyRange, max: number) => store.machine.countKeys(range, max),
+      countKeys: (range: KeyRange, max: number, revision: number) => store.machine.countKeys(range, max, revision),
+      leaseKeyCount: (lease: number) => store.machine.leaseKeyCount(lease),
       range: (op: RangeOp) => store.machine.range(op),
       read: (command: ReadCommand) => store.machine.read(command),
       hasRoomForLease: (owner: number | undefined) => store.machine.hasRoomForLease(owner),

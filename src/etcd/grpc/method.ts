@@ -12,6 +12,8 @@ export interface Call<User> {
   readonly timeoutMs: number;
   /** Aborted when the caller has given up. */
   readonly signal: AbortSignal;
+  /** The same as `signal.aborted`, where the signal is only made on demand. */
+  readonly isCancelled?: boolean;
   /** Bytes of replies that the caller's connection has not taken yet. */
   readonly waitingBytes: number;
 }

@@ -16,7 +16,7 @@ import {
 } from './framing.js';
 import { LongResponse } from './long-response.js';
 import type { Call, Methods, UnaryMethod } from './method.js';
-import { GrpcError, STATUS } from './status.js';
+import { CANCELLED, GrpcError, STATUS } from './status.js';
 import { StreamCall } from './stream-call.js';
 
 export interface GrpcServerOptions<User> extends RequestLimits {
@@ -107,7 +107,7 @@ class UnaryCall<User> implements StreamReader, Call<User> {
   private readonly assembler: MessageAssembler;
   private hasRequest = false;
   private cancelling: AbortController | undefined;
-  private isCancelled = false;
+  isCancelled = false;
 
   constructor(server: GrpcServer<User>, method: UnaryMethod<User>, stream: ServerStream, context: UnaryContext<User>) {
     this.server = server;
@@ -224,8 +224,6 @@ const NOT_GRPC_BLOCK = encodeHeaders([
   ['content-type', 'text/plain'],
 ]);
 const NOT_GRPC_TRAILERS = encodeHeaders(errorTrailers(NOT_GRPC));
-/** The same for all calls: to make one takes longer than to begin a call. */
-const CANCELLED = new GrpcError(STATUS.cancelled, 'the client has given up the call');
 const TOO_MANY = new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');
 /** There cannot be so many calls that shorter requests matter. */
 const LONG_BYTES = 16 * 1024;

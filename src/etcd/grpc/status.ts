@@ -27,3 +27,6 @@ export class GrpcError extends Error {
     this.status = status;
   }
 }
+
+/** The same for all calls: to make one takes longer than to begin a call. */
+export const CANCELLED = new GrpcError(STATUS.cancelled, 'the client has given up the call');

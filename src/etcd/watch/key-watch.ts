@@ -54,6 +54,11 @@ export class KeyWatch {
     this.watch = store.watch({ range, fromRevision, withPrevious }, () => wake(this), 'user');
   }
 
+  /** How many changes have to be looked at for the next events. */
+  get backlog(): number {
+    return this.watch.backlog;
+  }
+
   /** Reads the next events, which {@link next} will return. Returns about their size. */
   readNext(): number {
     this.read ??= this.watch.poll(EVENTS_MAX, BYTES_MAX);
@@ -70,26 +75,24 @@ export class KeyWatch {
   next(): NextEvents {
     const answer = this.read ?? this.watch.poll(EVENTS_MAX, BYTES_MAX);
     this.read = undefined;
-    if (answer.type === 'compacted') {
-      const { oldestRevision } = answer;
-      const last = { watch_id: this.id, canceled: true, compact_revision: oldestRevision, revision: oldestRevision };
-      return {
-        responses: [{ ...last, cancel_reason: etcdError('compacted').message }],
-        more: false,
-        isOver: true,
-        bytes: 0,
-      };
-    }
+    if (answer.type === 'compacted') return this.endBefore(answer.oldestRevision, etcdError('compacted').message);
     const { revision, more } = answer;
     const events = answer.events.filter(this.isWanted);
     if (events.length === 0) return { responses: [], more, isOver: false, bytes: 0 };
     this.isRecent = true;
     const bytes = events.reduce((sum, event) => sum + sizeOf(event), 0);
+    if (bytes > REVISION_BYTES_MAX) return this.endBefore(revision + 1, TOO_LONG);
     return { responses: this.responsesOf(events, revision), more, isOver: false, bytes };
   }
 
   cancel(): void {
     this.watch.cancel();
+  }
+
+  /** Tells the client that it has missed events. Clients of etcd then read the keys, and watch again. */
+  private endBefore(revision: number, reason: string): NextEvents {
+    const last = { watch_id: this.id, canceled: true, compact_revision: revision, cancel_reason: reason, revision };
+    return { responses: [last], more: false, isOver: true, bytes: 0 };
   }
 
   /** Splits what is long if the client has asked for that. */
@@ -119,3 +122,7 @@ const BYTES_MAX = 1024 * 1024;
 const EVENT_BYTES = 64;
 /** etcd's default of `--max-request-bytes`. */
 const FRAGMENT_BYTES = 1536 * 1024;
+/** The events of a revision are sent at once. One short delete can remove all values that there are. */
+const REVISION_BYTES_MAX = 32 * 1024 * 1024;
+const TOO_LONG =
+  'flotilla: the events of one revision have more than 32 MiB; watch without prev_kv, or delete in parts';

@@ -177,6 +177,7 @@ export class WatchStream {
     let [at, bytes] = [from, 0];
     for (const end = Math.min(ready.length, from + WATCHES_PER_TURN); at < end && bytes < LONG_BYTES; at += 1) {
       const watch = ready[at] as KeyWatch;
+      bytes += watch.backlog * SKIPPED_BYTES;
       if (watch.readNext() > LONG_BYTES) break;
       bytes += this.sendOne(watch);
     }
@@ -242,6 +243,8 @@ const NO_WATCH = -1;
 /** With more bytes waiting for the client, no more events are read. */
 const WAITING_BYTES_MAX = 1024 * 1024;
 const LONG_BYTES = 64 * 1024;
+/** To look at a change takes as long as to send so many bytes. */
+const SKIPPED_BYTES = 8;
 const REQUESTS_PER_TURN = 50;
 const WATCHES_PER_TURN = 100;
 /** How often a watch that has asked for it learns the revision while nothing changes. It is etcd's default. */

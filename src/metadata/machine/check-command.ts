@@ -1,5 +1,6 @@
 import { LIMITS } from '../../base/index.js';
 import type { KvCommand, KvRequest, TxnCommand, TxnOp, TxnStep } from '../protocol/command.js';
+import { tooManySteps } from '../protocol/command-codec.js';
 import { textOfKey } from '../protocol/key-text.js';
 import { contains, isSingleKey, type KeyRange, RESERVED_PREFIX } from '../protocol/key-value.js';
 import { isOwnedLease } from '../protocol/lease-id.js';
@@ -60,9 +61,7 @@ function checkOp(op: TxnOp, isCluster: boolean): void {
 }
 
 function checkTxn(txn: TxnCommand, isCluster: boolean): void {
-  if (stepsOf(txn) > LIMITS.kvTxnStepsMax) {
-    throw new Refusal('KV_TOO_LARGE', `a transaction of more than ${LIMITS.kvTxnStepsMax} steps`);
-  }
+  if (stepsOf(txn) > LIMITS.kvTxnStepsMax) throw tooManySteps();
   checkBranches(txn, isCluster);
 }
 

@@ -27,15 +27,18 @@ import { holds } from './comparison.js';
 import type { Lease } from './lease-table.js';
 import type { KvState } from './state.js';
 import { checkRevision } from './versions/check-revision.js';
+import { VisitBudget } from './visit-budget.js';
 
 /**
  * Executes a checked command and leaves it to the caller to commit the revision. All or nothing: everything that can be
  * refused is refused before the first change.
  *
+ * @param level the feature level of the cluster
  * @throws Refusal
  */
-export function execute(state: KvState, { command, origin }: KvRequest): KvAnswer {
+export function execute(state: KvState, { command, origin }: KvRequest, level: number): KvAnswer {
   const isUser = origin === 'user';
+  const hasBudget = isUser && level >= BUDGET_LEVEL;
   switch (command.type) {
     case 'put':
       // Nearly all commands are single puts. They are handled here, which spares them the list that `checkOps` takes.
@@ -47,10 +50,11 @@ export function execute(state: KvState, { command, origin }: KvRequest): KvAnswe
       return runPut(state, command);
     case 'delete':
     case 'range':
+      if (hasBudget && command.type === 'range') new VisitBudget(state.store).spendOn([command]);
       checkOps(state, [command], isUser);
       return runOp(state, command, isUser);
     case 'txn':
-      return runTxn(state, command, isUser);
+      return runTxn(state, command, isUser, hasBudget ? new VisitBudget(state.store) : undefined);
     case 'compact':
       return compact(state, command.revision);
     default:
@@ -67,12 +71,18 @@ export function readRange(state: KvState, op: RangeOp, isUser: boolean, countedM
 /** Executes a user's command that changes nothing, for which no log entry is needed. @throws Refusal as {@link execute} */
 export function read(state: KvState, command: ReadCommand): KvAnswer {
   assert(isRead(command), 'a command without writes');
-  return execute(state, { command, origin: 'user', session: undefined });
+  return execute(state, { command, origin: 'user', session: undefined }, BUDGET_LEVEL);
 }
 
-function runTxn(state: KvState, txn: TxnCommand, isUser: boolean): TxnReply {
-  const chosen = choose(state, txn, { left: LIMITS.kvDeletedKeysMax }, isUser);
-  checkOps(state, opsOf(chosen), isUser);
+function runTxn(state: KvState, txn: TxnCommand, isUser: boolean, budget: VisitBudget | undefined): TxnReply {
+  const chosen = choose(state, txn, { left: LIMITS.kvDeletedKeysMax, budget }, isUser);
+  const ops = opsOf(chosen);
+  budget?.spendOn(ops);
+  const addedBytes = checkOps(state, ops, isUser);
+  // Only puts that keep their values can write more than the command has.
+  if (budget !== undefined && addedBytes > LIMITS.kvCommandBytesMax) {
+    throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; do it in parts`);
+  }
   // Each read alone may fill a whole reply, but all of them have to fit into one.
   return runSteps(state, chosen, { left: LIMITS.kvReplyBytesMax }, isUser);
 }
@@ -83,16 +93,23 @@ interface ChosenTxn {
   readonly steps: readonly (TxnOp | ChosenTxn)[];
 }
 
+/** How many more keys the comparisons of a transaction may look at. */
+interface ComparedKeys {
+  left: number;
+  readonly budget: VisitBudget | undefined;
+}
+
 /** Decides which branches are executed. All comparisons see the state before the transaction. */
-function choose(state: KvState, txn: TxnCommand, keys: { left: number }, isUser: boolean): ChosenTxn {
+function choose(state: KvState, txn: TxnCommand, keys: ComparedKeys, isUser: boolean): ChosenTxn {
   const succeeded = txn.compare.every((comparison) => isTrue(state, comparison, keys, isUser));
   const steps = succeeded ? txn.thenOps : txn.elseOps;
   return { succeeded, steps: steps.map((step) => (step.type === 'txn' ? choose(state, step, keys, isUser) : step)) };
 }
 
-function isTrue({ store }: KvState, comparison: Comparison, keys: { left: number }, isUser: boolean): boolean {
+function isTrue({ store }: KvState, comparison: Comparison, keys: ComparedKeys, isUser: boolean): boolean {
   const { key, range } = comparison;
   if (range === undefined) return holds(store.get(key), comparison);
+  keys.budget?.spend(range, keys.left + 1);
   const names = store.keyNames(visible(range, isUser), keys.left);
   keys.left -= names.length;
   if (keys.left < 0) throw tooManyKeys('a comparison of');
@@ -113,8 +130,12 @@ function runSteps(state: KvState, { succeeded, steps }: ChosenTxn, room: { left:
   return { type: 'txn', succeeded, replies };
 }
 
-/** @throws Refusal `KV_LEASE_UNKNOWN`, `KV_KEY_UNKNOWN`, `KV_FULL`, `KV_TOO_LARGE`, `KV_COMPACTED`, `KV_REVISION_FUTURE` */
-function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean): void {
+/**
+ * Returns the bytes that the operations add to the store.
+ *
+ * @throws Refusal `KV_LEASE_UNKNOWN`, `KV_KEY_UNKNOWN`, `KV_FULL`, `KV_TOO_LARGE`, `KV_COMPACTED`, `KV_REVISION_FUTURE`
+ */
+function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean): number {
   let added = 0;
   let deleted = 0;
   let leased: Map<number, number> | undefined;
@@ -132,6 +153,7 @@ function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean): void 
   }
   for (const [lease, keys] of leased ?? []) checkLease(state, lease, keys, isUser);
   if (added > 0) state.checkCapacity(added, isUser);
+  return added;
 }
 
 /** Whether only directors of command level 3 know the operation. */
@@ -265,6 +287,9 @@ function bytesOf(reply: TxnOpReply): number {
   const items = reply.type === 'range' ? reply.items : reply.previous;
   return items.reduce((sum, item) => sum + item.value.length + item.key.length * 3, 0);
 }
+
+/** Before this feature level, some directors would execute what the others refuse as too costly. */
+const BUDGET_LEVEL = 4;
 
 /** Changes whose memory a `compact` command reclaims at once. That takes about ten milliseconds. */
 const RECLAIMED_PER_COMPACTION = 2_000;

@@ -203,9 +203,13 @@ export class KvMachine implements StateMachine {
     });
   }
 
-  /** How many keys a range of a user has. Stops after `max + 1` of them, by which the caller sees that there are more. */
-  countKeys(range: KeyRange, max: number): number {
-    return this.state.store.keyNames(withoutReserved(range), max).length;
+  /** Counts up to `max + 1` keys in a user's range at a revision (0: the latest), and the deleted keys and other versions on the way. */
+  countKeys(range: KeyRange, max: number, revision: number): { readonly found: number; readonly skipped: number } {
+    return this.state.store.count(withoutReserved(range), max + 1, revision);
+  }
+
+  leaseKeyCount(lease: number): number {
+    return this.state.leases.keyCount(lease);
   }
 
   /** Whether a user may have another lease; see `LeaseTable`. */
@@ -353,7 +357,7 @@ export class KvMachine implements StateMachine {
   private run(request: KvRequest): StoredReply {
     let answer: KvAnswer;
     try {
-      answer = execute(this.state, request);
+      answer = execute(this.state, request, this.clusterLevel);
     } catch (error) {
       answer = refusalOf(error);
     }
@@ -390,10 +394,6 @@ function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-async function* chunksOf(
-  state: KvState,
-  checksum: Checksum,
-  keeps?: (key: string) => boolean,
-): AsyncGenerator<Uint8Array> {
-  yield* encodeSnapshot(state, checksum, keeps);
+async function* chunksOf(...snapshot: Parameters<typeof encodeSnapshot>): AsyncGenerator<Uint8Array> {
+  yield* encodeSnapshot(...snapshot);
 }

@@ -51,6 +51,12 @@ export class KvWatch {
     this.nextRevision = options.fromRevision;
   }
 
+  /** How many changes `poll` has yet to look at, whether they are in the range or not. */
+  get backlog(): number {
+    const { store } = this.hub;
+    return this.isCurrent ? 0 : store.changes.length - store.changesFrom(this.nextRevision);
+  }
+
   /** Whether the key is in the range. The first byte is enough to exclude most keys. */
   concerns(key: string): boolean {
     const byte = key.charCodeAt(0);
@@ -98,10 +104,13 @@ export class KvWatch {
   }
 
   /**
-   * Called by the hub when a key in the range has changed at `revision`, or, without one, when the state was replaced.
+   * Called by the hub when keys in the range have changed between two revisions, both included. Without them, the state was
+   * replaced.
    */
-  notify(revision = Number.POSITIVE_INFINITY): void {
-    if (this.isAwake || revision < this.nextRevision) return;
+  notify(first = 0, last = Number.POSITIVE_INFINITY): void {
+    if (this.isAwake || last < this.nextRevision) return;
+    // The revisions in between had nothing for this watch, and may be compacted.
+    if (this.isCurrent) this.nextRevision = Math.max(this.nextRevision, first);
     this.isAwake = true;
     this.isCurrent = false;
     this.wake();
@@ -184,15 +193,15 @@ export class WatchHub {
     const changed = this.collected;
     this.collected = [];
     for (const { key, revision } of changed) {
-      for (const watch of this.byKey.get(key) ?? []) watch.notify(revision);
+      for (const watch of this.byKey.get(key) ?? []) watch.notify(revision, revision);
     }
     if (this.byRange.size === 0) return;
     // One entry can change thousands of keys, so each watch looks for the first one in its range.
-    const revision = changed.at(-1)?.revision;
+    const [oldest, newest] = [changed[0]?.revision, changed.at(-1)?.revision];
     const keys = changed.map(({ key }) => key).sort();
     for (const watch of this.byRange) {
       const first = keys[lowerBound(keys, watch.range.from)];
-      if (first !== undefined && watch.concerns(first)) watch.notify(revision);
+      if (first !== undefined && watch.concerns(first)) watch.notify(oldest, newest);
     }
   }
 

@@ -42,7 +42,7 @@ export function writeRequest(writer: ByteWriter, { command, origin, session }: K
   }
 }
 
-/** Decodes a request; its values are views into `bytes`. @throws Refusal `KV_INVALID` */
+/** Decodes a request; its values are views into `bytes`. @throws Refusal `KV_INVALID`, `KV_TOO_LARGE` */
 export function decodeRequest(bytes: Uint8Array): KvRequest {
   try {
     const reader = new ByteReader(bytes);
@@ -163,7 +163,7 @@ function readCommand(reader: ByteReader): KvCommand {
     case 'range':
       return readOp(reader, type);
     case 'txn':
-      return readTxn(reader, 0);
+      return readTxn(reader, 0, { left: LIMITS.kvTxnStepsMax });
     case 'grantLease':
       return { type, ttlMs: reader.uint(), nowMs: reader.uint() };
     case 'openLease':
@@ -184,20 +184,26 @@ function readCommand(reader: ByteReader): KvCommand {
   }
 }
 
-function readTxn(reader: ByteReader, depth: number): TxnCommand {
+/** @param steps stops a transaction that is too large early: a message has room for a million steps, which take seconds */
+function readTxn(reader: ByteReader, depth: number, steps: { left: number }): TxnCommand {
   if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('too many transactions are within each other');
-  const readStep = (from: ByteReader): TxnStep => readTxnStep(from, depth);
-  return {
-    type: 'txn',
-    compare: reader.list(readComparison),
-    thenOps: reader.list(readStep),
-    elseOps: reader.list(readStep),
-  };
+  const list = <Step>(read: (from: ByteReader) => Step): Step[] =>
+    reader.list((from) => {
+      steps.left -= 1;
+      if (steps.left < 0) throw tooManySteps();
+      return read(from);
+    });
+  const readStep = (from: ByteReader): TxnStep => readTxnStep(from, depth, steps);
+  return { type: 'txn', compare: list(readComparison), thenOps: list(readStep), elseOps: list(readStep) };
 }
 
-function readTxnStep(reader: ByteReader, depth: number): TxnStep {
+export function tooManySteps(): Refusal {
+  return new Refusal('KV_TOO_LARGE', `a transaction of more than ${LIMITS.kvTxnStepsMax} steps`);
+}
+
+function readTxnStep(reader: ByteReader, depth: number, steps: { left: number }): TxnStep {
   const type = COMMAND_CODES[reader.byte()];
-  if (type === 'txn') return readTxn(reader, depth + 1);
+  if (type === 'txn') return readTxn(reader, depth + 1, steps);
   if (type !== 'put' && type !== 'delete' && type !== 'range') throw new MalformedBytes('an operation is unknown');
   return readOp(reader, type);
 }

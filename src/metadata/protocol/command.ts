@@ -137,5 +137,6 @@ export interface KvRequest {
  * - 2: `openLease`
  * - 3: `createLease`, transactions within transactions, comparisons of ranges, `keepsValue`, `keepsLease` and `countsAll`,
  *   and keys that are no text; see `levelOf`
+ * - 4: no new command, but costly ones are refused; see `VisitBudget`
  */
-export const COMMAND_LEVEL = 3;
+export const COMMAND_LEVEL = 4;

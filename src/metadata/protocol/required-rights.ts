@@ -53,16 +53,23 @@ function rightsOfOp(op: TxnStep): readonly string[] {
 
 /** The text with which all keys with this prefix begin: without a character whose last bytes are missing. */
 function textOfPrefix(prefix: string): string {
-  return textOfKey(prefix).replace(/\uFFFD+$/, '');
+  const text = textOfKey(prefix);
+  let end = text.length;
+  while (text[end - 1] === '\uFFFD') end -= 1;
+  return text.slice(0, end);
 }
 
 /** The longest prefix that all keys of the range have. */
 function commonPrefix({ from, to }: KeyRange): string {
   if (to === undefined) return '';
-  for (let length = from.length; length > 0; length -= 1) {
-    const prefix = from.slice(0, length);
-    const end = prefixRange(prefix).to;
-    if (end === undefined || to <= end) return prefix;
+  // If all keys have a prefix, they have every shorter one too. So the length can be found by bisection.
+  const isCommon = (length: number): boolean => to <= (prefixRange(from.slice(0, length)).to ?? to);
+  if (isCommon(from.length)) return from;
+  let [common, tooLong] = [0, from.length];
+  while (tooLong - common > 1) {
+    const middle = (common + tooLong) >>> 1;
+    if (isCommon(middle)) common = middle;
+    else tooLong = middle;
   }
-  return '';
+  return from.slice(0, common);
 }

@@ -103,13 +103,21 @@ async function* watchBytes(
   const checkRight = (): void => context.peer.demand(right);
   const reader = new CallReader(context);
   const timing = { pulse, signal, heartbeatMs, sendsHeartbeats, user: context.peer.fingerprint };
-  const makeRoom = (bytes: number): Promise<void> => store.makeRoom(reader, bytes, signal);
   try {
     checkRight();
-    for await (const message of watchStream({ ...timing, store, request, origin: 'user', checkRight, makeRoom })) {
-      const bytes = bytesOf(message);
+    for await (const message of watchStream({
+      ...timing,
+      store,
+      request,
+      origin: 'user',
+      checkRight,
+      receiver: reader,
+    })) {
+      const bytes = roomFor(message);
       // Hundreds of watches of one client may have the same long value to send.
-      if (bytes > LONG_BYTES) await makeRoom(bytes);
+      if (bytes > LONG_BYTES) await store.replies.within(reader, bytes, signal);
+      // When their client is gone, all of them stop waiting at once.
+      if (signal.aborted) return;
       yield* encodeWatchMessage(message, MESSAGE_BYTES);
       // The loop refers to this message until the next one, and hundreds of watches may wait for that.
       if (message.type === 'events') (message.events as WatchEvent[]).length = 0;
@@ -121,10 +129,11 @@ async function* watchBytes(
   }
 }
 
-function bytesOf(message: WatchMessage): number {
-  if (message.type !== 'events') return 0;
-  return message.events.reduce((sum, { item, previous }) => {
-    return sum + (item?.value.length ?? 0) + (previous?.value.length ?? 0);
+/** The room that a message needs. Many events had theirs when they were read, and would take much memory while they waited again. */
+function roomFor(message: WatchMessage): number {
+  if (message.type !== 'events' || message.events.length > MANY_EVENTS) return 0;
+  return message.events.reduce((sum, { key, item, previous }) => {
+    return sum + key.length + (item?.value.length ?? 0) + (previous?.value.length ?? 0);
   }, 0);
 }
 
@@ -164,6 +173,7 @@ function checkBytes(input: unknown): asserts input is Uint8Array {
 
 const TIMEOUT_MS = 10_000;
 const HEARTBEAT_MS = 1_000;
+const MANY_EVENTS = 256;
 const LONG_BYTES = 64 * 1024;
 /**
  * A message ends with the event that reaches this size. Even if that is the longest event (a value, the previous one

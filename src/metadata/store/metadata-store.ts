@@ -75,7 +75,7 @@ export class MetadataStore {
   private readonly history: HistoryCompactor;
   /** In which users read ranges and old changes. */
   readonly reads: ReadTurns;
-  private readonly replies: ReplyRoom;
+  readonly replies: ReplyRoom;
   private readonly isBatching: () => boolean;
   private readonly stopListening: () => void;
   /** Set while this director leads. */
@@ -169,7 +169,12 @@ export class MetadataStore {
       const timeoutMs = Math.max(1, endMs - this.clock.nowMs());
       this.submitEncoded(request, { ...options, timeoutMs }, new LongReply(settle, leave));
     };
-    this.replies.enter(reader, replyBytes, request.length, options.timeoutMs).then(submit, settle.reject.bind(settle));
+    const leave = this.replies.enterNow(reader, replyBytes);
+    if (leave !== undefined) submit(leave);
+    else
+      this.replies
+        .enter(reader, replyBytes, request.length, options.timeoutMs)
+        .then(submit, settle.reject.bind(settle));
   }
 
   /** Runs a user's `check` on a state with everything that was acknowledged before. Resolves with the time that is left. */
@@ -223,17 +228,6 @@ export class MetadataStore {
    */
   rangeEncoded(request: Uint8Array, options: UserRangeOptions): Promise<Uint8Array> {
     return this.read(() => this.machine.rangeEncoded(request), request.length, options);
-  }
-
-  /** Waits until a long message of a watch may be sent, or the watch has ended. The caller sends it at once. */
-  async makeRoom(reader: ReplyReader, bytes: number, signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      const leave = await this.replies.enter(reader, bytes, 0, ROOM_MS).catch(() => undefined);
-      if (leave === undefined) continue;
-      // By then the message is among the reader's unsent bytes.
-      this.clock.setTimer(0, leave);
-      return;
-    }
   }
 
   /** Watches this member's state; see `KvMachine.watch`. The caller has to cancel the watch. */
@@ -371,9 +365,6 @@ class Submission implements CommandSettle {
     else this.store.forward(this.request, this.options, this.settle);
   }
 }
-
-/** After this time a watch looks whether its client is still there. */
-const ROOM_MS = 1_000;
 
 /** About how long it takes to compress and send a reply. */
 function sendingMs(reply: Uint8Array | undefined): number {

@@ -54,9 +54,37 @@ export class ReplyRoom {
     return new Promise<() => void>((resolve, reject) => {
       const queue = this.queues.get(user) ?? new FixedQueue<Waiting>();
       this.queues.set(user, queue);
-      queue.push({ reader, endMs, resolve, reject, requestBytes, bytes: Math.min(bytes, MADE_BYTES_MAX / 2) });
+      queue.push({ reader, endMs, resolve, reject, requestBytes, bytes });
       this.serve();
     });
+  }
+
+  /** Like {@link enter}, if there is room and nobody waits. So commands that need not wait keep their order. */
+  enterNow(reader: ReplyReader, bytes: number): (() => void) | undefined {
+    return this.queues.size === 0 ? this.take(reader, bytes) : undefined;
+  }
+
+  /**
+   * Waits for as long as it takes until there is room for a long message of a stream, and runs `make` in it. The caller has to send
+   * the message at once. Resolves with `undefined` if `signal` was aborted meanwhile.
+   */
+  async within<Made>(
+    reader: ReplyReader,
+    bytes: number,
+    signal: AbortSignal,
+    make?: () => Promise<Made>,
+  ): Promise<Made | undefined> {
+    while (!signal.aborted) {
+      const leave = await this.enter(reader, bytes, 0, SIGNAL_MS).catch(() => undefined);
+      if (leave === undefined) continue;
+      try {
+        return await make?.();
+      } finally {
+        // By then the message is among the reader's unsent bytes.
+        this.clock.setTimer(0, leave);
+      }
+    }
+    return undefined;
   }
 
   /** Lets in as many as there is room for. Users whose turn it was are behind the others. */
@@ -85,20 +113,29 @@ export class ReplyRoom {
   private admit({ reader, bytes, requestBytes, endMs, resolve, reject }: Waiting): boolean {
     const { user } = reader;
     if (this.clock.nowMs() >= endMs) reject(RpcError.of('DEADLINE', 'other long replies took too long'));
-    else if (ReplyRoom.isTaken(reader) && this.made.take(user, bytes)) {
-      const give = (): void => {
-        this.made.give(user, bytes);
-        if (this.queues.size > 0) this.serve();
-      };
-      const freeMs = this.clock.nowMs() + bytes / BYTES_PER_MS;
-      resolve(() => {
-        const restMs = freeMs - this.clock.nowMs();
-        if (restMs < 1) give();
-        else this.clock.setTimer(restMs, give);
-      });
-    } else return false;
+    else {
+      const leave = this.take(reader, bytes);
+      if (leave === undefined) return false;
+      resolve(leave);
+    }
     this.kept.give(user, requestBytes);
     return true;
+  }
+
+  private take(reader: ReplyReader, wantedBytes: number): (() => void) | undefined {
+    const { user } = reader;
+    const bytes = Math.min(wantedBytes, MADE_BYTES_MAX / 2);
+    if (!ReplyRoom.isTaken(reader) || !this.made.take(user, bytes)) return undefined;
+    const give = (): void => {
+      this.made.give(user, bytes);
+      if (this.queues.size > 0) this.serve();
+    };
+    const freeMs = this.clock.nowMs() + bytes / BYTES_PER_MS;
+    return () => {
+      const restMs = freeMs - this.clock.nowMs();
+      if (restMs < 1) give();
+      else this.clock.setTimer(restMs, give);
+    };
   }
 }
 
@@ -118,3 +155,5 @@ const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const LOOK_MS = 5;
 const RETRY_MS = 100;
+/** How often a stream that waits for room looks whether it was aborted. */
+const SIGNAL_MS = 1_000;

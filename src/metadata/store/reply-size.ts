@@ -1,7 +1,7 @@
 import { LIMITS } from '../../base/index.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand, RangeOp } from '../protocol/command.js';
-import { type KeyRange, singleKey } from '../protocol/key-value.js';
+import { isSingleKey, type KeyRange, singleKey } from '../protocol/key-value.js';
 
 /** What the reply to a command will cost, by what the keys have now. */
 export interface ReplySize {
@@ -14,11 +14,17 @@ export interface ReplySize {
   readonly previous: number;
 }
 
-/** Estimates the cost of a reply. That takes less time than to make it: at most 1,000 items are looked at for a range. */
-export function replySizeOf(command: KvCommand, machine: Pick<KvMachine, 'range'>): ReplySize {
+/**
+ * Estimates the cost of a reply. That takes less time than to make it: at most 1,000 items are looked at for a range.
+ *
+ * @param readsRanges false if that would take long. Only single keys are looked at then, and ranges count as full
+ */
+export function replySizeOf(command: KvCommand, machine: Pick<KvMachine, 'range'>, readsRanges: boolean): ReplySize {
   let [read, previous] = [0, 0];
   for (const op of readsIn(command)) {
-    if (op.type === 'previous') previous += costOf({ ...READ_ALL, range: op.range }, machine, 0);
+    if (!readsRanges && op.type === 'range') read = READ_COST_MAX;
+    else if (!readsRanges && !isSingleKey(op.range)) previous += LIMITS.kvReplyBytesMax;
+    else if (op.type === 'previous') previous += costOf({ ...READ_ALL, range: op.range }, machine, 0);
     else if (read < READ_COST_MAX) read += costOf(op, machine, ITEM_BYTES);
   }
   return { read: Math.min(read, READ_COST_MAX), previous };
@@ -32,7 +38,10 @@ function readsIn(command: KvCommand): readonly (RangeOp | { readonly type: 'prev
     case 'range':
       return command.countOnly ? NOTHING : [command];
     case 'put':
-      return command.returnPrevious ? [{ type: 'previous', range: singleKey(command.key) }] : NOTHING;
+      // A value that is kept is copied, like one that is returned.
+      return command.returnPrevious || command.keepsValue === true
+        ? [{ type: 'previous', range: singleKey(command.key) }]
+        : NOTHING;
     case 'delete':
       return command.returnPrevious ? [{ type: 'previous', range: command.range }] : NOTHING;
     default:

@@ -1,6 +1,5 @@
 import {
   BYTE_LIST_HEAD_BYTES,
-  byteListCount,
   LIMITS,
   LIST_LENGTH_BYTES,
   listItemEnd,
@@ -13,17 +12,20 @@ import type { KvMachine } from '../machine/kv-machine.js';
 import { isRead, type KvCommand, type KvRequest, type RangeOp, type ReadCommand } from '../protocol/command.js';
 import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
 import { levelOf } from '../protocol/command-level.js';
-import { isSingleKey, type KeyRange } from '../protocol/key-value.js';
 import { drawLeaseId, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { Refusal } from '../protocol/refusal.js';
-import { sessionOfPut } from '../protocol/request-list.js';
+import { countPuts, sessionOfPut } from '../protocol/request-list.js';
 import { requiredRights } from '../protocol/required-rights.js';
 import type { KeyLimits } from './key-limits.js';
 import { leaseKeysCheck, leasesOf } from './lease-keys.js';
+import { lookedUpKeys, MANY_KEYS } from './looked-up-keys.js';
 import { replySizeOf } from './reply-size.js';
 
 export interface RequestGuardDependencies {
-  readonly machine: Pick<KvMachine, 'hasOwnedLeases' | 'level' | 'countKeys' | 'hasRoomForLease' | 'range' | 'read'>;
+  readonly machine: Pick<
+    KvMachine,
+    'hasOwnedLeases' | 'level' | 'countKeys' | 'leaseKeyCount' | 'hasRoomForLease' | 'range' | 'read'
+  >;
   /** Draws the ids of leases, so nobody may be able to predict it. */
   readonly random: Random;
   /** How much some keys may take. Default: no limits. */
@@ -72,12 +74,12 @@ export class RequestGuard {
     const decoded = this.check(bytes, 0, bytes.length, user);
     if (decoded === undefined) return { request, replyBytes: 0 };
     const { command } = decoded;
-    const lookedUpKeys = this.checkCost(command);
+    const keys = this.checkCost(command);
     if (command.type !== 'grantLease' && command.type !== 'openLease') {
       const check = leaseKeysCheck(this.deps.machine, [command], user);
       // Reads that wait for their turn are not limited by their length, so long ones go through the log.
       if (request.length <= SHORT_BYTES && isRead(command)) return { request, replyBytes: 0, read: command, check };
-      return { request, replyBytes: this.replyBytesOf(command, lookedUpKeys), check };
+      return { request, replyBytes: this.replyBytesOf(command, keys), check };
     }
     const owned = encodeRequest({ ...decoded, command: this.withOwner(command, this.ownerOf(user)) });
     return { request: owned, replyBytes: 0 };
@@ -114,9 +116,11 @@ export class RequestGuard {
    */
   admitAll(requests: Uint8Array, user: MetadataUser): (() => void) | undefined {
     const list = asBuffer(requests);
+    const count = countPuts(list);
+    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return undefined; // The store refuses such a list.
     const commands: KvCommand[] = [];
     let at = BYTE_LIST_HEAD_BYTES;
-    for (let left = byteListCount(list) ?? 0; left > 0; left -= 1) {
+    for (let left = count; left > 0; left -= 1) {
       const end = listItemEnd(list, at);
       const request = this.check(list, at + LIST_LENGTH_BYTES, end, user);
       if (request !== undefined) commands.push(request.command);
@@ -163,43 +167,22 @@ export class RequestGuard {
     throw RpcError.of('KV_NOT_CAPABLE', 'a director of the cluster is too old for this command: upgrade all of them');
   }
 
-  /**
-   * Every director executes the command, and cannot do anything else meanwhile. To count a million keys takes half a second,
-   * and a transaction can ask for that 128 times.
-   *
-   * @returns how many keys have to be looked up beside those that the reply has
-   * @throws RpcError `KV_TOO_LARGE`, `KV_FULL`
-   */
+  /** Returns the result of {@link lookedUpKeys}. @throws RpcError `KV_TOO_LARGE`, `KV_FULL` */
   private checkCost(command: KvCommand): number {
     if (command.type === 'createLease') this.checkLeases(undefined);
-    let left: number = LIMITS.kvCountedKeysMax;
-    const reads = readsIn(command);
-    for (const { range, limit, countOnly, countsAll } of reads) {
-      // A single read ends when the reply is full.
-      if (!countOnly && countsAll !== true && reads.length === 1) continue;
-      const keys = this.deps.machine.countKeys(range, left);
-      left -= countOnly || countsAll === true || limit === 0 ? keys : Math.min(keys, limit);
-      if (left >= 0) continue;
-      const message = `a transaction that reads or counts more than ${LIMITS.kvCountedKeysMax} keys; do that outside of it`;
-      throw RpcError.of('KV_TOO_LARGE', message);
-    }
-    let others: number = LIMITS.kvDeletedKeysMax;
-    for (const range of rangesIn(command)) {
-      if (others > 0 && !isSingleKey(range)) others -= this.deps.machine.countKeys(range, others);
-    }
-    return LIMITS.kvCountedKeysMax - left + LIMITS.kvDeletedKeysMax - others;
+    return lookedUpKeys(command, this.deps.machine);
   }
 
   /** @throws RpcError `KV_TOO_LARGE` when the reply would not fit into a message */
-  private replyBytesOf(command: KvCommand, lookedUpKeys: number): number {
-    const { read, previous } = replySizeOf(command, this.deps.machine);
+  private replyBytesOf(command: KvCommand, keys: number): number {
+    const { read, previous } = replySizeOf(command, this.deps.machine, keys < MANY_KEYS);
     if (previous > LIMITS.messageBytesDefault) {
       throw RpcError.of(
         'KV_TOO_LARGE',
-        `a transaction that returns ${previous} bytes of previous values; do it in parts`,
+        `a transaction that returns or keeps ${previous} bytes of previous values; do it in parts`,
       );
     }
-    const bytes = read + previous + (lookedUpKeys < FEW_KEYS ? 0 : lookedUpKeys * KEY_BYTES);
+    const bytes = read + previous + (keys < FEW_KEYS ? 0 : keys * KEY_BYTES);
     return bytes <= SHORT_BYTES ? 0 : bytes;
   }
 
@@ -225,20 +208,6 @@ export class RequestGuard {
     }
     return owner;
   }
-}
-
-/** The reads of a command, also in transactions within transactions. */
-function readsIn(command: KvCommand): readonly RangeOp[] {
-  if (command.type === 'txn') return [...command.thenOps, ...command.elseOps].flatMap(readsIn);
-  return command.type === 'range' ? [command] : [];
-}
-
-/** The ranges that a command compares or deletes. All their keys are looked up, even if it is refused then. */
-function rangesIn(command: KvCommand): readonly KeyRange[] {
-  if (command.type === 'delete') return [command.range];
-  if (command.type !== 'txn') return [];
-  const compared = command.compare.flatMap(({ range }) => range ?? []);
-  return [...compared, ...[...command.thenOps, ...command.elseOps].flatMap(rangesIn)];
 }
 
 function checkLease(lease: number, owner: LeaseOwner): void {

@@ -5,6 +5,7 @@ import type { KvRequest } from '../protocol/command.js';
 import { isLongerThanKeys, RESERVED_PREFIX } from '../protocol/key-value.js';
 import type { WatchMessage } from '../protocol/watch-codec.js';
 import type { MetadataStore } from './metadata-store.js';
+import type { ReplyReader } from './reply-room.js';
 import type { WatchPulse } from './watch-pulse.js';
 
 export interface WatchStreamOptions {
@@ -23,8 +24,8 @@ export interface WatchStreamOptions {
    * only reports its revision before the history could pass it.
    */
   readonly sendsHeartbeats: boolean;
-  /** Resolves when the caller has taken most of the events that were sent before. Old events are only read then. */
-  readonly makeRoom?: ((bytes: number) => Promise<void>) | undefined;
+  /** The caller, if it is on another node. Many events are only read when it has taken most of those before. */
+  readonly receiver?: ReplyReader | undefined;
   /** Throws when the caller must not watch these keys any more. It is asked before each message and in every pulse. */
   readonly checkRight?: (() => void) | undefined;
 }
@@ -59,17 +60,15 @@ export async function* watchStream(options: WatchStreamOptions): AsyncGenerator<
     }
     reader.onMessageSent(fromRevision - 1);
     yield { type: 'started', revision: fromRevision - 1, heartbeatMs };
-    let isBehind = request.fromRevision !== undefined;
     while (!signal.aborted) {
-      if (isBehind) await options.makeRoom?.(EVENTS_PER_MESSAGE * EVENT_BYTES);
-      const answer = isBehind ? await reader.pollInTurn() : reader.poll();
+      const { backlog } = reader.watch;
+      const answer = backlog > FEW_CHANGES ? await reader.pollInTurn(backlog) : reader.poll();
       if (answer === undefined) return;
       if (answer.type === 'compacted') {
         yield answer;
         return;
       }
       const { events, revision, more } = answer;
-      isBehind = more;
       options.checkRight?.();
       if (events.length > 0 || reader.isReportDue) {
         reader.onMessageSent(revision);
@@ -116,12 +115,18 @@ class WatchReader {
   }
 
   /**
-   * Reads a part of the old changes when it is this watch's turn, as thousands of watches can have a long history to read.
-   * Resolves with `undefined` if the watch has been aborted until then.
+   * Reads a part of the changes when it is this watch's turn. Thousands of watches can have a long history to read, or one revision
+   * with thousands of changes. Resolves with `undefined` if the watch has been aborted until then.
    */
-  pollInTurn(): Promise<ReturnType<KvWatch['poll']> | undefined> {
-    const { store, user, signal } = this.options;
-    return store.reads.runPart(user, () => (signal.aborted ? undefined : this.poll()));
+  async pollInTurn(backlog: number): Promise<ReturnType<KvWatch['poll']> | undefined> {
+    const { store, user, signal, receiver } = this.options;
+    const poll = () => (signal.aborted ? undefined : this.poll());
+    const inTurn = async () =>
+      await (backlog > EVENTS_PER_MESSAGE
+        ? store.reads.runPart(user, poll)
+        : store.reads.run(user, Number.POSITIVE_INFINITY, poll));
+    if (receiver === undefined) return await inTurn();
+    return await store.replies.within(receiver, Math.min(backlog * EVENT_BYTES, BYTES_PER_MESSAGE), signal, inTurn);
   }
 
   onMessageSent(revision: number): void {
@@ -174,6 +179,8 @@ class WatchReader {
   }
 }
 
+/** To read so many changes takes about as long as to send a message. */
+const FEW_CHANGES = 32;
 const EVENTS_PER_MESSAGE = 1_000;
 const BYTES_PER_MESSAGE = 1024 * 1024;
 /** What a short event takes until it is sent. */

@@ -41,6 +41,8 @@ export class FrameReader {
   private readonly source: FrameSource;
   /** How much was done since the source was last asked, in bytes of uncompressed frames. */
   private unasked = 0;
+  /** After a turn that was used up, the source is asked after each of so many frames: their handlers may be slow. */
+  private watchedFrames = 0;
 
   constructor(source: FrameSource, sink: FrameSink, lengthMax: number) {
     this.source = source;
@@ -108,9 +110,11 @@ export class FrameReader {
 
   /** Puts back what comes after a frame, if the turn is over. */
   private leavesRest(data: Buffer, at: number, fin: boolean): boolean {
-    if (this.unasked < ASK_AFTER_BYTES || at === data.length) return false;
+    if ((this.unasked < ASK_AFTER_BYTES && this.watchedFrames === 0) || at === data.length) return false;
+    if (this.watchedFrames > 0) this.watchedFrames -= 1;
     this.unasked = 0;
     if (!this.source.isTurnOver()) return false;
+    this.watchedFrames = WATCHED_FRAMES;
     this.source.putBack(data.subarray(at), fin);
     return true;
   }
@@ -191,6 +195,7 @@ const spare = new BlockPools([
 const ASK_AFTER_BYTES = 16 * 1024;
 /** What a frame counts in addition to its bytes, for its handler. */
 const HANDLER_BYTES = 1024;
+const WATCHED_FRAMES = 16;
 const SMALL_BYTES = 1024;
 /** Blocks up to this size are used for frames of any length. */
 const ANY_FRAME_BLOCK_BYTES_MAX = 256 * 1024 + FRAME_ROOM_BYTES;

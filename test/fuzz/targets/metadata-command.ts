@@ -40,7 +40,7 @@ export function seeds(): Uint8Array[] {
 }
 
 export function fuzz(data: Buffer): void {
-  const request = decoded(['KV_INVALID'], () => decodeRequest(data));
+  const request = decoded(['KV_INVALID', 'KV_TOO_LARGE'], () => decodeRequest(data));
   if (request !== undefined) deepStrictEqual(decodeRequest(encodeRequest(request)), request);
   // The faster reader has to find the same put.
   const reader = new PutReader();

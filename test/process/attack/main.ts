@@ -27,6 +27,7 @@ const columns: Column<AttackRow>[] = [
   { title: 'SEEN', value: ({ seen, expected }) => (seen === expected ? 'the same' : seen) },
   { title: 'HONEST P99', value: ({ p99Ms }) => ms(p99Ms), align: 'right' },
   { title: 'ELSEWHERE', value: ({ elsewhereMs }) => ms(elsewhereMs), align: 'right' },
+  { title: 'AFTERWARDS', value: ({ afterMs }) => ms(afterMs), align: 'right' },
   { title: 'FAILURES', value: ({ failures, calls }) => `${failures} of ${calls}`, align: 'right' },
   { title: 'MEMORY', value: ({ memoryMiB }) => `+${memoryMiB} MiB`, align: 'right' },
   { title: '', value: ({ faults }) => (faults.length === 0 ? 'ok' : `NOT AS EXPECTED: ${faults.join(', ')}`) },

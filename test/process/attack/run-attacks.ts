@@ -21,6 +21,7 @@ import type { HonestReport } from './honest-client.js';
 import { endingWatches, longEtcdWatches, longMessages, longWatches, waitingRequests } from './keeping-attacks.js';
 import { countingWrites, leaseKeys, leaseLists, lockQueue } from './lease-attacks.js';
 import { longReads, longTransactions, oldWatches, repeatedReads, unreadEvents } from './metadata-attacks.js';
+import { deletedKeys, endlessSteps, oddRanges, watchedDelete } from './range-attacks.js';
 import { BUFFER_BYTES, Target } from './target.js';
 
 /** All attacks. Those that leave the most behind come last. */
@@ -30,6 +31,10 @@ export const ATTACKS: readonly Attack[] = [
   longReads,
   longTransactions,
   repeatedReads,
+  deletedKeys,
+  oddRanges,
+  endlessSteps,
+  watchedDelete,
   oldWatches,
   emptyOperations,
   etcdStrangers,
@@ -72,6 +77,8 @@ export interface AttackRow {
    * attacker and its victim take from everybody. Missing when that was not done.
    */
   readonly elsewhereMs: number | undefined;
+  /** The 99th percentile in the second after the attacker has left. */
+  readonly afterMs: number;
   /** The most by which the memory of a node has grown. */
   readonly memoryMiB: number;
   /** Error of the last honest call that failed. */
@@ -105,7 +112,7 @@ export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
     let usualMs = 0;
     for (const attack of [NO_ATTACK, ...attacks]) {
       const elsewhere = decoy && attack !== NO_ATTACK ? await measure(honest, attack, decoy) : undefined;
-      const { seen, memoryMiB, calls, failures, p99Ms, error } = await measure(honest, attack, target);
+      const { seen, memoryMiB, calls, failures, p99Ms, afterMs, error } = await measure(honest, attack, target);
       if (attack === NO_ATTACK) usualMs = p99Ms;
       const elsewhereMs = elsewhere?.p99Ms;
       const p99MsMax = P99_FACTOR_MAX * Math.max(usualMs, P99_MS_MIN, elsewhereMs ?? 0);
@@ -115,7 +122,7 @@ export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
         ...(memoryMiB <= MEMORY_MIB_MAX ? [] : ['memory']),
         ...(!checksLatency || p99Ms <= p99MsMax ? [] : ['latency']),
       ];
-      const honestly = { calls, failures, p99Ms, elsewhereMs, error };
+      const honestly = { calls, failures, p99Ms, elsewhereMs, afterMs, error };
       const row = { attack: attack.name, expected: attack.expected, seen, memoryMiB, faults, ...honestly };
       rows.push(row);
       onRow?.(row);
@@ -134,9 +141,11 @@ async function measure(honest: ChildProcess, attack: Attack, target: Target) {
   const seen = await attack.run(target).catch((error: unknown) => String(error));
   const outcome = { seen, memoryMiB: growth(), ...(await report(honest)) };
   await target.endAttack();
-  // What the attack has left behind must not count for the next one.
+  // What it costs to clean up after an attacker counts for this attack, and not for the next one.
   await pause(1_000);
-  return outcome;
+  const after = await report(honest);
+  const [calls, failures] = [outcome.calls + after.calls, outcome.failures + after.failures];
+  return { ...outcome, calls, failures, error: after.error ?? outcome.error, afterMs: after.p99Ms };
 }
 
 /** What the honest client has seen since the last report. */

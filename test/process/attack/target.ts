@@ -141,6 +141,7 @@ export class Target {
 
 /** Memory of a node that it does not share with others, in bytes. */
 function memoryOf({ process }: Victim): number {
+  if (process.child.exitCode !== null || process.child.signalCode !== null) return 0; // The honest client reports that.
   const status = readFileSync(`/proc/${process.child.pid}/status`, 'utf8');
   return Number(/^RssAnon:\s+(\d+) kB$/m.exec(status)?.[1] ?? 0) * 1_024;
 }

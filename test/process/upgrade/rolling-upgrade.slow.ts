@@ -1,7 +1,9 @@
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { ClusterClient, ensureNodeCertificate } from '../../../src/index.js';
+import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
 import { Directors, SteadyWriter } from '../cli/directors.js';
 import type { Started } from '../cli/flotilla.js';
 import { buildEarlier } from './earlier-build.js';
@@ -44,9 +46,12 @@ describe('a rolling upgrade from an earlier build, back, and forward again', fun
     const client = await ClusterClient.connect({ directors: DIRECTORS.map((id) => cluster.address(id)), tls });
     const calls = new SteadyCaller(client);
 
-    for (const build of ['now', 'earlier', 'now'] as const) {
+    // There is no way back from a higher feature level, which the cluster takes when its last director knows it.
+    const protocol = await import(new URL('../metadata/index.js', pathToFileURL(earlier.main)).href);
+    const onTrial = protocol.COMMAND_LEVEL === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
+    for (const [step, build] of (['now', 'earlier', 'now'] as const).entries()) {
       sandbox.main = builds[build];
-      for (const id of DIRECTORS) {
+      for (const id of step < 2 ? onTrial : DIRECTORS) {
         expect((await cluster.running.get(id)?.signal('SIGTERM'))?.code).to.equal(0);
         await cluster.start(id, ...cluster.peers());
         await writer.writes(20);

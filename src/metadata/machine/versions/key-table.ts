@@ -1,3 +1,4 @@
+import { isSingleKey, type KeyRange } from '../../protocol/key-value.js';
 import { HashIndex } from './hash-index.js';
 import { hashOfName } from './key-hash.js';
 import { bytesAt, intsAt, NO_ROW, RowPages } from './row-pages.js';
@@ -118,9 +119,17 @@ export class KeyTable {
     this.rows.own(key).ints[intsAt(key) + OLDEST] = version;
   }
 
-  /** Names and numbers in key order, beginning with `from`. */
-  entries(from?: string): IterableIterator<[string, number]> {
-    return this.ordered.entries(from);
+  /** Names and numbers in key order. */
+  entries(): IterableIterator<[string, number]> {
+    return this.ordered.entries();
+  }
+
+  /** Calls `visit` for the numbers of a range in key order, while it returns true. */
+  visit(range: KeyRange, visit: (key: number) => boolean): void {
+    if (isSingleKey(range)) {
+      const key = this.find(range.from);
+      if (key !== NO_ROW) visit(key);
+    } else if (range.to === undefined || range.from < range.to) this.ordered.visit(range.from, range.to, visit);
   }
 
   /**

@@ -41,6 +41,13 @@ export class SortedMap<K, V> {
     return this.tree.entries(from);
   }
 
+  /** Calls `visit` for the values from `from` up to `to`, without that, while it returns true. Faster than `entries`. */
+  visit(from: K, to: K | undefined, visit: (value: V) => boolean): void {
+    const end = to ?? this.tree.maxKey();
+    if (end === undefined) return;
+    this.tree.forRange(from, end, to === undefined, (_key, value) => (visit(value) ? undefined : STOP));
+  }
+
   first(): Pair<K, V> | undefined {
     const key = this.tree.minKey();
     return key === undefined ? undefined : [key, this.tree.get(key) as V];
@@ -56,6 +63,8 @@ export class SortedMap<K, V> {
     return new SortedMap(compareNothing, this.tree.clone());
   }
 }
+
+const STOP = { break: true };
 
 type Tree<K, V> = InstanceType<typeof sortedBtree.default<K, V>>;
 

@@ -1,12 +1,13 @@
 import { assert, type ByteWriter, LIMITS } from '../../../base/index.js';
 import type { RangeOp } from '../../protocol/command.js';
-import { isSingleKey, type KeyRange, type KeyValue, NO_VALUE } from '../../protocol/key-value.js';
+import { type KeyRange, type KeyValue, NO_VALUE } from '../../protocol/key-value.js';
 import type { RangeReply } from '../../protocol/reply.js';
 import { ChangeLog } from './change-log.js';
 import type { EncodedPut } from './encoded-put.js';
 import { KeyTable } from './key-table.js';
 import { NO_ROW } from './row-pages.js';
 import { compareKeys } from './sorted-map.js';
+import { versionAt } from './version-at.js';
 import { VersionTable } from './version-table.js';
 
 /**
@@ -202,30 +203,41 @@ export class VersionStore {
 
   /** Reads a range, whose revision was checked. Beyond `countedMax` keys, a count replies with the last counted one. */
   range(op: RangeOp, countedMax = Number.POSITIVE_INFINITY): RangeReply {
-    const source = this.versionsIn(op.range, op.revision);
-    if (op.countOnly) return this.count(source, countedMax);
+    const { range, revision } = op;
     const items: KeyValue[] = [];
-    let bytes = 0;
-    for (const version of source) {
-      const name = this.nameOf(version);
-      const size = ITEM_BYTES + name.length * 3 + (op.keysOnly ? 0 : this.versions.sizeOf(version));
-      const isFull = items.length > 0 && bytes + size > LIMITS.kvReplyBytesMax;
-      if (isFull || (op.limit > 0 && items.length === op.limit)) {
-        const count = op.countsAll === true ? this.count(this.versionsIn(op.range, op.revision)).count : items.length;
-        return { type: 'range', items, count, more: true };
-      }
-      items.push(this.item(name, version, op.keysOnly ? NO_VALUE : undefined));
-      bytes += size;
+    if (op.countOnly) {
+      const { found, last } = this.count(range, countedMax, revision);
+      if (found === countedMax) items.push(this.item(this.nameOf(last), last, NO_VALUE));
+      return { type: 'range', items, count: found, more: found === countedMax };
     }
-    return { type: 'range', items, count: items.length, more: false };
+    let bytes = 0;
+    let more = false;
+    this.visit(range, revision, (version) => {
+      const name = this.nameOf(version);
+      bytes += ITEM_BYTES + name.length * 3 + (op.keysOnly ? 0 : this.versions.sizeOf(version));
+      more = items.length > 0 && (bytes > LIMITS.kvReplyBytesMax || items.length === op.limit);
+      if (!more) items.push(this.item(name, version, op.keysOnly ? NO_VALUE : undefined));
+      return !more;
+    });
+    const all = more && op.countsAll === true ? this.count(range, Number.POSITIVE_INFINITY, revision) : undefined;
+    return { type: 'range', items, count: all?.found ?? items.length, more };
+  }
+
+  /** Counts up to `max` keys of a range, and what is skipped on the way. `last` is the version of the last one found. */
+  count(range: KeyRange, max: number, revision: number): { found: number; skipped: number; last: number } {
+    let [found, last] = [0, NO_ROW];
+    const skipped = this.visit(range, revision, (version) => {
+      found += 1;
+      last = version;
+      return found < max;
+    });
+    return { found, skipped, last };
   }
 
   /** The keys of a range. Stops after `max + 1` of them, by which the caller sees that there are too many. */
   keyNames(range: KeyRange, max: number): string[] {
     const names: string[] = [];
-    for (const version of this.versionsIn(range, 0)) {
-      if (names.push(this.nameOf(version)) > max) break;
-    }
+    this.visit(range, 0, (version) => names.push(this.nameOf(version)) <= max);
     return names;
   }
 
@@ -333,45 +345,20 @@ export class VersionStore {
     this.versions.release(version);
   }
 
-  /** The values in a range as versions, in key order, as they were after a revision; 0 for the latest state. */
-  private *versionsIn(range: KeyRange, revision: number): Generator<number> {
-    if (isSingleKey(range)) {
-      const version = this.versionAt(this.keys.find(range.from), revision);
-      if (version !== NO_ROW) yield version;
-      return;
-    }
-    for (const [name, key] of this.keys.entries(range.from)) {
-      if (range.to !== undefined && name >= range.to) return;
-      const version = this.versionAt(key, revision);
-      if (version !== NO_ROW) yield version;
-    }
-  }
-
-  /** The version that a key had after a revision (0 for the latest state), if that is a value and still known. */
-  private versionAt(key: number, revision: number): number {
-    if (revision === 0 || key === NO_ROW) return this.liveOf(key);
-    const { versions } = this;
-    const [oldest, newest] = [this.keys.oldestOf(key), this.keys.newestOf(key)];
-    const [first, last] = [versions.modRevisionOf(oldest), versions.modRevisionOf(newest)];
-    if (first > revision) return NO_ROW;
-    // A key may have as many versions as the history has revisions: the search begins at the end that is likely nearer.
-    let version = newest;
-    if (revision < last && revision - first < last - revision) {
-      version = oldest;
-      for (let next = version; versions.modRevisionOf(next) <= revision; next = versions.newerThan(next))
-        version = next;
-    } else while (versions.modRevisionOf(version) > revision) version = versions.olderThan(version);
-    return versions.isLive(version) ? version : NO_ROW;
-  }
-
-  private count(versions: Iterable<number>, max = Number.POSITIVE_INFINITY): RangeReply {
-    let count = 0;
-    for (const last of versions) {
-      count += 1;
-      if (count === max)
-        return { type: 'range', items: [this.item(this.nameOf(last), last, NO_VALUE)], count, more: true };
-    }
-    return { type: 'range', items: [], count, more: false };
+  /**
+   * Calls `visit` for the values in a range while it returns true: in key order, as they were after a revision (0 for the latest
+   * state). Returns how many keys without a value and other versions were skipped.
+   */
+  private visit(range: KeyRange, revision: number, visit: (version: number) => boolean): number {
+    const { keys, versions } = this;
+    const search = { skipped: 0 };
+    keys.visit(range, (key) => {
+      const version = revision === 0 ? this.liveOf(key) : versionAt(keys, versions, key, revision, search);
+      if (version !== NO_ROW) return visit(version);
+      search.skipped += 1;
+      return true;
+    });
+    return search.skipped;
   }
 
   private item(key: string, version: number, value = this.versions.valueOf(version)): KeyValue {
@@ -389,3 +376,5 @@ export class VersionStore {
 
 /** Upper bound for the numbers and lengths of an encoded item. */
 const ITEM_BYTES = 48;
+/** No reply to a range has more items. */
+export const REPLY_ITEMS_MAX = Math.ceil(LIMITS.kvReplyBytesMax / ITEM_BYTES);

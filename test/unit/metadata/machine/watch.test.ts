@@ -14,6 +14,19 @@ function poll(watch: KvWatch, eventsMax = 1_000): string[] {
 }
 
 describe('metadata/machine: watches', () => {
+  it('that were idle during a compaction get the next change, and need not read those of other keys', () => {
+    for (const range of [singleKey('a'), prefixRange('a')]) {
+      const kv = new KvHarness();
+      const watch = kv.machine.watch({ range, fromRevision: 1 }, () => undefined);
+      expect(poll(watch)).to.deep.equal([]);
+      kv.apply(put('b', '1'), put('b', '2'), put('b', '3'), { type: 'compact', revision: 2 });
+      kv.apply(put('a', '1'), put('a', '2'));
+      const { backlog } = watch;
+      expect(poll(watch)).to.deep.equal(['4 put a=1', '5 put a=2']);
+      expect(backlog).to.equal(2);
+    }
+  });
+
   it('return the history from their revision on, then new changes, each once', () => {
     const kv = new KvHarness();
     kv.apply(put('a', '1'), put('b', '1'), put('a', '2'));

@@ -8,6 +8,18 @@ import { rangeRight, requiredRights } from '../../../../src/metadata/protocol/re
 import { del, put, range } from '../machine/kv-harness.js';
 
 describe('metadata/protocol: rights for commands', () => {
+  it('name the longest prefix that all keys of a range have', () => {
+    const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '\xff'), maxLength: 6 });
+    fc.assert(
+      fc.property(key, key, (from, to) => {
+        let prefix = from;
+        while (to > (prefixRange(prefix).to ?? to)) prefix = prefix.slice(0, -1);
+        expect(rangeRight('read', { from, to })).to.equal(`read:${textOfKey(prefix).replace(/\uFFFD+$/, '')}*`);
+      }),
+      { numRuns: 2_000 },
+    );
+  });
+
   it('name the keys that are read and written', () => {
     const cases: [KvCommand, string[]][] = [
       [put('a', ''), ['write:a']],

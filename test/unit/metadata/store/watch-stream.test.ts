@@ -4,33 +4,34 @@ import { WatchPulse } from '../../../../src/metadata/store/watch-pulse.js';
 import { watchStream } from '../../../../src/metadata/store/watch-stream.js';
 import { MetadataCluster } from '../../../support/metadata-cluster.js';
 
-describe('a watch that begins in the past', () => {
-  it('reads the history only when its client has taken what was sent before', async () => {
-    const cluster = new MetadataCluster({ directors: 1 });
-    const { store, metadata } = cluster.leader;
-    await cluster.run(metadata.put('a', '1'));
-    let giveRoom = (): void => undefined;
-    const stream = watchStream({
-      ...{ store, origin: 'user', user: 'historian', heartbeatMs: 1_000, sendsHeartbeats: false },
-      request: { range: prefixRange('a'), fromRevision: 1, withPrevious: false },
-      signal: new AbortController().signal,
-      pulse: new WatchPulse(cluster.clock, 500),
-      makeRoom: () =>
-        new Promise((resolve) => {
-          giveRoom = resolve;
-        }),
+describe('a watch reads many changes only when its client has taken what was sent before', () => {
+  for (const isPast of [true, false]) {
+    it(isPast ? 'from the history' : 'from one new revision', async () => {
+      const cluster = new MetadataCluster({ directors: 1 });
+      const { store, metadata } = cluster.leader;
+      const puts = Array.from({ length: 100 }, (_, at) => ({ put: `a${at}`, value: '' }));
+      if (isPast) await cluster.run(metadata.txn({ do: puts }));
+      const receiver = { user: 'historian', unsentBytes: 100_000_000 };
+      const stream = watchStream({
+        ...{ store, receiver, origin: 'user', user: 'historian', heartbeatMs: 1_000, sendsHeartbeats: false },
+        request: { range: prefixRange('a'), fromRevision: isPast ? 1 : undefined, withPrevious: false },
+        signal: new AbortController().signal,
+        pulse: new WatchPulse(cluster.clock, 500),
+      });
+      expect((await cluster.run(stream.next())).value).to.include({ type: 'started' });
+      let hasRead = false;
+      const next = stream.next().finally(() => {
+        hasRead = true;
+      });
+      if (!isPast) await cluster.run(metadata.txn({ do: puts }));
+      await cluster.clock.advance(100);
+      expect(hasRead).to.equal(false);
+      receiver.unsentBytes = 0;
+      expect((await cluster.run(next)).value)
+        .to.have.property('events')
+        .with.length(100);
+      await stream.return();
+      await cluster.close();
     });
-    expect((await stream.next()).value).to.include({ type: 'started' });
-    let hasRead = false;
-    const next = stream.next().finally(() => {
-      hasRead = true;
-    });
-    await cluster.clock.advance(100);
-    expect(hasRead).to.equal(false);
-    giveRoom();
-    const { value } = await cluster.run(next);
-    expect(value).to.have.property('type', 'events');
-    await stream.return();
-    await cluster.close();
-  });
+  }
 });

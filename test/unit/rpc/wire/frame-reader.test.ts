@@ -75,7 +75,8 @@ describe('FrameReader', () => {
     const reader = new FrameReader(source, sink, LENGTH_MAX);
     const counts: number[] = [];
     while (reader.push(rest, true) === 'later') counts.push(got.length);
-    expect(counts).to.deep.equal([4, 5]);
+    // Once a turn was used up, short frames may be slow too.
+    expect(counts).to.deep.equal([4, 5, 6, 7]);
     expect(got).to.deep.equal([...sample, packed, packed, ...sample].map(({ callId }) => callId));
   });
 

@@ -1,0 +1,61 @@
+import { LIMITS } from '../../base/index.js';
+import type { RangeOp, TxnOp } from '../protocol/command.js';
+import { isSingleKey, type KeyRange, withoutReserved } from '../protocol/key-value.js';
+import { Refusal } from '../protocol/refusal.js';
+import { REPLY_ITEMS_MAX, type VersionStore } from './versions/version-store.js';
+
+/**
+ * Limits the time that the ranges of one command of a user take, before it changes anything. A range skips deleted keys until their
+ * history is compacted, and a transaction of some kilobytes can have the same range a thousand times.
+ *
+ * What is skipped in the two ranges that skip most is free, so that a lock or a queue still works when many of its keys were deleted.
+ * All members have the same history, so they refuse the same commands.
+ */
+export class VisitBudget {
+  private readonly store: Pick<VersionStore, 'count'>;
+  private visited = 0;
+  private mostSkipped = 0;
+  private secondMostSkipped = 0;
+
+  constructor(store: Pick<VersionStore, 'count'>) {
+    this.store = store;
+  }
+
+  /** Pays for the way to the first `keysMax` keys of a range, and returns how many there are. @throws Refusal `KV_TOO_LARGE` */
+  spend(range: KeyRange, keysMax: number, revision = 0): number {
+    const { found, skipped } = this.store.count(withoutReserved(range), keysMax, revision);
+    this.visited += found + skipped;
+    this.secondMostSkipped = Math.max(this.secondMostSkipped, Math.min(this.mostSkipped, skipped));
+    this.mostSkipped = Math.max(this.mostSkipped, skipped);
+    if (this.visited - this.mostSkipped - this.secondMostSkipped <= LIMITS.kvVisitedKeysMax) return found;
+    const what = `more than ${LIMITS.kvVisitedKeysMax} keys, deleted keys and old versions`;
+    throw new Refusal(
+      'KV_TOO_LARGE',
+      `the ranges of the command visit ${what}; do it in parts, or compact the history`,
+    );
+  }
+
+  /** Pays for operations that are executed in this order. @throws Refusal `KV_TOO_LARGE` */
+  spendOn(ops: readonly TxnOp[]): void {
+    const deletes: { readonly range: KeyRange; readonly keys: number }[] = [];
+    for (const op of ops) {
+      if (op.type === 'put') continue;
+      const { range } = op;
+      if (op.type === 'delete') deletes.push({ range, keys: this.spend(range, LIMITS.kvDeletedKeysMax + 1) });
+      else if (op.revision !== 0 || !isSingleKey(range)) {
+        // The read goes on past the keys that are deleted before it.
+        const gone = deletes.reduce((sum, other) => sum + (overlap(other.range, range) ? other.keys : 0), 0);
+        this.spend(range, keysWanted(op) + gone + 1, op.revision);
+      }
+    }
+  }
+}
+
+function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {
+  if (countOnly || countsAll === true) return LIMITS.kvVisitedKeysMax;
+  return limit === 0 ? REPLY_ITEMS_MAX : Math.min(limit, REPLY_ITEMS_MAX);
+}
+
+function overlap(a: KeyRange, b: KeyRange): boolean {
+  return (a.to === undefined || b.from < a.to) && (b.to === undefined || a.from < b.to);
+}
