@@ -1,3 +1,4 @@
+import { LIMITS } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import { Child } from '../harness/child.js';
@@ -5,6 +6,7 @@ import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { Isolation } from '../systems/flotilla/endpoint.js';
+import { useDatagrams } from '../systems/flotilla/transport.js';
 import type { IsolationJob } from '../systems/isolation/client-process.js';
 import { type DirectorJob, measureDirectors } from '../systems/isolation/mixed-directors.js';
 import { ISOLATION_SYSTEMS } from '../systems/isolation/registry.js';
@@ -15,6 +17,10 @@ const CASES: Readonly<Record<string, IsolationJob['transfer']>> = {
   upload: 'upload',
   download: 'download',
 };
+
+/** The same over {@link LOSSY_PATH}. Only systems with QUIC take part, because a proxy cannot lose segments of TCP. */
+const LOSSY_CASES: typeof CASES = { 'lossy-alone': 'none', 'lossy-upload': 'upload' };
+const LOSSY_PATH = { delayMs: 10, lossRate: 0.01, hasExactDelays: false };
 
 const DIRECTOR_CASES: Readonly<Record<string, Pick<DirectorJob, 'transfer' | 'snapshotBytes'>>> = {
   directors: { transfer: 'none', snapshotBytes: 0 },
@@ -31,7 +37,7 @@ const DIRECTOR_SYSTEMS: Readonly<Record<string, Isolation>> = {
 
 /** Measures how small calls fare beside a transfer between the same two processes, and how fast the transfer is. */
 export const isolationSuite: Suite = {
-  cases: [...Object.keys(CASES), ...Object.keys(DIRECTOR_CASES)],
+  cases: [CASES, LOSSY_CASES, DIRECTOR_CASES].flatMap(Object.keys),
   systems: Object.keys(ISOLATION_SYSTEMS),
   plotted: ['dataP99Ms', 'controlP99Ms', 'bulkMBs'],
   goals: [
@@ -51,17 +57,18 @@ export const isolationSuite: Suite = {
   describe: ({ rounds, seconds, warmupSeconds }) =>
     `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds; small calls of ` +
     '64 bytes one after the other, beside a transfer in messages of 256 KiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
-    'writes (data) of a director, beside log entries of 1 MB of another group, or while a new director gets a snapshot',
+    'writes (data) of a director, beside log entries of 1 MB of another group, or while a new director gets a snapshot. ' +
+    'lossy: 20 ms round trip, 1 % loss in each direction, datagrams of 1350 bytes unless --datagram is given',
   run: runIsolation,
 };
 
 async function runIsolation(options: BenchOptions, progress: Progress): Promise<Row[]> {
   const names = selected(isolationSuite.cases, options.cases);
-  const clientCases = names.filter((name) => Object.hasOwn(CASES, name));
-  const directorCases = names.filter((name) => Object.hasOwn(DIRECTOR_CASES, name));
+  const among = (cases: object): string[] => names.filter((name) => Object.hasOwn(cases, name));
   return [
-    ...(clientCases.length === 0 ? [] : await runClients(clientCases, options, progress)),
-    ...(await runDirectors(directorCases, options, progress)),
+    ...(await runClients(among(CASES), false, options, progress)),
+    ...(await runClients(among(LOSSY_CASES), true, options, progress)),
+    ...(await runDirectors(among(DIRECTOR_CASES), options, progress)),
   ];
 }
 
@@ -90,26 +97,36 @@ async function runDirectors(names: readonly string[], options: BenchOptions, pro
   return rows;
 }
 
-async function runClients(names: readonly string[], options: BenchOptions, progress: Progress): Promise<Row[]> {
+async function runClients(
+  names: readonly string[],
+  isLossy: boolean,
+  options: BenchOptions,
+  progress: Progress,
+): Promise<Row[]> {
+  if (names.length === 0) return [];
   const certificates = new BenchCertificates();
   const serverTls = await certificates.issue('worker', 'bench-server');
   const clientTls = await certificates.issue('client', 'bench-client');
   const pairs: { readonly system: string; readonly server: Child; readonly client: Child }[] = [];
   const rows: Row[] = [];
+  const proxy = isLossy ? new Child('UDP proxy', '../systems/proxy-process.js', import.meta.url) : undefined;
   try {
+    if (isLossy) useDatagrams(options.datagramBytes ?? LIMITS.datagramBytesWan);
     for (const system of selected(isolationSuite.systems, options.systems)) {
       const { server: serverName = '', isolation = 'sockets' } = ISOLATION_SYSTEMS[system] ?? {};
+      if (isLossy && serverName !== 'flotilla') continue;
       const serverArguments = [serverName, isolation];
       const server = new Child(`${system} server`, '../systems/server-process.js', import.meta.url, serverArguments);
       const client = new Child(`${system} client`, '../systems/isolation/client-process.js', import.meta.url, [system]);
       pairs.push({ system, server, client });
-      const { port } = await server.request<BenchServer>('start', serverTls);
+      const ports = await server.request<BenchServer>('start', serverTls);
+      const port = proxy === undefined ? ports.port : await putBehind(proxy, server, ports);
       await client.request('connect', { port, tls: clientTls });
     }
     for (const name of names) {
       const rounds = new Map<string, Figure[][]>(pairs.map(({ system }) => [system, []]));
       const job: IsolationJob = {
-        transfer: CASES[name] ?? 'none',
+        transfer: CASES[name] ?? LOSSY_CASES[name] ?? 'none',
         warmupMs: options.warmupSeconds * 1_000,
         measureMs: options.seconds * 1_000,
       };
@@ -124,6 +141,15 @@ async function runClients(names: readonly string[], options: BenchOptions, progr
     }
   } finally {
     await Promise.all(pairs.flatMap(({ server, client }) => [server.stop(), client.stop()]));
+    await proxy?.stop();
+    useDatagrams(options.datagramBytes);
   }
   return rows;
+}
+
+/** Leads both ports of a server through the proxy. Returns the port for clients. */
+async function putBehind(proxy: Child, server: Child, { port, bulkPort }: BenchServer): Promise<number> {
+  const through = (target: number) => proxy.request<number>('start', { ...LOSSY_PATH, port: target });
+  if (bulkPort !== undefined) await server.request('nameBulkPort', await through(bulkPort));
+  return await through(port);
 }

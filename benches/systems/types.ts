@@ -11,6 +11,8 @@ export const BENCH_SERVER_NAME = 'worker.flotilla.internal';
 /** A server under test. It echoes payloads, and streams messages until the client closes the stream. */
 export interface BenchServer {
   readonly port: number;
+  /** The port that the server names for transfers, if it has one. Set it to that of a proxy before a client connects. */
+  bulkPort?: number | undefined;
 }
 
 /** A connected client under test. */

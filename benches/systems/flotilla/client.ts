@@ -14,15 +14,7 @@ export async function connect(
   tls: TlsMaterial,
   isolation: Isolation = 'sockets',
 ): Promise<TransferClient> {
-  const channel = new RpcChannel({
-    ...PARTS,
-    endpoint: await benchEndpoint(tls),
-    bulkEndpoint: await benchBulkEndpoint(tls, isolation),
-    identity: CLIENT_IDENTITY,
-    target: { address: { host: '127.0.0.1', port }, role: 'worker' },
-  });
-  await channel.ready(10_000);
-  const client = serviceClient(Echo, channel);
+  const client = await echoClient(port, tls, isolation);
   return {
     echo: (payload, urgent) => (urgent === true ? client.echo(payload, { priority: 'control' }) : client.echo(payload)),
     openStream: (messageBytes, onMessage) =>
@@ -42,6 +34,19 @@ export async function connect(
       };
     },
   };
+}
+
+/** The typed client of a channel that is connected. */
+export async function echoClient(port: number, tls: TlsMaterial, isolation: Isolation) {
+  const channel = new RpcChannel({
+    ...PARTS,
+    endpoint: await benchEndpoint(tls),
+    bulkEndpoint: await benchBulkEndpoint(tls, isolation),
+    identity: CLIENT_IDENTITY,
+    target: { address: { host: '127.0.0.1', port }, role: 'worker' },
+  });
+  await channel.ready(10_000);
+  return serviceClient(Echo, channel);
 }
 
 function listen(messages: AsyncIterable<Uint8Array>, onMessage: (message: Uint8Array) => void): MessageStream {

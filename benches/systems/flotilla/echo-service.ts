@@ -1,4 +1,4 @@
-import { clientStream, defineService, type Handlers, serverStream, unary } from '../../../src/rpc/index.js';
+import { bidiStream, clientStream, defineService, type Handlers, serverStream, unary } from '../../../src/rpc/index.js';
 import { makeStreamMessage } from '../stream-message.js';
 
 export const Echo = defineService('bench', {
@@ -6,12 +6,17 @@ export const Echo = defineService('bench', {
   stream: serverStream<{ messageBytes: number }, Uint8Array>(),
   /** Returns the number of messages. */
   sink: clientStream<Uint8Array, number>(),
+  /** Answers each message with as many bytes as its first four say. */
+  mixed: bidiStream<Buffer, Buffer>(),
 });
 
 export const echoHandlers: Handlers<typeof Echo.methods> = {
   echo: (payload) => payload,
   stream: function* ({ messageBytes }) {
     for (;;) yield makeStreamMessage(messageBytes);
+  },
+  mixed: async function* (messages) {
+    for await (const message of messages) yield makeStreamMessage(message.readUInt32LE(0));
   },
   sink: async (messages) => {
     let count = 0;

@@ -9,8 +9,9 @@ export async function start(tls: TlsMaterial, isolation: Isolation = 'sockets'):
   const services = [implement(Echo, echoHandlers)];
   const endpoint = await benchEndpoint(tls);
   const bulk = await benchBulkEndpoint(tls, isolation);
-  const bulkPort = () => bulk?.address.port;
+  const ports = { port: endpoint.address.port, bulkPort: bulk?.address.port };
+  const bulkPort = () => ports.bulkPort;
   const server = new RpcServer({ ...PARTS, identity: SERVER_IDENTITY, services, bulkPort });
   for (const socket of [endpoint, bulk]) socket?.listen((connection) => server.accept(connection));
-  return { port: endpoint.address.port };
+  return ports;
 }

@@ -53,7 +53,7 @@ async function measure({ small, transfer, hasPriority }: MixedClients, job: Isol
   if (stream === undefined) return figures;
   const megabytes = moved / 1e6;
   figures.push({ metric: 'bulkMBs', value: megabytes / (elapsedMs / 1_000), unit: 'MB/s' });
-  figures.push({ metric: 'clientCpuMsPerMB', value: spentUs / 1_000 / megabytes, unit: 'ms' });
+  if (moved > 0) figures.push({ metric: 'clientCpuMsPerMB', value: spentUs / 1_000 / megabytes, unit: 'ms' });
   return figures;
 }
 

@@ -36,6 +36,11 @@ export const ISOLATION_SYSTEMS: Readonly<Record<string, IsolationSystem>> = {
     connect: async (port, tls) =>
       same(await (await import('../flotilla/client.js')).connect(port, tls, 'threads'), true),
   },
+  /** Small calls and the transfer on one QUIC stream, on which each message waits for those before it. */
+  'single-stream': {
+    server: 'flotilla',
+    connect: async (port, tls) => same(await (await import('./single-stream.js')).connect(port, tls), false),
+  },
   /** node:http2 with a connection of its own for transfers. */
   http2: {
     server: 'http2',

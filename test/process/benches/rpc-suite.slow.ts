@@ -25,10 +25,20 @@ describe('npm run bench -- rpc', () => {
   });
 
   it('isolation measures small calls beside transfers, and draws them', async () => {
-    const { rows } = await smokeRows('isolation', '--datagram', '1350', '--system', 'flotilla,http2');
+    const { rows } = await smokeRows(
+      'isolation',
+      '--datagram',
+      '1350',
+      '--system',
+      'flotilla,single-stream,http2',
+      '--case',
+      'upload,download,lossy-upload',
+    );
     const metrics = (name: string, system: string) =>
       rows.filter((row) => row.case === name && row.system === system).map((row) => row.metric);
     expect(metrics('upload', 'flotilla')).to.include.members(['dataP99Ms', 'controlP99Ms', 'bulkMBs']);
+    expect(metrics('download', 'single-stream')).to.include.members(['dataP99Ms', 'bulkMBs']);
+    expect(metrics('lossy-upload', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
     expect(metrics('download', 'http2')).to.include.members(['dataP99Ms', 'bulkMBs']);
   });
 
