@@ -34,7 +34,7 @@ export const AccessService = defineService('flotilla.access', {
   rules: unary<Record<string, never>, Pick<AccessState, 'rules'>>({ idempotent: true }),
   /** Replaces the rule for `who`. Without `rights` the installed one applies again, or a more general one. */
   setRule: unary<{ readonly who: string; readonly rights?: readonly string[] | undefined }, Record<string, never>>({
-    input: v.object({ who: v.string(), rights: v.optional(v.array(v.string())) }),
+    input: v.config(v.object({ who: v.string(), rights: v.optional(v.array(v.string())) }), { abortEarly: true }),
   }),
   denied: unary<Record<string, never>, { readonly certificates: readonly DeniedCertificate[] }>({ idempotent: true }),
   deny: unary<DeniedCertificate, Record<string, never>>({ input: deniedSchema }),
@@ -53,7 +53,7 @@ export const ACCESS_HEARTBEAT_MS = 1_000;
 /** Returns the state in a message of `watch`, if it has one. @throws RpcError `PEER_VIOLATION` */
 export function decodeAccessState(message: unknown): AccessState | undefined {
   if (isRecord(message) && message.rules === undefined) return undefined;
-  const result = v.safeParse(stateSchema, message);
+  const result = v.safeParse(stateSchema, message, { abortEarly: true });
   if (result.success) return result.output;
   throw RpcError.of('PEER_VIOLATION', `the director sent malformed access rules: ${result.issues[0].message}`);
 }

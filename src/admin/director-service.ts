@@ -19,7 +19,7 @@ const introductionSchema = v.object({
   /** Random id of its data directory. */
   dataId: dataIdSchema,
   /** The ids of all directors of the new cluster, sorted. */
-  peers: v.pipe(v.array(nodeIdSchema), v.minLength(1), v.maxLength(PEERS_MAX)),
+  peers: v.config(v.pipe(v.array(nodeIdSchema), v.minLength(1), v.maxLength(PEERS_MAX)), { abortEarly: true }),
   /** Checksum of the backup that the cluster begins with; empty for none. */
   initial: v.pipe(v.string(), v.maxLength(64)),
 });
@@ -100,7 +100,11 @@ export const DirectorService = defineService('flotilla.director', {
   tuning: unary<Record<string, never>, { readonly changes: Readonly<Record<string, unknown>> }>({ idempotent: true }),
   /** Changes options of all directors at run time. `null` resets one. */
   tune: unary<{ readonly changes: Readonly<Record<string, unknown>> }, Record<string, never>>({
-    input: v.object({ changes: v.record(v.string(), v.union([v.number(), v.string(), v.boolean(), v.null()])) }),
+    input: v.object({
+      changes: v.config(v.record(v.string(), v.union([v.number(), v.string(), v.boolean(), v.null()])), {
+        abortEarly: true,
+      }),
+    }),
   }),
   /** Which members the director reaches in each traffic class. */
   reach: unary<Record<string, never>, { readonly reaches: readonly Reach[] }>({ idempotent: true }),
@@ -126,7 +130,7 @@ export function decodeMembershipReply(reply: unknown): MembershipReply {
 }
 
 function decode<S extends v.GenericSchema>(schema: S, message: unknown, what: string): v.InferOutput<S> {
-  const result = v.safeParse(schema, message);
+  const result = v.safeParse(schema, message, { abortEarly: true });
   if (result.success) return result.output;
   throw RpcError.of('PEER_VIOLATION', `the director sent a malformed ${what}: ${result.issues[0].message}`);
 }

@@ -76,6 +76,8 @@ export const LIMITS = {
   sharedCertificateWorkersMax: 5_000,
   /** Most methods and tags that they have in all. */
   sharedCertificateMethodsMax: 100_000,
+  /** Most bytes that their records have in all. */
+  sharedCertificateBytesMax: 16 * MiB,
   /** Longest key of the metadata store in bytes. */
   kvKeyBytesMax: 4 * KiB,
   /** Longest value of the metadata store. */

@@ -70,7 +70,7 @@ export type NodePath = NodeActivity['paths'][number];
 
 /** Checks the activity that a node sent. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeActivity(reply: unknown): NodeActivity {
-  const result = v.safeParse(activitySchema, reply);
+  const result = v.safeParse(activitySchema, reply, { abortEarly: true });
   if (result.success) return result.output;
   throw RpcError.of('PEER_VIOLATION', `the node sent a malformed activity: ${result.issues[0].message}`);
 }

@@ -4,7 +4,8 @@ import type { WorkerRecord } from './worker-record.js';
 
 /**
  * The messages of `flotilla.registry`. What peers send is decoded here, once. The limits keep a single worker from
- * filling the memory of every client.
+ * filling the memory of every client. Checks of lists end at the first mistake: a compressed message of 500 bytes can have half a
+ * million of them, whose descriptions take seconds.
  */
 const nodeIdSchema = v.pipe(
   v.string(),
@@ -52,7 +53,9 @@ const renewalEntries = {
 };
 
 /** A worker describes itself. */
-export const registerRequestSchema = v.object({ ...registrationEntries, ...renewalEntries });
+export const registerRequestSchema = v.config(v.object({ ...registrationEntries, ...renewalEntries }), {
+  abortEarly: true,
+});
 export const renewRequestSchema = v.object({
   ...keyEntries,
   ...renewalEntries,
@@ -63,7 +66,7 @@ export const setStateRequestSchema = v.object({ ...keyEntries, state: stateSchem
 export const workerKeySchema = v.object(keyEntries);
 
 /** What a client has seen fail since its last report. */
-export const clientReportSchema = v.object({
+const reportEntries = {
   /** Methods that no worker serves, with the number of calls. */
   missing: v.pipe(
     v.array(v.object({ method: v.pipe(v.string(), v.minLength(1), v.maxLength(255)), calls: countSchema })),
@@ -72,7 +75,8 @@ export const clientReportSchema = v.object({
   ),
   /** Workers that get no calls from this client for a while. */
   ejected: v.pipe(v.array(nodeIdSchema), v.maxLength(64), v.readonly()),
-});
+};
+export const clientReportSchema = v.config(v.object(reportEntries), { abortEarly: true });
 
 /** The position to continue from. If it is missing or too old, the watch begins with a snapshot. */
 export const watchRequestSchema = v.object({
@@ -175,7 +179,7 @@ export function decodeLeaseReply(message: unknown): LeaseReply {
 }
 
 function decode<S extends v.GenericSchema>(schema: S, message: unknown, what: string): v.InferOutput<S> {
-  const result = v.safeParse(schema, message);
+  const result = v.safeParse(schema, message, { abortEarly: true });
   if (result.success) return result.output;
   const [issue] = result.issues;
   throw RpcError.of('PEER_VIOLATION', `the director sent a malformed ${what}: ${issue.message}`);

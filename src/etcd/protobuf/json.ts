@@ -55,7 +55,7 @@ function messageOf(layout: Layout, json: unknown, depth: number): Record<string,
   const message: Record<string, unknown> = { ...layout.defaults };
   for (const name of layout.lists) message[name] = [];
   for (const [name, value] of Object.entries(json)) {
-    const field = layout.fields.find((one) => one.name === name || camelCase(one.name) === name);
+    const field = layout.byJsonName.get(name);
     // etcd ignores fields that it does not know.
     if (field === undefined || value === null) continue;
     if (!field.isRepeated) message[field.name] = decoded(field, value, depth);
@@ -93,10 +93,6 @@ function decoded(field: NamedField, value: unknown, depth: number): unknown {
 /** Whether the text is base64 with the usual or the URL alphabet, with or without padding. */
 function isBase64(text: string): boolean {
   return /^[\w+/-]*={0,2}$/.test(text) && text.replace(/=+$/, '').length % 4 !== 1;
-}
-
-function camelCase(name: string): string {
-  return name.replace(/_([a-zA-Z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
 const DEPTH_MAX = 64;

@@ -5,6 +5,8 @@ export interface Layout {
   readonly fields: readonly NamedField[];
   /** The fields by their number. */
   readonly byNumber: readonly (NamedField | undefined)[];
+  /** The fields by their name, and by that name in camel case. JSON may have either. */
+  readonly byJsonName: ReadonlyMap<string, NamedField>;
   /** Values of all fields of a message that has none of them. Lists are added to each message. */
   readonly defaults: Readonly<Record<string, unknown>>;
   readonly lists: readonly string[];
@@ -35,6 +37,7 @@ export function layoutOf(schema: Schema): Layout {
   const layout: Layout = {
     fields,
     byNumber,
+    byJsonName: new Map(fields.flatMap((field) => [camelCase(field.name), field.name].map((name) => [name, field]))),
     defaults: Object.fromEntries(single.map(({ name, kind }) => [name, DEFAULTS[kind]])),
     lists: fields.filter(({ isRepeated }) => isRepeated).map(({ name }) => name),
   };
@@ -50,6 +53,10 @@ function namedField(name: string, { number, kind, isRepeated, of }: Field): Name
     names: kind === 'enumeration' ? (of as readonly string[]) : [],
     layout: () => layoutOf((of as () => Schema)()),
   };
+}
+
+function camelCase(name: string): string {
+  return name.replace(/_([a-zA-Z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
 const layouts = new WeakMap<Schema, Layout>();

@@ -27,7 +27,7 @@ import { holds } from './comparison.js';
 import type { Lease } from './lease-table.js';
 import type { KvState } from './state.js';
 import { checkRevision } from './versions/check-revision.js';
-import { VisitBudget } from './visit-budget.js';
+import { BUDGET_LEVEL, VisitBudget } from './visit-budget.js';
 
 /**
  * Executes a checked command and leaves it to the caller to commit the revision. All or nothing: everything that can be
@@ -287,9 +287,6 @@ function bytesOf(reply: TxnOpReply): number {
   const items = reply.type === 'range' ? reply.items : reply.previous;
   return items.reduce((sum, item) => sum + item.value.length + item.key.length * 3, 0);
 }
-
-/** Before this feature level, some directors would execute what the others refuse as too costly. */
-const BUDGET_LEVEL = 4;
 
 /** Changes whose memory a `compact` command reclaims at once. That takes about ten milliseconds. */
 const RECLAIMED_PER_COMPACTION = 2_000;

@@ -59,3 +59,6 @@ function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {
 function overlap(a: KeyRange, b: KeyRange): boolean {
   return (a.to === undefined || b.from < a.to) && (b.to === undefined || a.from < b.to);
 }
+
+/** Before this feature level, some directors would execute what the others refuse as too costly. */
+export const BUDGET_LEVEL = 4;

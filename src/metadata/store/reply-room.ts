@@ -25,6 +25,8 @@ export class ReplyRoom {
   private readonly kept = new Quota(KEPT_BYTES_MAX);
   /** The first user is next. */
   private readonly queues = new Map<string, FixedQueue<Waiting>>();
+  /** Requests whose connection has not taken its replies. They wait apart, because others may have the same certificate. */
+  private stalled: Waiting[] = [];
   private isScheduled = false;
 
   constructor(clock: Clock) {
@@ -52,9 +54,7 @@ export class ReplyRoom {
     }
     const endMs = this.clock.nowMs() + timeoutMs;
     return new Promise<() => void>((resolve, reject) => {
-      const queue = this.queues.get(user) ?? new FixedQueue<Waiting>();
-      this.queues.set(user, queue);
-      queue.push({ reader, endMs, resolve, reject, requestBytes, bytes });
+      this.enqueue({ reader, endMs, resolve, reject, requestBytes, bytes });
       this.serve();
     });
   }
@@ -87,6 +87,13 @@ export class ReplyRoom {
     return undefined;
   }
 
+  private enqueue(waiting: Waiting): void {
+    const { user } = waiting.reader;
+    const queue = this.queues.get(user) ?? new FixedQueue<Waiting>();
+    this.queues.set(user, queue);
+    queue.push(waiting);
+  }
+
   /** Lets in as many as there is room for. Users whose turn it was are behind the others. */
   private serve(): void {
     for (const [user, queue] of [...this.queues]) {
@@ -96,24 +103,35 @@ export class ReplyRoom {
         served += 1;
       }
       // Who has nothing yet must not wait for ever behind those who need less room.
-      if (queue.length > 0 && this.made.of(user) === 0 && ReplyRoom.isTaken((queue.peek() as Waiting).reader)) break;
+      if (queue.length > 0 && this.made.of(user) === 0) break;
       if (served > 0 || queue.length === 0) this.queues.delete(user);
       if (served > 0 && queue.length > 0) this.queues.set(user, queue);
     }
-    if (this.queues.size === 0 || this.isScheduled) return;
+    if (this.queues.size + this.stalled.length === 0 || this.isScheduled) return;
     this.isScheduled = true;
     // Nobody says when a client has taken its replies.
     this.clock.setTimer(LOOK_MS, () => {
       this.isScheduled = false;
+      const { stalled } = this;
+      const nowMs = this.clock.nowMs();
+      this.stalled = [];
+      for (const waiting of stalled) {
+        if (nowMs >= waiting.endMs || ReplyRoom.isTaken(waiting.reader)) this.enqueue(waiting);
+        else this.stalled.push(waiting);
+      }
       this.serve();
     });
   }
 
-  /** Returns whether the request no longer waits, because there is room for its reply or its time is over. */
-  private admit({ reader, bytes, requestBytes, endMs, resolve, reject }: Waiting): boolean {
+  /** Returns whether the request leaves its queue: there is room for its reply, its time is over, or its connection is stalled. */
+  private admit(waiting: Waiting): boolean {
+    const { reader, bytes, requestBytes, endMs, resolve, reject } = waiting;
     const { user } = reader;
     if (this.clock.nowMs() >= endMs) reject(RpcError.of('DEADLINE', 'other long replies took too long'));
-    else {
+    else if (!ReplyRoom.isTaken(reader)) {
+      this.stalled.push(waiting);
+      return true;
+    } else {
       const leave = this.take(reader, bytes);
       if (leave === undefined) return false;
       resolve(leave);

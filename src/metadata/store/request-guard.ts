@@ -96,7 +96,12 @@ export class RequestGuard {
   ): Pick<AdmittedRequest, 'replyBytes' | 'check'> {
     this.checkLevel(command);
     // Most commands are puts without a lease, by users who may write everything.
-    const isPlain = command.type === 'put' && command.lease === 0 && !command.returnPrevious && user.may('write:*');
+    const isPlain =
+      command.type === 'put' &&
+      command.lease === 0 &&
+      !command.returnPrevious &&
+      command.keepsValue !== true &&
+      user.may('write:*');
     if (!isPlain) {
       const owner = this.ownerOf(user);
       for (const lease of leasesOf(command)) checkLease(lease, owner);

@@ -1,5 +1,6 @@
 import { certifies, LIMITS, type PeerIdentity, RpcError } from '../../base/index.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
+import { recordBytes } from './record-bytes.js';
 
 type Described = Pick<WorkerRegistration, 'id' | 'methods' | 'tags'>;
 
@@ -23,8 +24,9 @@ export function checkShare(
     0,
   );
   const { sharedCertificateWorkersMax: workersMax, sharedCertificateMethodsMax: methodsMax } = LIMITS;
-  if (others.length < workersMax && size <= methodsMax) return;
-  const message = `the certificate of ${peer.id} is good for ${workersMax} workers, with ${methodsMax} methods and tags in all`;
+  const bytes = others.reduce((sum, other) => sum + recordBytes(other), recordBytes(worker));
+  if (others.length < workersMax && size <= methodsMax && bytes <= LIMITS.sharedCertificateBytesMax) return;
+  const message = `the certificate of ${peer.id} is good for ${workersMax} workers, with ${methodsMax} methods and tags of ${LIMITS.sharedCertificateBytesMax} bytes in all`;
   throw RpcError.of('OVERLOADED', message);
 }
 

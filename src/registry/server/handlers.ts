@@ -18,14 +18,15 @@ import type {
 } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerTicketKeys } from '../ticket-key.js';
-import type { WorkerKey, WorkerRecord, WorkerRegistration } from '../worker-record.js';
+import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import { checkShare } from './certificate-share.js';
 import type { ClientReports } from './client-reports.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
 import { leaseFor } from './lease-length.js';
+import { recordBytes } from './record-bytes.js';
 import type { RegistryStore } from './registry-store.js';
-import { checkContact, directorsField, watchRegistry } from './watch-stream.js';
+import { changeBytes, checkContact, directorsField, watchRegistry } from './watch-stream.js';
 import type { WorkerCertificates } from './worker-certificates.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
@@ -118,9 +119,11 @@ async function* watch(
   const reportMs = context.heartbeat(heartbeatMs) ? Math.max(heartbeatMs, REPORT_MS) : heartbeatMs;
   const options = { store, clock, heartbeatMs, reportMs, settledInMs, watchers, directors, contact, liveness };
   const { signal, unlink } = linkSignals(context.signal, ending);
+  const take = (ms: number) => deps.turns?.take(context.peer.fingerprint, ms);
   try {
-    for await (const message of watchRegistry({ ...options, request, signal })) {
-      if (message.type === 'snapshot') await deps.turns?.take(context.peer.fingerprint, costMsOf(message.workers));
+    for await (const message of watchRegistry({ ...options, request, signal, takeTurn: () => take(HISTORY_MS) })) {
+      const bytes = bytesOf(message);
+      if (message.type === 'snapshot' || bytes > SHORT_BYTES) await take(bytes / BYTES_PER_MS);
       yield message;
     }
   } finally {
@@ -128,9 +131,10 @@ async function* watch(
   }
 }
 
-/** About how long it takes to encode these workers for a client. */
-function costMsOf(workers: readonly WorkerRecord[]): number {
-  return workers.reduce((sum, { methods }) => sum + 0.002 + methods.length * 0.000_5, 0);
+/** About how long the records in a message are. */
+function bytesOf(message: WatchMessage): number {
+  if (message.type === 'snapshot') return message.workers.reduce((sum, worker) => sum + recordBytes(worker), 0);
+  return message.type === 'changes' ? message.changes.reduce((sum, change) => sum + changeBytes(change), 0) : 0;
 }
 
 /** Only a worker may register, and only itself: its certificate has to be good for the id of the record. */
@@ -184,3 +188,8 @@ function leaseReply(
 /** A client that comes back needs no snapshot if the history reaches back to the last revision that it was told. */
 const REPORT_MS = 30_000;
 const WILDCARDS = new Set(['0.0.0.0', '::']);
+/** About how fast records are encoded for a client. Short changes are sent without waiting for a turn. */
+const BYTES_PER_MS = 128 * 1024;
+const SHORT_BYTES = 16 * 1024;
+/** What a turn for reading the history counts. */
+const HISTORY_MS = 1;

@@ -50,14 +50,21 @@ export class RegisteredWorkers {
     return this.listeners.add(listener);
   }
 
-  /** The changes after a revision. If the history does not reach back that far, the revision after which it begins. */
+  /**
+   * The changes after a revision. If the history does not reach back that far, the revision after which it begins. If it would
+   * take long to read, the present revision.
+   */
   history(afterRevision: number): readonly RegistryChange[] | number {
     const watch = this.metadata.watch(optionsFrom(afterRevision + 1), () => undefined);
     try {
       const changes: RegistryChange[] = [];
-      for (;;) {
+      if (watch.backlog > HISTORY_CHANGES_MAX) return this.revision;
+      for (let bytes = 0; ; ) {
         const answer = watch.poll(EVENTS_PER_POLL);
         if (answer.type === 'compacted') return answer.oldestRevision - 1;
+        for (const { item, previous } of answer.events)
+          bytes += (item?.value.length ?? 0) + (previous?.value.length ?? 0);
+        if (bytes > HISTORY_BYTES_MAX) return this.revision;
         for (const { change } of readChanges(answer.events)) changes.push(change);
         if (!answer.more) return changes;
       }
@@ -143,3 +150,6 @@ function optionsFrom(fromRevision: number) {
 }
 
 const EVENTS_PER_POLL = 1_000;
+/** To skip so many changes of all keys, or to decode so many bytes of records, takes about ten milliseconds. */
+const HISTORY_CHANGES_MAX = 50_000;
+const HISTORY_BYTES_MAX = 1024 * 1024;

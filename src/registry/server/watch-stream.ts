@@ -3,6 +3,7 @@ import type { RegistryChange } from '../changes.js';
 import type { WatchMessage, WatchRequest } from '../messages.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
+import { recordBytes } from './record-bytes.js';
 import type { RegistryStore, RegistryWatch } from './registry-store.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
@@ -25,6 +26,8 @@ export interface WatchOptions {
   readonly liveness?: Pick<WorkerLiveness, 'doubted' | 'onChange'> | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
   readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
+  /** Resolves when the client may read the history. It can ask for that a thousand times at once. Default: at once. */
+  readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
   readonly request: WatchRequest;
   readonly signal: AbortSignal;
 }
@@ -47,6 +50,7 @@ export async function* watchRegistry(options: WatchOptions): AsyncGenerator<Watc
   try {
     const refusal = await bringUpToDate(options);
     if (refusal !== undefined && (request.epoch !== undefined || store.snapshot().workers.length === 0)) throw refusal;
+    if (request.revision !== undefined && request.revision < store.revision) await options.takeTurn?.();
     if (request.epoch === store.epoch && request.revision !== undefined && feed.follow(request.revision)) {
       yield { type: 'resumed', ...startOf(options, request.revision) };
     } else yield* feed.snapshot();
@@ -136,10 +140,12 @@ class ChangeFeed {
     this.overflowed = false;
     this.follow(revision);
     const start = startOf(this.options, revision);
-    for (let at = 0; at === 0 || at < workers.length; at += SNAPSHOT_WORKERS_MAX) {
-      const part = workers.slice(at, at + SNAPSHOT_WORKERS_MAX);
-      yield { type: 'snapshot', ...start, workers: part, more: at + SNAPSHOT_WORKERS_MAX < workers.length };
-    }
+    let at = 0;
+    do {
+      const part = firstPart(workers.slice(at, at + SNAPSHOT_WORKERS_MAX), recordBytes);
+      at += part.length;
+      yield { type: 'snapshot', ...start, workers: part, more: at < workers.length };
+    } while (at < workers.length);
   }
 
   /** Resolves when there is something to send. After a while without news, that is the revision. */
@@ -195,7 +201,7 @@ class ChangeFeed {
    */
   private wholeRevisions(): number {
     const { unsent } = this;
-    let count = Math.min(unsent.length, CHANGES_PER_MESSAGE_MAX);
+    let count = firstPart(unsent.slice(0, CHANGES_PER_MESSAGE_MAX), changeBytes).length;
     while (count < unsent.length && unsent[count]?.revision === unsent[count - 1]?.revision) count += 1;
     return count;
   }
@@ -205,11 +211,24 @@ class ChangeFeed {
   }
 }
 
+/** The items up to the one with which a message is full. */
+function firstPart<Item>(items: readonly Item[], bytesOf: (item: Item) => number): readonly Item[] {
+  let count = 0;
+  for (let bytes = 0; count < items.length && bytes < MESSAGE_BYTES; count += 1) bytes += bytesOf(items[count] as Item);
+  return items.slice(0, count);
+}
+
+export function changeBytes(change: RegistryChange): number {
+  return change.type === 'put' ? recordBytes(change.worker) : 0;
+}
+
 function startOf({ store, settledInMs, heartbeatMs, directors }: WatchOptions, revision: number) {
   return { epoch: store.epoch, revision, settledInMs, heartbeatMs, ...directorsField(directors) };
 }
 
-/** Maximum number of workers in a message. With ordinary records it stays well below the message limit. */
+/** A message ends with the record that reaches this size. With the longest one it stays below the message limit. */
+const MESSAGE_BYTES = 1024 * 1024;
+/** Maximum number of workers in a message. */
 const SNAPSHOT_WORKERS_MAX = 500;
 const CHANGES_PER_MESSAGE_MAX = 500;
 /** A client that is further behind gets a snapshot. */

@@ -35,9 +35,11 @@ describe('the keys that a command looks up', () => {
     expect([read('gone/'), remove].map((command) => lookedUpKeys(command, machine))).to.deep.equal([KEYS, KEYS]);
   });
 
-  it('are counted no further once they are many', () => {
+  it('are counted no further once they are many, unless the state machine has no budget yet', () => {
+    const upgraded = Object.create(machine, { level: { value: 4 } }) as KvMachine;
     for (const op of [read('gone/'), read('gone/', { limit: 1 }), remove]) {
-      expect(lookedUpKeys(repeated(128, op), machine)).to.be.within(MANY_KEYS, MANY_KEYS + KEYS);
+      expect(() => lookedUpKeys(repeated(128, op), machine)).to.throw(/visits more than/);
+      expect(lookedUpKeys(repeated(128, op), upgraded)).to.be.within(MANY_KEYS, MANY_KEYS + KEYS);
     }
   });
 

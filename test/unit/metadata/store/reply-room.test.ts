@@ -35,6 +35,17 @@ describe('long replies of the metadata', () => {
     return reader;
   }
 
+  it('do not wait behind those for a stalled connection with the same certificate', async () => {
+    const stalled = { user: 'app', unsentBytes: 100 * MiB };
+    void room.enter(stalled, MiB, 60, 10_000).then(() => entered.push('stalled'));
+    ask('app', 1);
+    await clock.advance(0);
+    expect(entered).to.deep.equal(['app']);
+    stalled.unsentBytes = 0;
+    await clock.advance(10);
+    expect(entered).to.deep.equal(['app', 'stalled']);
+  });
+
   it('are made a few at a time, and leave room for other users', async () => {
     ask('greedy', 1_000);
     await clock.advance(100);

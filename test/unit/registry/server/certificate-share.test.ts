@@ -24,6 +24,12 @@ describe('workers that share a certificate', () => {
     expect(reasonOf('thumbs-new', all.slice(1))).to.equal('none');
   });
 
+  it('cannot have tens of megabytes in long names', () => {
+    const methods = Array(1_024).fill({ ...METHOD, name: '字'.repeat(250) });
+    const long = Array.from({ length: 21 }, (_, at) => ({ ...worker(`thumbs-${at}`), methods }));
+    expect([reasonOf('thumbs-new', long.slice(1)), reasonOf('thumbs-new', long)]).to.deep.equal(['none', 'OVERLOADED']);
+  });
+
   it('cannot fill the memory of all nodes with long records', () => {
     const long = Array.from({ length: 97 }, (_, at) => worker(`thumbs-${at}`, 1_024));
     const others = [...long, ...Array.from({ length: 97 }, (_, at) => worker(`other-${at}`, 1_024))];

@@ -247,3 +247,32 @@ describe('a registry watch', () => {
     expect(fixture.clock.timersPending).to.equal(0);
   });
 });
+
+describe('a watch of a registry with more bytes than a message may have', () => {
+  const WORKERS = 100;
+  const tags = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`t${at}`, '字'.repeat(256)]));
+
+  async function readWorkers(watch: AsyncGenerator<WatchMessage>, type: 'snapshot' | 'changes'): Promise<void> {
+    for (let count = 0; count < WORKERS; ) {
+      const message = await next(watch);
+      expect(message.type).to.equal(type);
+      expect(Buffer.byteLength(JSON.stringify(message))).to.be.below(2 * 2 ** 20);
+      if (message.type === 'changes') count += message.changes.length;
+      if (message.type !== 'snapshot') continue;
+      count += message.workers.length;
+      expect(message.more).to.equal(count < WORKERS);
+    }
+    await watch.return(undefined);
+  }
+
+  it('gets changes and snapshots in parts, and a snapshot instead of a long history', async () => {
+    const fixture = new Fixture();
+    const { epoch, revision } = fixture.store;
+    const early = fixture.watch();
+    await next(early);
+    for (let at = 0; at < WORKERS; at += 1) await fixture.register(`w${at}`, tags);
+    await readWorkers(early, 'changes');
+    await readWorkers(fixture.watch(), 'snapshot');
+    await readWorkers(fixture.watch({ epoch, revision }), 'snapshot');
+  });
+});
