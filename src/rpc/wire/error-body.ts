@@ -32,7 +32,9 @@ export function writeErrorBody(out: SendBuffer, load: number, error: RpcError): 
 
 /** Reads an error. Never throws; for an invalid body it returns an error with the reason `PEER_VIOLATION`. */
 export function readErrorBody(bytes: Buffer, start: number, end: number): RpcError {
-  const code = RPC_CODES[(bytes[start + 2] ?? 0) - 1] ?? 'UNKNOWN';
+  // The bytes after `end` belong to another frame.
+  const number = start + 2 < end ? bytes[start + 2] : undefined;
+  const code = RPC_CODES[(number ?? 0) - 1] ?? 'UNKNOWN';
   try {
     const fields = decodeMessage(bytes, start + 3, end);
     if (!isRecord(fields)) throw RpcError.of('MESSAGE_UNDECODABLE', 'not a map');
