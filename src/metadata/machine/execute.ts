@@ -27,7 +27,7 @@ import { holds } from './comparison.js';
 import type { Lease } from './lease-table.js';
 import type { KvState } from './state.js';
 import { checkRevision } from './versions/check-revision.js';
-import { BUDGET_LEVEL, VisitBudget } from './visit-budget.js';
+import { BUDGET_LEVEL, VisitBudget } from './versions/visit-budget.js';
 
 /**
  * Executes a checked command and leaves it to the caller to commit the revision. All or nothing: everything that can be

@@ -1,6 +1,6 @@
 import { LIMITS, RpcError } from '../../base/index.js';
 import type { KvMachine } from '../machine/kv-machine.js';
-import { BUDGET_LEVEL } from '../machine/visit-budget.js';
+import { BUDGET_LEVEL } from '../machine/versions/visit-budget.js';
 import type { KvCommand, RangeOp } from '../protocol/command.js';
 import { isSingleKey, type KeyRange } from '../protocol/key-value.js';
 

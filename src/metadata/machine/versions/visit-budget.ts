@@ -1,8 +1,8 @@
-import { LIMITS } from '../../base/index.js';
-import type { RangeOp, TxnOp } from '../protocol/command.js';
-import { isSingleKey, type KeyRange, withoutReserved } from '../protocol/key-value.js';
-import { Refusal } from '../protocol/refusal.js';
-import { REPLY_ITEMS_MAX, type VersionStore } from './versions/version-store.js';
+import { LIMITS } from '../../../base/index.js';
+import type { RangeOp, TxnOp } from '../../protocol/command.js';
+import { isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
+import { Refusal } from '../../protocol/refusal.js';
+import { REPLY_ITEMS_MAX, type VersionStore } from './version-store.js';
 
 /**
  * Limits the time that the ranges of one command of a user take, before it changes anything. A range skips deleted keys until their

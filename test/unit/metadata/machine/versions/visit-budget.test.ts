@@ -1,9 +1,9 @@
 import { expect } from 'chai';
-import { levelPut } from '../../../../src/metadata/machine/cluster-level.js';
-import { VisitBudget } from '../../../../src/metadata/machine/visit-budget.js';
-import type { KvCommand, TxnCommand, TxnStep } from '../../../../src/metadata/protocol/command.js';
-import { prefixRange } from '../../../../src/metadata/protocol/key-value.js';
-import { del, get, KvHarness, put, range } from './kv-harness.js';
+import { levelPut } from '../../../../../src/metadata/machine/cluster-level.js';
+import { VisitBudget } from '../../../../../src/metadata/machine/versions/visit-budget.js';
+import type { KvCommand, TxnCommand, TxnStep } from '../../../../../src/metadata/protocol/command.js';
+import { prefixRange } from '../../../../../src/metadata/protocol/key-value.js';
+import { del, get, KvHarness, put, range } from '../kv-harness.js';
 
 const KEYS = 3_000;
 const times = <Item>(length: number, item: Item): Item[] => Array.from({ length }, () => item);
