@@ -1,4 +1,5 @@
-import { deepStrictEqual } from 'node:assert';
+import { strictEqual } from 'node:assert';
+import { inspect, isDeepStrictEqual } from 'node:util';
 import { RpcError, SendBuffer } from '../../../src/base/index.js';
 import { appendMessage, readPayload } from '../../../src/rpc/messages/payload.js';
 import { readCallHead, writeCallHead } from '../../../src/rpc/wire/call-head.js';
@@ -29,8 +30,12 @@ export function fuzz(data: Buffer): void {
   const stream = data.subarray(1);
   const split = (data[0] ?? 0) % (stream.length + 1);
   const whole = read([stream]);
-  deepStrictEqual(read([stream.subarray(0, split), stream.subarray(split)]), whole);
+  const inParts = read([stream.subarray(0, split), stream.subarray(split)]);
+  // Timestamps beyond the range of `Date` become invalid dates, which Node.js 20 never finds equal.
+  if (!isDeepStrictEqual(inParts, whole)) strictEqual(inspect(inParts, IN_FULL), inspect(whole, IN_FULL));
 }
+
+const IN_FULL = { depth: null, maxArrayLength: null, maxStringLength: null, customInspect: false };
 
 /** Returns what the frames contain, and the fault with which the stream ends, if any. */
 export function read(parts: readonly Buffer[]): unknown[] {
