@@ -16,6 +16,7 @@ class Scene {
   readonly network = new Network('troubles');
   readonly workers = new Map<string, Started>();
   hasSmallDisk = false;
+  private isClosed = false;
   private listening: string[] = [];
 
   async start(): Promise<void> {
@@ -54,7 +55,7 @@ class Scene {
   /** Asks for the status until its first line is as expected. The timeout of the test tells what it was instead. */
   async statusSays(expected: RegExp): Promise<void> {
     let last = '';
-    for (;;) {
+    while (!this.isClosed) {
       const [line = ''] = (await this.run('status')).split('\n');
       if (expected.test(line)) return;
       if (line !== last) console.log(`      ... ${line}`);
@@ -63,6 +64,7 @@ class Scene {
   }
 
   async close(): Promise<void> {
+    this.isClosed = true;
     await this.sandbox.clean();
     await this.network.close();
     if (this.hasSmallDisk) execFileSync('umount', [this.dataOf(SMALL_DISK)]);
@@ -128,6 +130,8 @@ describe('the first line of flotilla status', () => {
     isOver = true;
     await writing;
     rmSync(file);
+    // The others may have written more meanwhile than the small disk holds, and d3 has to catch up with that.
+    execFileSync('mount', ['-o', 'remount,size=1g', scene.dataOf(SMALL_DISK)]);
   });
 
   it('names a cut link between two directors, as does `flotilla doctor`', async () => {
