@@ -99,7 +99,7 @@ export async function openDiskStorage(
     const record = new MarkedRecord(file);
     const logOf = (group: number) => place.directory(`groups/${group}/log`);
     const shared = { files: await place.directory('journal'), clock, logger };
-    await replayJournal({ ...shared, logOf });
+    const wasJournalCut = await replayJournal({ ...shared, logOf });
     await record.clear();
     const onUse = (isInUse: boolean) => record.mark(isInUse);
     const tuning = place.journal;
@@ -109,8 +109,9 @@ export async function openDiskStorage(
       record,
       group: async (id) => {
         const snapshots = await place.directory(`groups/${id}/snapshots`);
+        const log = { files: await logOf(id), group: id, segmentBytes, journal, wasJournalCut };
         return {
-          store: new DiskLogStore({ files: await logOf(id), group: id, clock, random, logger, segmentBytes, journal }),
+          store: new DiskLogStore({ ...log, clock, random, logger }),
           snapshots: new DiskSnapshotStore({ files: snapshots, group: id, logger }),
         };
       },

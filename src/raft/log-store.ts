@@ -21,6 +21,11 @@ export interface StoredLog {
   readonly base: LogIndex;
   /** Consecutive entries, oldest first. They may begin before the latest snapshot; the core drops those it covers. */
   readonly entries: readonly LogEntry[];
+  /**
+   * An invalid write was removed from the end of the log. Usually a crash had interrupted it, and nothing of it was acknowledged. But
+   * damage to the last durable write looks the same, so the member waits for a leader's entries before it votes. Default false.
+   */
+  readonly mayLackEntries?: boolean;
 }
 
 /**

@@ -105,4 +105,6 @@ export interface Restored {
   readonly entries: readonly LogEntry[];
   /** The index before the first entry. Default: an empty log ends with the snapshot. */
   readonly base?: LogIndex;
+  /** See `StoredLog.mayLackEntries`. */
+  readonly mayLackEntries?: boolean;
 }

@@ -81,7 +81,7 @@ export class RaftCore {
     const { hardState, log, configs, persistence } = restoreLog(restored);
     const { snapshot } = restored;
     this.node = new RaftNode({ id, options, random, rules, hardState, log, configs, persistence, snapshot, nowMs });
-    if (parts.mayLackEntries === true) waitForEntries(this.node);
+    if (parts.mayLackEntries === true || restored.mayLackEntries === true) waitForEntries(this.node);
   }
 
   // A. Events

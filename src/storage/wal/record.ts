@@ -26,7 +26,7 @@ export const RECORD = {
   snapshot: 3,
   /** All entries from an index on are removed. */
   truncate: 4,
-  /** An empty record. Its `synced` says that everything before it is durable. It is written when the log is closed. */
+  /** An empty record. Its `synced` says that everything before it is durable. It is written when the log is idle or closed. */
   seal: 5,
 } as const;
 
@@ -81,6 +81,11 @@ export interface ReadRecord {
 export function isRecordHead(segment: DataView, at: number, incarnation: number): boolean {
   if (segment.getUint32(at + 12, true) >>> 8 !== MAGIC) return false;
   return (segment.getUint32(at + 20, true) ^ incarnation) >>> 0 === at;
+}
+
+/** The field `chain` of what may be a record at `at`. `undefined` when the segment has no room for one there, or only zeros. */
+export function chainAt(segment: Buffer, at: number): number | undefined {
+  return at + RECORD_HEAD_BYTES > segment.length ? undefined : segment.readUInt32LE(at + 8) || undefined;
 }
 
 /** The field `synced` of the record at `at`. */

@@ -1,5 +1,5 @@
 import type { Crc32 } from '../../base/index.js';
-import { isRecordHead, RECORD, RECORD_HEAD_BYTES, type ReadRecord, readRecord, syncedOf } from './record.js';
+import { chainAt, isRecordHead, RECORD, RECORD_HEAD_BYTES, type ReadRecord, readRecord, syncedOf } from './record.js';
 import { firstChain, HEADER_BYTES, type SegmentHeader } from './segment-header.js';
 
 /** The result of reading the records of a segment. */
@@ -64,7 +64,10 @@ export function* scanInSteps(
     stepEnd = end + STEP_BYTES;
     yield;
   }
-  return { end, chain, syncedTo: provenTo, ...(yield* readTail(segment, end, incarnation, crc32)) };
+  const tail = yield* readTail(segment, end, incarnation, crc32);
+  // If the damage is in the mark of the last record, only its place in the chain shows that it is one.
+  const isTorn = tail.tail === 'clean' && chainAt(segment, end) === chain;
+  return { end, chain, syncedTo: provenTo, ...tail, ...(isTorn && { tail: 'torn', tornTo: end + RECORD_HEAD_BYTES }) };
 }
 
 /**

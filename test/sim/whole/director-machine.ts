@@ -74,18 +74,20 @@ export class DirectorMachine extends Machine {
     this.start();
   }
 
-  /** One bit of the log or of a snapshot turns over, at a place after which much has been written. */
+  /** One bit of the log or of a snapshot turns over, often in the last write. */
   async rot(random: Prng): Promise<void> {
     const name = `groups/0/${random.chance(0.7) ? 'log' : 'snapshots'}`;
     const directory = this.disk.directory(name);
     const files = await directory.list();
-    const file = files[random.int(files.length)];
+    const any = files[random.int(files.length)];
+    const file = random.fork('last').chance(0.3) ? (files.findLast((each) => each.endsWith('.wal')) ?? any) : any;
     if (file === undefined) return;
     const bytes = await directory.read(file);
     const end = bytes.findLastIndex((byte) => byte !== 0);
     if (end < 1_000 || !(await directory.list()).includes(file)) return;
     this.isRotten = true;
-    this.disk.corrupt(name, file, random.int(end >> 1), random.int(8));
+    const isAtEnd = random.fork('end').chance(0.4);
+    this.disk.corrupt(name, file, isAtEnd ? end - random.int(200) : random.int(end >> 1), random.int(8));
   }
 
   /** The power fails: the process ends, and only synced bytes remain. */
@@ -168,7 +170,7 @@ export class DirectorMachine extends Machine {
   }
 
   private witnessed(id: GroupId, stores: GroupStores): GroupStores {
-    const witness = this.witnesses.get(id) ?? new LogWitness(this.world.safetyOf(id));
+    const witness = this.witnesses.get(id) ?? new LogWitness(this.world.safetyOf(id), () => this.isRotten);
     this.witnesses.set(id, witness);
     witness.watch(stores.store, (message) => this.world.checks.fail(`${this.id}: ${message}`));
     return stores;

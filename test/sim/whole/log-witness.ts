@@ -4,6 +4,7 @@ import type { RaftSafety } from './raft-safety.js';
 /** Watches the log of one group at one director: what was durable must be there when the log is opened again. */
 export class LogWitness {
   private readonly safety: RaftSafety;
+  private readonly isRotten: () => boolean;
   /** The terms of the entries that the log holds now, durable or not. */
   private readonly terms = new Map<number, number>();
   /** The index before the first entry. */
@@ -13,8 +14,9 @@ export class LogWitness {
   private durableIndex = 0;
   private durableState: HardState | undefined;
 
-  constructor(safety: RaftSafety) {
+  constructor(safety: RaftSafety, isRotten: () => boolean = () => false) {
     this.safety = safety;
+    this.isRotten = isRotten;
   }
 
   /** @param fail called with what is wrong */
@@ -24,6 +26,11 @@ export class LogWitness {
     store.open = async () => {
       const stored = await open.call(store);
       const lastIndex = stored.base + stored.entries.length;
+      // Rot in the last write cannot be told from a crash during it. The store has to say that it has removed something.
+      if (stored.mayLackEntries === true && this.isRotten()) {
+        this.durableIndex = Math.min(this.durableIndex, lastIndex);
+        this.durableState = stored.hardState;
+      }
       if (lastIndex < this.durableIndex) fail(`a log ends at ${lastIndex}, although ${this.durableIndex} was durable`);
       this.checkVote(this.durableState, stored.hardState, fail);
       this.hardState = stored.hardState;

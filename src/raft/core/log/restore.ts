@@ -49,7 +49,8 @@ export function joining(): Restored {
  * continues a newer snapshot that is damaged. This member has acknowledged those entries, so it must not take part
  * without them.
  */
-export function restored({ hardState, base, entries }: StoredLog, snapshot: SnapshotMeta | undefined): Restored {
+export function restored(stored: StoredLog, snapshot: SnapshotMeta | undefined): Restored {
+  const { hardState, base, entries, mayLackEntries } = stored;
   const reached = snapshot?.index ?? 0;
   if (base > reached) {
     throw new FlotillaError(
@@ -62,6 +63,7 @@ export function restored({ hardState, base, entries }: StoredLog, snapshot: Snap
   const isLonger = covered < entries.length;
   return {
     ...{ hardState: hardState ?? joining().hardState, snapshot },
+    ...(mayLackEntries === true && { mayLackEntries }),
     ...(isLonger ? { entries: entries.slice(covered), base: logIndex(base + covered) } : { entries, base }),
   };
 }

@@ -21,12 +21,13 @@ export interface ReplayOptions {
  * Adds to the logs what only the journal has, because the last process did not end properly, and empties the journal. Call this
  * before any log is opened. It can be repeated after a crash: it writes the same bytes to the same places.
  *
+ * @returns whether the journal ended in an invalid write, see `StoredLog.mayLackEntries`
  * @throws FlotillaError `LOG_CORRUPT` when the journal is damaged, `FORMAT_UNSUPPORTED`
  */
-export async function replayJournal({ files, logOf, clock, logger }: ReplayOptions): Promise<void> {
+export async function replayJournal({ files, logOf, clock, logger }: ReplayOptions): Promise<boolean> {
   const segments = segmentsAmong(await files.list());
-  if (segments.length === 0) return;
-  const { stored } = await readSegments(segments, { files, group: JOURNAL_GROUP, clock, logger });
+  if (segments.length === 0) return false;
+  const { stored, tornTail } = await readSegments(segments, { files, group: JOURNAL_GROUP, clock, logger });
   const bySegment = new Map<string, JournaledWrite[]>();
   for (const { index, data } of stored.entries) {
     const writes = decodeWrites(Buffer.from(data.buffer, data.byteOffset, data.length));
@@ -42,6 +43,7 @@ export async function replayJournal({ files, logOf, clock, logger }: ReplayOptio
   for (const writes of bySegment.values()) await complete(await logOf(groupOf(writes)), writes);
   if (bySegment.size > 0) logger.info({ path: files.path, segments: bySegment.size }, 'completed the logs of groups');
   await clearJournal(files);
+  return tornTail !== undefined;
 }
 
 /** Removes all records, the oldest first, so that a crash leaves no gap. */

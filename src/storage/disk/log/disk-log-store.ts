@@ -8,17 +8,18 @@ import {
   type StoredLog,
 } from '../../../raft/index.js';
 import { systemCrc32 } from '../../../system/index.js';
-import type { RecoveredLog } from '../../wal/recovery.js';
+import { RECORD_HEAD_BYTES } from '../../wal/record.js';
 import type { SegmentCatalog } from '../../wal/segment-catalog.js';
 import { segmentName } from '../../wal/segment-header.js';
 import { LogWriter } from '../../wal/writer.js';
 import { asError, diskError, isDiskFull } from '../errors.js';
-import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
+import type { DiskFile, FileSystem } from '../files/file-system.js';
 import { type Chunk, type ChunkFile, DirectFile } from './chunk-file.js';
-import { cutTornTail } from './cut-torn-tail.js';
 import type { DiskLogStoreOptions } from './options.js';
 import { readSegments } from './read-segments.js';
 import { RecycledSegments } from './recycled-segments.js';
+import { reopenSegment } from './reopen-segment.js';
+import { SealTimer } from './seal-timer.js';
 import { SpareSegment, segmentsAmong } from './spare-segment.js';
 
 /** Called when a batch is durable, or with the error that prevented it. */
@@ -55,6 +56,7 @@ export class DiskLogStore implements LogStore {
   private readonly segmentBytes: number;
   private readonly recycled: RecycledSegments;
   private readonly spare: SpareSegment;
+  private readonly sealTimer: SealTimer;
   private readonly queue = new FixedQueue<Waiting>();
   private readonly roomListeners = new Listeners();
   private catalog: SegmentCatalog | undefined;
@@ -89,6 +91,7 @@ export class DiskLogStore implements LogStore {
     const { files, clock } = options;
     this.recycled = new RecycledSegments({ files, clock, segmentBytes: this.segmentBytes });
     this.spare = new SpareSegment(files, this.recycled);
+    this.sealTimer = new SealTimer(clock, () => this.seal());
   }
 
   /**
@@ -115,14 +118,16 @@ export class DiskLogStore implements LogStore {
       const segments = segmentsAmong(names);
       const recovered = await readSegments(segments, this.options);
       const last = segments.at(-1)?.name;
-      const file = last === undefined ? undefined : await this.reopen(last, recovered);
+      const file = last === undefined ? undefined : await reopenSegment(last, recovered, this.options);
       this.catalog = recovered.catalog;
       this.writer = new LogWriter(recovered.start, this.crc32);
       if (file !== undefined) this.file = this.attach(file, this.writer);
       await this.spare.removeUnfinished();
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
-      return recovered.stored;
+      if ((recovered.unconfirmed?.bytes.length ?? 0) > RECORD_HEAD_BYTES) this.sealTimer.noteWrite();
+      const wasCut = recovered.tornTail !== undefined || this.options.wasJournalCut === true;
+      return wasCut ? { ...recovered.stored, mayLackEntries: true } : recovered.stored;
     } catch (error) {
       await this.closeFiles().catch(nothing);
       throw diskError(error, this.files.path);
@@ -163,6 +168,7 @@ export class DiskLogStore implements LogStore {
   async close(): Promise<void> {
     await this.settle();
     this.retryTimer?.cancel();
+    this.sealTimer.stop();
     const { writer, file } = this;
     if (writer !== undefined && file !== undefined && this.failure === undefined && writer.isIdle && writer.fitsSeal) {
       writer.addSeal();
@@ -188,24 +194,13 @@ export class DiskLogStore implements LogStore {
     return journal?.attach(file, { group, sequence, incarnation }) ?? new DirectFile(file);
   }
 
-  /** Carries out the two repairs that {@link RecoveredLog} describes, and makes all that was read durable. */
-  private async reopen(name: string, { tornTail, unconfirmed }: RecoveredLog): Promise<DiskFile> {
-    const file = await this.files.open(name);
-    try {
-      if (tornTail !== undefined) {
-        this.options.logger.warn({ file: name, ...tornTail }, 'cut an unfinished write off the end of the log');
-        await cutTornTail(file, tornTail);
-      }
-      if (unconfirmed !== undefined) {
-        await toPromise((done) => file.writeDurably(unconfirmed.bytes, unconfirmed.from, done));
-      }
-      await toPromise((done) => file.sync(done));
-      await this.files.syncDirectory(); // the earlier process may have ended before the name was durable
-      return file;
-    } catch (error) {
-      await file.close();
-      throw error;
-    }
+  /** Confirms the last write. A write that is under way does that too, and a full disk needs its reserve for other things. */
+  private seal(): void {
+    const { writer } = this;
+    if (writer === undefined || this.failure !== undefined || this.isRolling || this.full) return;
+    if (!writer.isIdle || !writer.fitsSeal || this.pendingCallbacks.length > 0 || this.chunk !== undefined) return;
+    writer.addSeal();
+    this.flush(writer);
   }
 
   /** Moves queued batches to the next chunk, and starts the next write if none is under way. */
@@ -275,6 +270,7 @@ export class DiskLogStore implements LogStore {
     this.counters.writes += 1;
     this.counters.batches += this.inFlightCallbacks.length;
     const answered = this.inFlightCallbacks.splice(0);
+    if (answered.length > 0) this.sealTimer.noteWrite();
     // The next write starts before the callbacks, so that the disk does not wait for the work that they cause.
     this.pump();
     for (const done of answered) done(undefined);
@@ -356,12 +352,14 @@ export class DiskLogStore implements LogStore {
     const path = this.files.path;
     if (isFull) logger.error({ path }, 'the disk is full: free some space; until then only a small reserve is left');
     else logger.info({ path }, 'the disk has space again');
+    if (!isFull) this.sealTimer.noteWrite();
     this.roomListeners.emit();
   }
 
   private fail(failure: FlotillaError): void {
     if (this.failure !== undefined) return;
     this.failure = failure;
+    this.sealTimer.stop();
     this.chunk = undefined;
     const refused = [...this.inFlightCallbacks.splice(0), ...this.pendingCallbacks.splice(0)];
     for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) refused.push(next.done);

@@ -20,4 +20,6 @@ export interface DiskLogStoreOptions {
   readonly crc32?: Crc32;
   /** Shares durable writes with other logs. Default: each log writes to its own file at once. */
   readonly journal?: ChunkFiles | undefined;
+  /** Whether an invalid write was cut off the end of the journal, which may have had records of this log. Default false. */
+  readonly wasJournalCut?: boolean;
 }

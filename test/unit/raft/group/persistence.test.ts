@@ -44,6 +44,25 @@ describe('raft/group: persistence', () => {
     expect(await cluster.run(endOf(next.group.propose(bytes('more'))))).to.equal('21');
   });
 
+  it('a member whose last write has rotted helps to elect no leader that lacks it', async () => {
+    const { cluster, stores, leader } = await onDisks();
+    const [rotten, behind] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
+    cluster.network.isolate(behind.node);
+    await cluster.clock.advance(2_000); // It campaigns as soon as it reaches somebody.
+    const disk = stores.diskOf(rotten.node);
+    await cluster.run(leader.group.propose(bytes('acknowledged')));
+    disk.crash();
+    cluster.kill(rotten);
+    const file = '0000000000000001.wal';
+    disk.corrupt('log', file, (await cluster.run(disk.directory('log').read(file))).indexOf('acknowledged'));
+    await cluster.restart(rotten);
+    cluster.network.isolate(leader.node);
+    await cluster.clock.advance(1_500);
+    expect(cluster.others(leader).filter(({ group }) => group.leadership.isLeading)).to.deep.equal([]);
+    cluster.network.heal();
+    await cluster.until(() => rotten.machine.items.includes('acknowledged'), 'it has the entry again');
+  });
+
   it('a follower answers an append only when it is on its disk', async () => {
     const { cluster, stores, leader } = await onDisks();
     const [a, b] = cluster.others(leader);

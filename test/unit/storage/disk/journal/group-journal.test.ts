@@ -41,6 +41,18 @@ describe('storage/disk: the journal of several logs', () => {
     expect(await world.lastIndexOf(1)).to.equal(4);
   });
 
+  it('tells the logs that they may lack entries when its own last write has rotted', async () => {
+    const world = await JournalHarness.start();
+    await world.writeTo([1, 2]);
+    await world.clock.advance(100);
+    await world.writeTo([1, 2]);
+    world.disk.kill();
+    world.disk.corrupt('journal', '0000000000000001.wal', 120);
+    await world.restart();
+    expect(await world.lastIndexOf(1)).to.equal(1);
+    expect([...world.doubted]).to.include.members([1, 2]);
+  });
+
   it('leaves alone the log of a group that was founded again since', async () => {
     const world = await JournalHarness.start();
     await world.writeTo([1, 2]);

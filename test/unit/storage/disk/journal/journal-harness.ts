@@ -11,6 +11,8 @@ export class JournalHarness {
   readonly disk: SimulatedDisk;
   /** Durable writes to all files. */
   fileWrites = 0;
+  /** The groups whose logs have said that they may lack entries. */
+  readonly doubted = new Set<number>();
   private readonly random = new Prng('journal');
   private readonly logs = new Map<number, DiskLogStore>();
   private readonly last = new Map<number, number>();
@@ -33,7 +35,7 @@ export class JournalHarness {
 
   /** Starts another process. */
   async restart(): Promise<void> {
-    await this.replay();
+    const wasJournalCut = await this.replay();
     const { clock, random, disk } = this;
     const tuning = { logsMin: 2, checkpointBytes: 100_000, segmentBytes: SEGMENT_BYTES };
     const files = disk.directory('journal');
@@ -41,10 +43,10 @@ export class JournalHarness {
       ...{ files, clock, random, logger: silentLogger, tuning },
       onUse: async () => undefined,
     });
-    for (let group = 1; group <= 6; group += 1) await this.open(group, journal);
+    for (let group = 1; group <= 6; group += 1) await this.open(group, journal, wasJournalCut);
   }
 
-  replay(): Promise<void> {
+  replay(): Promise<boolean> {
     const logOf = async (group: number) => this.disk.directory(`log-${group}`);
     const files = this.disk.directory('journal');
     return this.wait(replayJournal({ files, logOf, clock: this.clock, logger: silentLogger }));
@@ -76,13 +78,14 @@ export class JournalHarness {
     await this.wait(this.logs.get(group)?.close() ?? Promise.resolve());
   }
 
-  private async open(group: number, journal: GroupJournal | undefined): Promise<void> {
+  private async open(group: number, journal: GroupJournal | undefined, wasJournalCut = false): Promise<void> {
     const { clock, random } = this;
     const files = this.disk.directory(`log-${group}`);
     const store = new DiskLogStore({
-      ...{ files, group, clock, random, journal, logger: silentLogger, segmentBytes: SEGMENT_BYTES },
+      ...{ files, group, clock, random, journal, wasJournalCut, logger: silentLogger, segmentBytes: SEGMENT_BYTES },
     });
-    const { entries } = await this.wait(store.open());
+    const { entries, mayLackEntries } = await this.wait(store.open());
+    if (mayLackEntries === true) this.doubted.add(group);
     this.logs.set(group, store);
     this.last.set(group, entries.length);
   }

@@ -11,6 +11,7 @@ import {
   type Term,
 } from '../../../../../src/raft/index.js';
 import { inspectSegment } from '../../../../../src/storage/wal/inspect-segment.js';
+import { HEADER_BYTES } from '../../../../../src/storage/wal/segment-header.js';
 import { systemCrc32 } from '../../../../../src/system/index.js';
 import { batchOf, entryOf, indices, LogHarness, SEGMENT_BYTES } from './log-harness.js';
 
@@ -169,6 +170,47 @@ describe('storage/disk: log store', () => {
     expect((error as Error).message).to.match(
       /^log\/0000000000000001\.wal: offset 64: .*add it again with an empty directory$/,
     );
+  });
+
+  it('says that entries may be missing, whichever byte of the last write has rotted', async () => {
+    const recordBytes = 64;
+    for (let at = HEADER_BYTES; at < HEADER_BYTES + recordBytes; at += 1) {
+      const log = new LogHarness();
+      await log.open();
+      await log.run(log.store.append(batchOf(entryOf(1, 1, recordBytes - 40))));
+      log.disk.crash();
+      log.disk.corrupt('log', '0000000000000001.wal', at, at % 8);
+      expect(await log.open(), `byte ${at}`).to.deep.include({ entries: [], mayLackEntries: true });
+    }
+  });
+
+  for (const isRestarted of [false, true]) {
+    it(`seals a log within a second of its ${isRestarted ? 'opening' : 'last write'}, so that rot there is damage`, async () => {
+      const log = new LogHarness();
+      await log.open();
+      await log.run(log.store.append(batchOf(entryOf(1))));
+      if (isRestarted) {
+        log.disk.crash();
+        await log.open();
+      }
+      await log.clock.advance(1_010);
+      log.disk.crash();
+      log.disk.corrupt('log', '0000000000000001.wal', 120, 3);
+      const error = await log.open().catch((thrown: unknown) => thrown);
+      expect(error).to.be.instanceOf(FlotillaError).with.property('code', 'LOG_CORRUPT');
+    });
+  }
+
+  it('writes no seal while it is busy, and only one when it is idle', async () => {
+    const log = new LogHarness();
+    await log.open();
+    for (let index = 1; index <= 20; index += 1) {
+      await log.run(log.store.append(batchOf(entryOf(index))));
+      await log.clock.advance(400);
+    }
+    expect(log.store.counters.writes).to.equal(20);
+    await log.clock.advance(60_000);
+    expect(log.store.counters.writes).to.equal(21);
   });
 
   it('makes durable what it finds: a process that was killed may have left it in memory only', async () => {
