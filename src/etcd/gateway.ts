@@ -1,10 +1,18 @@
-import type { Server as HttpServer } from 'node:http';
+import type { Server as HttpServer, IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { formatAddress, type PeerIdentity, Quota, RpcError, type SocketAddress, type Timer } from '../base/index.js';
+import {
+  formatAddress,
+  isLoopback,
+  type PeerIdentity,
+  Quota,
+  RpcError,
+  type SocketAddress,
+  type Timer,
+} from '../base/index.js';
 import type { MetadataUser } from '../metadata/index.js';
 import { type AccessPolicy, CallingPeer, type ForbiddenCall } from '../rpc/index.js';
-import { HttpTurns, LongChunks, PacedSocket } from '../system/index.js';
+import { HttpTurns, isOwnHost, LongChunks, PacedSocket } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
 import { parseEtcdAddress } from './address.js';
 import { ANONYMOUS_ID, type CallAudit, EtcdContext, type EtcdHost } from './context.js';
@@ -68,7 +76,8 @@ export class EtcdGateway {
     this.server = server;
     this.address = address;
     this.tls = tls;
-    this.allowsPlaintext = parseEtcdAddress(options.listen).allowsPlaintext;
+    const listen = parseEtcdAddress(options.listen);
+    this.allowsPlaintext = listen.allowsPlaintext;
     const { host } = options;
     this.longChunks = new LongChunks(host.clock);
     this.httpTurns = new HttpTurns(host.clock);
@@ -82,11 +91,15 @@ export class EtcdGateway {
       onLeaderLost: (end) => this.leaders.add(end),
       onDenied: context.audit.denied,
     });
+    const hasCertificate = ({ socket }: IncomingMessage) =>
+      this.users.get(socket)?.fingerprint !== ANONYMOUS.fingerprint;
     this.http = createHttpServer(
       context,
       methods,
       ({ socket }) => this.users.get(socket),
-      ({ socket }) => options.httpWrites || this.users.get(socket)?.fingerprint !== ANONYMOUS.fingerprint,
+      (request) => options.httpWrites || hasCertificate(request),
+      // Plaintext beyond loopback is the operator's choice, and the names of the machine are not known there.
+      (request) => hasCertificate(request) || !isLoopback(listen.host) || isOwnHost(request.headers.host, listen.host),
     );
     this.timer = this.armLook();
   }

@@ -1,9 +1,9 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
-import { isIP, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { type PeerCertificate, TLSSocket } from 'node:tls';
 import type { SocketAddress } from '../base/index.js';
-import { PacedSocket } from '../system/index.js';
+import { isOwnHost, PacedSocket } from '../system/index.js';
 
 /** Who may read the HTTP endpoint. */
 export interface HttpAccess {
@@ -35,7 +35,7 @@ export function httpRefusal(
     const isRight = isPublic || sameText(request.headers.authorization ?? '', `Bearer ${token}`);
     return isRight ? undefined : { status: 401, why: 'this needs the header authorization: Bearer TOKEN' };
   }
-  return isOwnHost(request.headers.host ?? '', host)
+  return isOwnHost(request.headers.host, host)
     ? undefined
     : { status: 421, why: 'the header host names another server; use the IP address' };
 }
@@ -55,15 +55,6 @@ export function remoteOf(request: IncomingMessage): SocketAddress {
 function socketOf({ socket }: IncomingMessage): Socket {
   const given: unknown = socket;
   return given instanceof PacedSocket ? given.source : socket;
-}
-
-/**
- * Whether a request without a token may come from where it says. A web page can let a name of its own point to this machine,
- * and then read the endpoint with the visitor's browser. But the browser sends that name, and never an IP address.
- */
-function isOwnHost(header: string, host: string): boolean {
-  const name = header.replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-  return isIP(name) !== 0 || name === 'localhost' || (name !== '' && name === host);
 }
 
 const PROBES = ['/livez', '/readyz', '/healthz'];

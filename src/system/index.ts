@@ -5,6 +5,7 @@ export { HttpTurns } from './http-turns.js';
 export { LongChunks } from './long-chunks.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
 export { heapBytesMax, systemMemoryBytes } from './memory.js';
+export { isOwnHost } from './own-host.js';
 export { endLongQueues, paceServer } from './paced-server.js';
 export { PacedSocket } from './paced-socket.js';
 export { systemRandom } from './random.js';

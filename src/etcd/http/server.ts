@@ -1,5 +1,4 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { isIP } from 'node:net';
 import type { MetadataUser } from '../../metadata/index.js';
 import { endLongQueues } from '../../system/index.js';
 import type { EtcdContext } from '../context.js';
@@ -13,23 +12,26 @@ import { isWrite } from './read-only.js';
  * Serves HTTP/1.1 on connections that it is given with `emit('connection', socket)`.
  *
  * @param mayWrite whether this client may change something, as far as its rights allow
+ * @param mayName whether this client may call the server by the name in its header `host`
  */
 export function createHttpServer(
   context: EtcdContext,
   methods: Methods<MetadataUser>,
   userOf: (request: IncomingMessage) => MetadataUser | undefined,
   mayWrite: (request: IncomingMessage) => boolean,
+  mayName: (request: IncomingMessage) => boolean,
 ): Server {
   const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const user = userOf(request);
-    const refusal = user === undefined ? 'the certificate is not accepted' : refusalOf(request);
-    if (user === undefined || refusal !== undefined) {
-      text(response, 403, refusal ?? '');
+    if (user === undefined || request.headers.origin !== undefined) {
+      text(response, 403, user === undefined ? 'the certificate is not accepted' : 'requests of web pages are refused');
       return;
     }
     const { url = '' } = request;
     if (answerProbe(context, url, response)) return;
-    if (isWrite(request) && !mayWrite(request)) text(response, 403, READ_ONLY);
+    // A web page must not use the rights that this machine has. For a name of its own, its browser sends no origin.
+    if (!mayName(request)) text(response, 421, 'the header host names another server; use the IP address');
+    else if (isWrite(request) && !mayWrite(request)) text(response, 403, READ_ONLY);
     else if (url.startsWith(KEYS)) await answerKey(context, user, request, response);
     else if (!(await answerJson({ methods, context }, user, request, response))) notFound(url, response);
   };
@@ -43,17 +45,6 @@ export function createHttpServer(
   // It never listens itself, but looks for requests that take too long only after this event.
   server.emit('listening');
   return server;
-}
-
-/**
- * Why a request may be that of a web page, which must not use the rights that this machine has. Browsers say where the page of
- * a request comes from, or name another host.
- */
-function refusalOf({ headers }: IncomingMessage): string | undefined {
-  if (headers.origin !== undefined) return 'requests of web pages are refused';
-  const host = (headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
-  const isOwn = isIP(host) !== 0 || host === 'localhost' || headers['sec-fetch-site'] === undefined;
-  return isOwn ? undefined : 'the header host names another server; use the IP address';
 }
 
 /** Answers what balancers and probes ask. Returns false for other paths. */

@@ -1,3 +1,4 @@
+import { get as httpGet } from 'node:http';
 import { get as httpsGet } from 'node:https';
 import { expect } from 'chai';
 import { Director, formatAddress } from '../../../src/index.js';
@@ -93,6 +94,18 @@ describe('etcd: HTTP', () => {
   it('refuses web pages, which would use the rights of this machine', async () => {
     const { status } = await fetch(`${url}/kv/a`, { headers: { origin: 'http://example.com' } });
     expect(status).to.equal(403);
+  });
+
+  it('refuses a web page whose own name points to this machine (DNS rebinding), but not a probe', async () => {
+    const statusOf = (path: string, host: string): Promise<number | undefined> =>
+      new Promise((resolve) => {
+        httpGet(`${url}${path}`, { headers: { host }, agent: false }, (response) =>
+          resolve(response.resume().statusCode),
+        );
+      });
+    expect(await statusOf('/kv/nothing', 'evil.example:2379')).to.equal(421);
+    expect(await statusOf('/kv/nothing', 'localhost:2379')).to.equal(404);
+    expect(await statusOf('/health', 'etcd.example')).to.equal(200);
   });
 
   it('knows clients by their certificates', async () => {
