@@ -38,10 +38,10 @@ export function startElection(node: RaftNode, isTransfer: boolean): void {
 
 /**
  * The leader hands over to this member (section 3.10). No pre-vote is needed, and the voters may disregard the old
- * leader.
+ * leader. A member that may have lost entries does not take over, because the leader may not know of the loss.
  */
 export function onTimeoutNow(node: RaftNode): void {
-  if (node.role === 'follower' && node.isPromotable) startElection(node, true);
+  if (node.role === 'follower' && node.isPromotable && !node.mayLackEntries) startElection(node, true);
 }
 
 export function onPreVoteReply(node: RaftNode, from: MemberId, message: PreVoteReply): void {
