@@ -9,6 +9,7 @@ import {
   channelOpener,
   closeSockets,
   commonMetrics,
+  directorToAsk,
   type NodeRuntime,
   workerToAsk,
 } from '../node/index.js';
@@ -96,7 +97,10 @@ export function assembleClient(
     ...{ ...runtime, channels, table },
     directors: options.directors,
     reconnect: settings.reconnect,
-    askOthers: () => askForDirectors(askersOf(links.links()), random),
+    askOthers: (leaderless) => {
+      const directors = leaderless.map((address) => directorToAsk(channels, address));
+      return askForDirectors([...directors, ...askersOf(links.links())], random);
+    },
   });
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
@@ -196,9 +200,10 @@ export function assembleRegistry(options: CommonParts): {
   const watcher = new RegistryWatcher({
     ...{ ...runtime, directors, channels, table },
     reconnect: settings.reconnect,
-    askOthers: () => {
+    askOthers: (leaderless) => {
+      const directors = leaderless.map((address) => directorToAsk(channels, address));
       const workers = table.list().map((worker) => workerToAsk(channels, worker));
-      return askForDirectors(workers, runtime.random);
+      return askForDirectors([...directors, ...workers], runtime.random);
     },
   });
   const router = createListRouter(table, strategyOf(options), runtime.random);

@@ -23,6 +23,11 @@ export function workerToAsk(
   return (method, options) => channels.ask({ address, role: 'worker', id }, method, {}, options);
 }
 
+/** Returns a function that calls the director at an address through one of these channels. */
+export function directorToAsk(channels: ChannelPool, address: SocketAddress): AskNode {
+  return (method, options) => channels.ask({ address, role: 'director', id: undefined }, method, {}, options);
+}
+
 function directorsIn(answer: unknown): readonly string[] {
   const { directors } = (answer ?? {}) as { readonly directors?: unknown };
   if (!Array.isArray(directors)) return [];

@@ -1,6 +1,6 @@
 export { decodeNodeActivity, type NodeActivity, type NodeHistory, type NodePath } from './activity.js';
 export type { GroupWork } from './activity-log.js';
-export { type AskNode, askForDirectors, workerToAsk } from './ask-for-directors.js';
+export { type AskNode, askForDirectors, directorToAsk, workerToAsk } from './ask-for-directors.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
 export { forgottenClients } from './forgotten-clients.js';
 export { type HttpOption, serveHttp } from './http.js';

@@ -3,17 +3,20 @@ import { type ChannelPool, methodRef } from '../../rpc/index.js';
 import { RegistryService } from '../service.js';
 import type { DirectorList } from './director-list.js';
 
+/**
+ * Asks where directors are: other nodes, in case that all have moved, and the directors in `leaderless`. These answer but know no
+ * leader, for example because they are cut off or were removed. Never rejects.
+ */
+export type AskOthers = (leaderless: readonly SocketAddress[]) => Promise<readonly string[]>;
+
 export interface ReachDirectorOptions {
   readonly directors: DirectorList;
   readonly channels: ChannelPool;
   readonly clock: Clock;
   /** How many attempts in a row have failed. Each gives directors more time to answer. Default 0. */
   readonly failures?: number | undefined;
-  /**
-   * Asks other nodes where directors are, in case that all have moved. It is called now and then while none of the known ones
-   * gives a good answer. Never rejects.
-   */
-  readonly askOthers?: (() => Promise<readonly string[]>) | undefined;
+  /** Called now and then while none of the known directors gives a good answer. */
+  readonly askOthers?: AskOthers | undefined;
   /** Ends the search. */
   readonly signal: AbortSignal;
 }
@@ -61,6 +64,7 @@ class Search {
   /** Whether the node has lost its director. */
   private readonly isLost: boolean;
   private isAskingOthers = false;
+  private readonly leaderless: SocketAddress[] = [];
   /** Why the director that was asked first gave no good answer. */
   private error: RpcError | undefined;
 
@@ -89,6 +93,7 @@ class Search {
     const failed = (error: RpcError): void => {
       timer.cancel();
       if (address === this.first) this.error = error;
+      if (error.reason === 'NO_LEADER') this.leaderless.push(address);
       askNext();
       this.oneEnded();
     };
@@ -137,7 +142,7 @@ class Search {
     const { clock, directors, askOthers } = this.options;
     this.isAskingOthers = true;
     this.waiting += 1;
-    this.left = directors.suggest((await askOthers?.()) ?? []);
+    this.left = directors.suggest((await askOthers?.(this.leaderless)) ?? []);
     const goOn = (): void => {
       this.isAskingOthers = false;
       this.askNext();

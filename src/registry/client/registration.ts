@@ -21,7 +21,7 @@ import { decodeLeaseReply } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRegistration, WorkerState } from '../worker-record.js';
 import { DirectorList } from './director-list.js';
-import { reachDirector } from './reach-director.js';
+import { type AskOthers, reachDirector } from './reach-director.js';
 
 export interface RegistrationDependencies {
   /** The directors to begin with. Any of them will do, because it names the others. */
@@ -40,8 +40,7 @@ export interface RegistrationDependencies {
   readonly findDirectors?: (() => Promise<readonly string[]>) | undefined;
   /** Returns where directors may be according to gossip, which also hears of those that have moved. */
   readonly gossipedDirectors?: (() => readonly string[]) | undefined;
-  /** Asks other nodes where directors are, in case that all have moved. Never rejects. */
-  readonly askOthers?: (() => Promise<readonly string[]>) | undefined;
+  readonly askOthers?: AskOthers | undefined;
   /** Called with the version of the gossip keys that a director has named. */
   readonly onGossipKeys?: ((version: number) => void) | undefined;
   /** Called when a director has sent a new key for session tickets. */

@@ -24,7 +24,7 @@ import { decodeWatchMessage, type WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
 import { DirectorList } from './director-list.js';
-import { reachDirector } from './reach-director.js';
+import { type AskOthers, reachDirector } from './reach-director.js';
 import type { WorkerTable } from './worker-table.js';
 
 export interface RegistryWatcherDependencies {
@@ -32,8 +32,7 @@ export interface RegistryWatcherDependencies {
   readonly directors: readonly SocketAddress[];
   /** The channels to the directors. Others may use them too, and their owner closes them. */
   readonly channels: ChannelPool;
-  /** Asks other nodes where directors are, in case that all have moved. Never rejects. */
-  readonly askOthers?: (() => Promise<readonly string[]>) | undefined;
+  readonly askOthers?: AskOthers | undefined;
   /** The table that the watcher keeps up to date. */
   readonly table: WorkerTable;
   /** Pauses between rounds through the directors while none can be reached. */
