@@ -7,7 +7,7 @@ import type {
   GossipSettings,
   RaftSettings,
 } from '../config/index.js';
-import type { Checksum, KvMachine } from '../metadata/index.js';
+import { type Checksum, COMMAND_LEVEL, type KvMachine } from '../metadata/index.js';
 import type { NodeRuntime } from '../node/index.js';
 import type { ChunkDeflate, GroupId } from '../raft/index.js';
 import type { ChannelPool } from '../rpc/index.js';
@@ -60,4 +60,12 @@ export interface ClusterRuntimeDependencies {
   /** Called when this director can acknowledge nothing more, or was removed from the cluster. */
   readonly onFailed: (error: FlotillaError) => void;
   readonly onRemoved: (group: GroupId) => void;
+}
+
+/** Whether this process has founded the cluster, and knows the commands of a feature level. */
+export function foundsWith(
+  { isNew, join, commandLevel = COMMAND_LEVEL }: ClusterRuntimeDependencies,
+  level: number,
+): boolean {
+  return isNew && join.length === 0 && commandLevel >= level;
 }

@@ -32,7 +32,7 @@ import {
 import { implementAccess } from './access/handlers.js';
 import { AccessRecords } from './access/records.js';
 import { Backup } from './backup/backup.js';
-import type { ClusterRuntimeDependencies } from './cluster-dependencies.js';
+import { type ClusterRuntimeDependencies, foundsWith } from './cluster-dependencies.js';
 import { DirectorCalls } from './director-calls.js';
 import { dialUntilLed } from './founding/dial-until-led.js';
 import { DirectorGossip } from './gossip.js';
@@ -123,7 +123,8 @@ export class ClusterRuntime implements ClusterParts {
     this.lostWorkers = new LostWorkers(this.registry, clock);
     this.directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
     this.access = new AccessRecords({ metadata, clock, control: deps.access, operators: deps.operators });
-    this.guard = new RequestGuard({ machine, random, limits: this.access.limits });
+    const allKnow = (level: number) => this.directory.allKnow(level) ?? foundsWith(deps, level);
+    this.guard = new RequestGuard({ machine, random, allKnow, limits: this.access.limits });
     const backend = new LocalBackend({
       store: metadata,
       guard: this.guard,
@@ -144,6 +145,7 @@ export class ClusterRuntime implements ClusterParts {
       ...{ runtime, node: deps.node, address: deps.address, clusterId: cluster.id, liveness: this.liveness },
       channels: deps.channels,
       settings: deps.gossip,
+      knowsDenied: () => deps.access.state !== undefined,
       others: () => this.otherDirectors(),
       workers: () => this.registry.snapshot().workers,
       // Members may pass on an address at which the director was before.
@@ -178,11 +180,7 @@ export class ClusterRuntime implements ClusterParts {
     });
     this.backup = new Backup(metadata, cluster.id, clock);
     this.housekeeping = new Housekeeping(this, deps);
-    for (const worker of this.registry.snapshot().workers) this.liveness.registered(worker);
-    this.registry.watch(this.registry.revision, (change) => {
-      if (change.type === 'put') this.liveness.registered(change.worker);
-      else this.liveness.removed(change.id);
-    });
+    this.liveness.followRegistry(this.registry);
     this.directory.onChange(() => {
       this.learnDirectors();
       this.calls.refresh();
@@ -264,10 +262,11 @@ export class ClusterRuntime implements ClusterParts {
   implementations(settledAtMs: number): Record<'registry' | 'metadata' | 'access', Implementation> {
     const { runtime, leaseMs, heartbeatMs, watchers, ending } = this.deps;
     const { clock, logger } = runtime;
+    const { ticketKeys } = this;
     return {
       registry: implementRegistry({
         store: this.registry,
-        ticketKeys: this.ticketKeys,
+        ticketKeys,
         directors: this.directory,
         liveness: this.liveness,
         gossipKeys: this.gossipKeys,
@@ -277,7 +276,7 @@ export class ClusterRuntime implements ClusterParts {
         turns: this.metadata.reads,
         ...{ clock, logger, leaseMs, heartbeatMs, settledAtMs, watchers, ending },
       }),
-      access: implementAccess({ records: this.access, contact: this.contact, clock, ending }),
+      access: implementAccess({ records: this.access, contact: this.contact, ticketKeys, clock, ending }),
       metadata: implementMetadata({
         ...{ store: this.metadata, guard: this.guard, clock },
         addressOf: (director) => this.addressText(director),

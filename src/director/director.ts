@@ -273,7 +273,7 @@ export class Director implements AsyncDisposable {
     const { clock } = this.deps.runtime;
     const endMs = clock.nowMs() + options.timeoutMs;
     await this.cluster?.handOver(options.timeoutMs);
-    await this.cluster?.gossip.leave();
+    await this.cluster?.gossip.leave(endMs - clock.nowMs());
     this.cluster?.network.startDraining();
     this.ending.abort();
     this.etcd?.drain();

@@ -1,4 +1,4 @@
-import { formatAddress, type NodeId, RpcError, type SocketAddress, sample } from '../base/index.js';
+import { formatAddress, type NodeId, pause, RpcError, type SocketAddress, sample } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { GossipNode, Keyring, type NodePlace } from '../gossip/index.js';
 import type { NodeRuntime } from '../node/index.js';
@@ -18,6 +18,7 @@ export interface DirectorGossipDependencies {
   /** Returns the registered workers. */
   readonly workers: () => readonly NodePlace[];
   readonly liveness: WorkerLiveness;
+  readonly knowsDenied: () => boolean;
   /** Called when gossip finds a director, with its address. */
   readonly onDirector: (id: NodeId, address: SocketAddress) => void;
 }
@@ -70,9 +71,11 @@ export class DirectorGossip {
     });
   }
 
-  /** Tells the other members that this director leaves. */
-  async leave(): Promise<void> {
-    await this.gossip?.leave();
+  /** Tells the other members that this director leaves. Those that have not heard of it after `timeoutMs` notice it by probes. */
+  async leave(timeoutMs: number): Promise<void> {
+    const waited = new AbortController();
+    await Promise.race([this.gossip?.leave(), pause(this.deps.runtime.clock, Math.max(0, timeoutMs), waited.signal)]);
+    waited.abort();
   }
 
   close(): void {
@@ -86,6 +89,7 @@ export class DirectorGossip {
     const { endpoint, clock, random, logger } = runtime;
     this.gossip = new GossipNode({
       ...{ id: node, role: 'director', address, clusterId, endpoint, channels, clock, random, logger },
+      knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),
     });

@@ -86,10 +86,11 @@ export class GossipNode {
         return member === undefined ? undefined : roleOf(member);
       },
     });
-    const exchangeLimiter = new RateLimiter(clock, EXCHANGES_PER_SECOND_MAX);
+    const exchangeLimiter = new RateLimiter(clock, EXCHANGE_MS_PER_SECOND);
     this.service = implementGossip({
       ...{ core: this.core, envelope, clock, pump, clusterId, keyring },
-      admit: () => exchangeLimiter.admit(),
+      admit: (costMs) => exchangeLimiter.admit(costMs),
+      knowsDenied: init.knowsDenied ?? (() => true),
       checkOpen: () => {
         if (this.isClosed) throw new RpcError('UNAVAILABLE', 'gossip is closed at this node');
       },
@@ -312,6 +313,6 @@ type EventOf<T extends MembershipEventType> = MembershipEvent extends infer E
   : never;
 
 const EXCHANGE_TIMEOUT_MS_MIN = 10_000;
-/** Limit for exchanges that this node answers. One takes up to a millisecond for each 1,000 members. */
-const EXCHANGES_PER_SECOND_MAX = 200;
+/** How many milliseconds of each second the exchanges of others may take, by estimate. */
+const EXCHANGE_MS_PER_SECOND = 200;
 const EVENTS_QUEUED_MAX = 4_096;

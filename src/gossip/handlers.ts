@@ -5,6 +5,7 @@ import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangePush, decodeExchangeRequest, encodeExchangeReply } from './core/codec/exchange-codec.js';
 import type { GossipCore } from './core/gossip-core.js';
 import type { Keyring } from './core/sealing/keyring.js';
+import { mergeEntries } from './merge-entries.js';
 import { GossipService } from './service.js';
 
 export interface GossipHandlersDependencies {
@@ -14,8 +15,9 @@ export interface GossipHandlersDependencies {
   readonly keyring: Keyring;
   readonly clock: Clock;
   pump(): void;
-  /** Returns false when this node has answered too many exchanges in the last second. */
-  admit(): boolean;
+  /** Returns false when exchanges have taken too much time lately. */
+  admit(costMs: number): boolean;
+  knowsDenied(): boolean;
   /** @throws RpcError `UNAVAILABLE` when gossip is closed, because a node that has left must not answer probes */
   checkOpen(): void;
 }
@@ -23,22 +25,26 @@ export interface GossipHandlersDependencies {
 /** The handlers of {@link GossipService}. A caller can speak only for the node that its certificate names. */
 export function implementGossip(deps: GossipHandlersDependencies): Implementation {
   const { core, envelope, clock, checkOpen } = deps;
+  const admit = (costMs: number): void => {
+    if (!deps.admit(costMs)) throw RpcError.of('OVERLOADED', 'the node answers no more exchanges at the moment');
+  };
   return implement(GossipService, {
     exchange: (bytes, context) => {
       checkOpen();
       const request = envelope.decode(bytes, decodeExchangeRequest);
       checkSender(request.self.id, context);
-      if (!deps.admit()) throw RpcError.of('OVERLOADED', 'the node answers no more exchanges at the moment');
+      admit(1 + core.memberCount / MEMBERS_PER_MS);
       const reply = core.answerExchange(request, clock.nowMs());
       deps.pump();
       return envelope.wrap(encodeExchangeReply(reply));
     },
-    push: (bytes, context) => {
+    push: async (bytes, context) => {
       checkOpen();
+      checkMember(context);
+      if (bytes instanceof Uint8Array && bytes.length > PUSHED_BYTES_PER_MS) admit(bytes.length / PUSHED_BYTES_PER_MS);
       const push = envelope.decode(bytes, decodeExchangePush);
       checkSender(push.sender, context);
-      core.acceptPush(push, clock.nowMs());
-      deps.pump();
+      await mergeEntries(push, deps);
       return new Uint8Array(0);
     },
     probe: (bytes, context) => {
@@ -53,6 +59,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
     secrets: (_input, context) => {
       checkOpen();
       checkMember(context);
+      if (!deps.knowsDenied()) throw new RpcError('UNAVAILABLE', 'the node does not know the deny list yet');
       return { clusterId: deps.clusterId, keys: deps.keyring.keys(), observed: formatAddress(context.remote) };
     },
   });
@@ -70,3 +77,7 @@ function checkSender(sender: string, context: CallContext): void {
 function checkMember({ peer }: CallContext): void {
   if (peer.role === 'client') throw RpcError.of('FORBIDDEN', `${peer.id} is a client; only members gossip`);
 }
+
+/** Estimates of what a node does in a millisecond: to list members for an answer, and to merge those of a push. */
+const MEMBERS_PER_MS = 1_000;
+const PUSHED_BYTES_PER_MS = 2_048;

@@ -14,6 +14,7 @@ import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangeReply, encodeExchangePush, encodeExchangeRequest } from './core/codec/exchange-codec.js';
 import type { Exchange, Fallback } from './core/effects.js';
 import type { GossipCore } from './core/gossip-core.js';
+import { mergeEntries } from './merge-entries.js';
 import { GossipService } from './service.js';
 
 export interface MemberCallsOptions {
@@ -117,7 +118,9 @@ export class MemberCalls {
       const answer = await channel.unary(EXCHANGE, request, options);
       const reply = envelope.decode(answer, decodeExchangeReply);
       if (this.isClosed) return;
-      const push = core.finishExchange(reply, clock.nowMs());
+      await mergeEntries(reply, this.options);
+      if (this.isClosed) return;
+      const push = core.finishExchange({ ...reply, entries: [] }, clock.nowMs());
       this.options.pump();
       if (push !== undefined) await channel.unary(PUSH, envelope.wrap(encodeExchangePush(push)), options);
       // A long answer may not have all that differs. Another exchange gets the rest.
@@ -148,5 +151,5 @@ const PROBE = methodRef(GossipService, 'probe');
 export const SEED_ROLES: readonly NodeRole[] = ['director', 'worker'];
 /** Calls at the same time. A node has only one probe under way, so most of them are exchanges. */
 const RUNNING_MAX = 32;
-/** Enough to transfer the largest possible state: 65,536 members with the longest tags take 57 MiB. */
-const EXCHANGE_ROUNDS_MAX = 32;
+/** Enough to transfer the largest possible state: 16,384 members with the longest tags take 14 MiB. */
+const EXCHANGE_ROUNDS_MAX = 8;

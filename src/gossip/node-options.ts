@@ -33,6 +33,8 @@ export interface GossipNodeOptions {
   /** In production, `bytes` must come from the operating system. Otherwise nonces could repeat. */
   readonly random: Random;
   readonly logger: Logger;
+  /** Whether the node has the deny list of the cluster yet. Until then it tells nobody the keys. Default: it has. */
+  readonly knowsDenied?: (() => boolean) | undefined;
   /** Members known from an earlier run. They count as alive until probes fail, and cause no `joined` events. */
   readonly known?: readonly Alive[] | undefined;
 }

@@ -14,12 +14,13 @@ export class RateLimiter {
     this.atMs = clock.nowMs();
   }
 
-  admit(): boolean {
+  /** @param cost how many operations this one counts for. It may exceed what is left, and later ones then wait longer. */
+  admit(cost = 1): boolean {
     const nowMs = this.clock.nowMs();
     this.tokens = Math.min(this.perSecond, this.tokens + ((nowMs - this.atMs) * this.perSecond) / 1_000);
     this.atMs = nowMs;
     if (this.tokens < 1) return false;
-    this.tokens -= 1;
+    this.tokens -= cost;
     return true;
   }
 }

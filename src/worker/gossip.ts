@@ -1,7 +1,7 @@
 import { type FlotillaError, formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { fetchGossipSecrets, GossipNode, Keyring, type Tags } from '../gossip/index.js';
-import { askForDirectors, type NodeRuntime, workerToAsk } from '../node/index.js';
+import { type AskNode, askForDirectors, type NodeRuntime, workerToAsk } from '../node/index.js';
 import { type BackoffOptions, backoffMs, type ChannelPool } from '../rpc/index.js';
 
 export interface WorkerGossipDependencies {
@@ -14,6 +14,8 @@ export interface WorkerGossipDependencies {
   /** Addresses of directors or workers of the cluster. One that answers is enough. */
   readonly seeds: () => readonly SocketAddress[];
   readonly settings: GossipSettings;
+  /** Whether the worker has the deny list of the cluster yet. */
+  readonly knowsDenied: () => boolean;
   /** Pauses between attempts to join. */
   readonly reconnect: BackoffOptions;
 }
@@ -67,14 +69,14 @@ export class WorkerGossip {
       .map(formatAddress);
   }
 
-  /** Asks other workers where directors are, and adds what gossip says. Never rejects. */
-  async askWorkers(): Promise<readonly string[]> {
+  /** Asks other workers and these directors where directors are, and adds what gossip says. Never rejects. */
+  async askOthers(directors: readonly AskNode[]): Promise<readonly string[]> {
     const { channels, runtime } = this.deps;
     const workers = (this.gossip?.members() ?? []).filter(
       ({ role, state, isSelf }) => role === 'worker' && state === 'alive' && !isSelf,
     );
     const told = await askForDirectors(
-      workers.map((worker) => workerToAsk(channels, worker)),
+      [...directors, ...workers.map((worker) => workerToAsk(channels, worker))],
       runtime.random,
     );
     return [...this.knownDirectors(), ...told];
@@ -138,6 +140,7 @@ export class WorkerGossip {
     const gossip = new GossipNode({
       ...{ id, role: 'worker', address: this.addressFrom(secrets.observed), tags, clusterId },
       ...{ endpoint, channels: this.deps.channels, clock, random, logger },
+      knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),
     });

@@ -5,9 +5,11 @@ import type { GossipSettings } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
+  askForDirectors,
   certificateProblem,
   closeSockets,
   commonMetrics,
+  directorToAsk,
   implementNodeService,
   NodeReporter,
   type NodeStats,
@@ -125,7 +127,10 @@ export class Worker implements AsyncDisposable {
       reconnect: deps.reconnect,
       findDirectors: async () => (await this.gossip?.directors(FIND_TIMEOUT_MS)) ?? [],
       gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
-      askOthers: async () => (await this.gossip?.askWorkers()) ?? [],
+      askOthers: (leaderless) => {
+        const directors = leaderless.map((address) => directorToAsk(deps.channels, address));
+        return this.gossip?.askOthers(directors) ?? askForDirectors(directors, deps.runtime.random);
+      },
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {
@@ -335,6 +340,7 @@ export class Worker implements AsyncDisposable {
     return new WorkerGossip({
       ...{ runtime, id: this.id, advertise, tags, settings, reconnect },
       channels,
+      knowsDenied: () => this.access.state !== undefined,
       seeds: () => this.registration?.directors.list() ?? directors,
     });
   }

@@ -9,10 +9,12 @@ import {
 import { type Clock, linkSignals, pause, RpcError } from '../../base/index.js';
 import type { LeaderContact } from '../../registry/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
+import type { TicketKeys } from '../keys/ticket-keys.js';
 import type { AccessRecords } from './records.js';
 
 export interface AccessHandlersDependencies {
   readonly records: AccessRecords;
+  readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
   readonly contact: Pick<LeaderContact, 'lost'>;
   readonly clock: Clock;
   /** Aborted when the director stops serving. */
@@ -48,6 +50,8 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
         throw RpcError.of('INPUT_INVALID', 'this is the certificate of the request itself; use another one to deny it');
       }
       await records.deny(certificate);
+      // A denied node knows a ticket key, with which it could resume a session under any certificate that it has ever seen.
+      await deps.ticketKeys.rotate();
       return {};
     },
     readmit: async ({ fingerprint }, { peer }) => {

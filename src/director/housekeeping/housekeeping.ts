@@ -4,6 +4,7 @@ import type { ClusterRuntime } from '../cluster-runtime.js';
 import type { FollowedCluster } from '../dashboard/cluster-events.js';
 import { EventLog } from '../dashboard/event-log.js';
 import { GroupFounder } from '../groups/founding.js';
+import { DirectoryCleaner } from '../members/directory-cleaner.js';
 import { LevelRaiser } from '../members/level-raiser.js';
 import { MemberKeeper } from '../members/member-keeper.js';
 
@@ -33,6 +34,7 @@ export class Housekeeping {
       this.backups,
       this.events,
       new LevelRaiser({ metadata, directory, directors, version, clock, logger }),
+      new DirectoryCleaner({ group, directory, clock, logger }),
       new GroupFounder({ group, status, records, clock, logger }),
       new MemberKeeper({ node, groups: () => groups.all.values(), directory, raft, clock, logger }),
     ];

@@ -16,7 +16,7 @@ export const GOSSIP_BOUNDS = {
    */
   exchangeBytesMax: 2 * 1_024 * 1_024,
   /** Number of members that one node stores. Others are ignored and counted in `membersRefused`. */
-  membersMax: 65_536,
+  membersMax: 16_384,
   /** Number of probes that one node relays for others at the same time. */
   relaysMax: 1_024,
   /** Lowest value of `datagramBytesMax`: the longest probe message and the longest piece of news fit together. */

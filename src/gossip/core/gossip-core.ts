@@ -118,6 +118,11 @@ export class GossipCore {
     return this.context.table.liveCount;
   }
 
+  /** Members in any state. */
+  get memberCount(): number {
+    return this.context.table.size;
+  }
+
   /**
    * How slow this node seems to be itself (Lifeguard), from 0 to `awarenessMax - 1`. Its probe timeouts and its probe
    * interval are multiplied by this number plus one.
@@ -177,7 +182,6 @@ export class GossipCore {
     this.relays.tick();
     this.prober.tick();
     this.dissemination.tick();
-    this.checkLeave();
   }
 
   /** When to call `tick` next. `Infinity` means that nothing is due until there is another input. */
@@ -187,6 +191,7 @@ export class GossipCore {
 
   /** Returns the effects that have collected since the last call. It allocates nothing when there are none. */
   drain(): GossipEffects {
+    this.checkLeave(); // Any input may have caused the last datagram with the news.
     return this.context.outbox.drain();
   }
 
@@ -202,7 +207,6 @@ export class GossipCore {
     this.dissemination.leave();
     context.announce({ type: 'left', id, incarnation }, true);
     this.leaveEndMs = context.activeMs + context.options.leaveTimeoutMs;
-    this.checkLeave();
   }
 
   /** Replaces the tags of this node. @throws FlotillaError `OPTION_INVALID` when they are too many or too long */

@@ -2,7 +2,7 @@ import type { NodeId, NodeRole, Random } from '../../base/index.js';
 
 /**
  * Marks the leases of one identity: 24 bits of a hash of its role and id. Two identities have the same mark with a
- * probability of one in 16 million; then they still have to guess each other's numbers.
+ * probability of one in 16 million.
  */
 export type LeaseOwner = number;
 

@@ -28,6 +28,11 @@ export interface RequestGuardDependencies {
   >;
   /** Draws the ids of leases, so nobody may be able to predict it. */
   readonly random: Random;
+  /**
+   * Whether all directors know the commands of a feature level to which the cluster has not been raised yet. A new cluster begins
+   * with level 1, and its first sessions need owners too. Default: they do not.
+   */
+  readonly allKnow?: ((level: number) => boolean) | undefined;
   /** How much some keys may take. Default: no limits. */
   readonly limits?: Pick<KeyLimits, 'isEmpty' | 'check'> | undefined;
 }
@@ -192,10 +197,11 @@ export class RequestGuard {
   }
 
   private withOwner(command: KvCommand & { readonly ttlMs: number }, owner: LeaseOwner): KvCommand {
-    const { machine, random } = this.deps;
+    const { machine, random, allKnow } = this.deps;
     const { ttlMs } = command;
     this.checkLeases(owner);
-    if (!machine.hasOwnedLeases && machine.level < 2) return { type: 'grantLease', ttlMs, nowMs: 0 };
+    const isKnown = machine.hasOwnedLeases || machine.level >= OWNERS_LEVEL || allKnow?.(OWNERS_LEVEL) === true;
+    if (!isKnown) return { type: 'grantLease', ttlMs, nowMs: 0 };
     return { type: 'openLease', lease: drawLeaseId(owner, random), ttlMs, nowMs: 0 };
   }
 
@@ -233,6 +239,8 @@ function decode(bytes: Uint8Array): KvRequest | undefined {
   }
 }
 
+/** The feature level that has `openLease`. */
+const OWNERS_LEVEL = 2;
 const PLAIN = { replyBytes: 0 } as const;
 /** To look up 10,000 keys takes as long as to make a reply of 2.4 MB. */
 const KEY_BYTES = 240;

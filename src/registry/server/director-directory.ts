@@ -85,6 +85,12 @@ export class DirectorDirectory {
     return { level, unchanged };
   }
 
+  /** Whether all directors with a record know commands of this level; `undefined` while there is no record. */
+  allKnow(level: number): boolean | undefined {
+    const records = this.list();
+    return records.length === 0 ? undefined : records.every(({ commandLevel }) => commandLevel >= level);
+  }
+
   /** Calls `listener`, which must not throw, after each change. Returns a function that stops that. */
   onChange(listener: () => void): () => void {
     return this.listeners.add(listener);
@@ -118,12 +124,15 @@ export class DirectorDirectory {
   }
 
   /**
-   * Deletes the record of a director that was removed from the cluster.
+   * Deletes the record of a director that was removed from the cluster. For its own record it does not wait: a removed director
+   * may hear of no leader any more, and the next one cleans up.
    *
    * @throws RpcError as `MetadataStore.execute`
    */
   async remove(id: NodeId): Promise<void> {
-    await this.deps.metadata.execute(removalOf(id));
+    const removed = this.deps.metadata.execute(removalOf(id));
+    if (id === this.own?.id) removed.catch(() => undefined);
+    else await removed;
   }
 
   close(): void {

@@ -1,5 +1,8 @@
 import { Listeners, type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
 import type { ClusterMember, GossipNode } from '../../gossip/index.js';
+import type { RegistryStore } from './registry-store.js';
+
+type Gossip = Pick<GossipNode, 'member' | 'onEvent'>;
 
 interface Registered {
   readonly instance: string;
@@ -20,6 +23,7 @@ export class WorkerLiveness {
   private readonly registrations = new Map<NodeId, Registered>();
   private readonly doubts = new Map<NodeId, 'suspected' | 'failed'>();
   private readonly listeners = new Listeners();
+  private gossip: Gossip | undefined;
   private stopListening: () => void = () => undefined;
   private lastDoubted: Doubted = { suspected: [], failed: [] };
 
@@ -32,24 +36,36 @@ export class WorkerLiveness {
   }
 
   /** Follows this member of the gossip from now on, instead of the one before. */
-  follow(gossip: Pick<GossipNode, 'members' | 'onEvent'>): void {
+  follow(gossip: Gossip): void {
     this.stopListening();
+    this.gossip = gossip;
     this.stopListening = gossip.onEvent((event) => {
       if ('member' in event) this.onMember(event.member);
     });
-    for (const member of gossip.members()) this.onMember(member);
+    for (const id of this.registrations.keys()) this.ask(id);
+  }
+
+  /** Follows the registrations, for as long as the registry is open. */
+  followRegistry(registry: Pick<RegistryStore, 'snapshot' | 'watch' | 'revision'>): void {
+    for (const worker of registry.snapshot().workers) this.registered(worker);
+    registry.watch(registry.revision, (change) => {
+      if (change.type === 'put') this.registered(change.worker);
+      else this.removed(change.id);
+    });
   }
 
   /** Called when a worker has registered. Doubts about an earlier process of the worker do not apply to this one. */
   registered({ id, instance, address }: Registered & { readonly id: NodeId }): void {
     const before = this.registrations.get(id);
     this.registrations.set(id, { instance, address });
-    if (before !== undefined && before.instance !== instance) this.setDoubt(id, undefined);
+    if (before === undefined) this.ask(id);
+    else if (before.instance !== instance) this.setDoubt(id, undefined);
   }
 
   /** Called when a registration has ended. */
   removed(id: NodeId): void {
     this.registrations.delete(id);
+    this.setDoubt(id, undefined);
   }
 
   /** Calls `listener` after each change. Returns a function that stops that. */
@@ -62,11 +78,17 @@ export class WorkerLiveness {
     this.listeners.clear();
   }
 
+  private ask(id: NodeId): void {
+    const member = this.gossip?.member(id);
+    if (member !== undefined) this.onMember(member);
+  }
+
   private onMember({ id, role, state, address }: ClusterMember): void {
-    if (role !== 'worker') return;
     const registered = this.registrations.get(id)?.address;
+    // Only registered workers count: gossip remembers others for a day, and any member can invent thousands.
+    if (role !== 'worker' || registered === undefined) return;
     // Gossip has not heard of the worker's new address yet, so what it says is about the process before.
-    if (registered !== undefined && !sameAddress(registered, address)) return;
+    if (!sameAddress(registered, address)) return;
     if (state === 'suspect') this.setDoubt(id, 'suspected');
     else this.setDoubt(id, state === 'dead' ? 'failed' : undefined);
   }

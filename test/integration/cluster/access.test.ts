@@ -1,6 +1,15 @@
 import { X509Certificate } from 'node:crypto';
 import { expect } from 'chai';
-import { type AuditEntry, type Cluster, type ClusterClient, type RpcError, silentLogger } from '../../../src/index.js';
+import {
+  type AuditEntry,
+  type Cluster,
+  type ClusterClient,
+  defineService,
+  implement,
+  type RpcError,
+  silentLogger,
+  unary,
+} from '../../../src/index.js';
 import { errorOf, Probe, probeService, startCluster, Text, until } from './support.js';
 
 describe('rights', () => {
@@ -108,6 +117,25 @@ describe('rights', () => {
     expect(missing(await ended)).to.deep.equal(['FORBIDDEN', 'watch:x/*']);
     await operator.admin.setAccess('client:changing', undefined);
     await until(async () => (await count({ text: 'a' }).catch(() => undefined)) !== undefined);
+  });
+
+  it('may be a handler’s own, for which it asks', async () => {
+    const Invoices = defineService('invoices', { may: unary<null, boolean>(), approve: unary<null, null>() });
+    const invoices = implement(Invoices, {
+      may: (_input, { peer }) => peer.may('invoices.approve'),
+      approve: (_input, { peer }) => {
+        peer.demand('invoices.approve');
+        return null;
+      },
+    });
+    const worker = await cluster.addWorker({ id: 'accounts', services: [invoices] });
+    const { may, approve } = (await connect('clerk')).service(Invoices);
+    expect(await may(null)).to.equal(false);
+    expect(missing(await errorOf(approve(null)))).to.deep.equal(['FORBIDDEN', 'invoices.approve']);
+    await operator.admin.setAccess('client:clerk', ['call:*', 'invoices.approve']);
+    await until(() => may(null));
+    expect(await approve(null)).to.equal(null);
+    await worker.drain({ timeoutMs: 10_000 });
   });
 
   it('end the open streams of a service, while calls with one answer may finish', async () => {

@@ -73,13 +73,15 @@ describe('the gossip keys of a cluster', () => {
 });
 
 describe('the liveness of workers', () => {
-  it('follows gossip: suspected, failed, and alive again; directors and those that left do not count', () => {
+  it('follows gossip: suspected, failed, and alive again; only registered workers count', () => {
     const listeners: ((event: MembershipEvent) => void)[] = [];
     const liveness = new WorkerLiveness();
     const member = (id: string, state: ClusterMember['state'], role: ClusterMember['role'] = 'worker') =>
       ({ id: nodeId(id), role, state, address: { host: '127.0.0.1', port: 1 } }) as ClusterMember;
+    const address = { host: '127.0.0.1', port: 1 };
+    for (const id of ['w1', 'w2', 'd1']) liveness.registered({ id: nodeId(id), instance: 'first', address });
     liveness.follow({
-      members: () => [member('w1', 'suspect'), member('d1', 'dead', 'director')],
+      member: (id) => [member('w1', 'suspect'), member('d1', 'dead', 'director')].find((each) => each.id === id),
       onEvent: (listener) => {
         listeners.push(listener);
         return () => undefined;
@@ -94,6 +96,7 @@ describe('the liveness of workers', () => {
     expect(liveness.doubted).to.deep.equal({ suspected: ['w1'], failed: [] });
     say(member('w2', 'dead'));
     say(member('w2', 'dead'));
+    say(member('invented', 'dead'));
     expect(liveness.doubted).to.deep.equal({ suspected: ['w1'], failed: ['w2'] });
     say(member('w1', 'alive'));
     say(member('w2', 'left'));
@@ -112,5 +115,8 @@ describe('the liveness of workers', () => {
     // Gossip still speaks of the one at the old address.
     say(member('w1', 'suspect'));
     expect(liveness.of(nodeId('w1'))).to.equal('alive');
+    say(member('w2', 'dead'));
+    liveness.removed(nodeId('w2'));
+    expect(liveness.doubted, 'a worker that is gone for good').to.deep.equal({ suspected: [], failed: [] });
   });
 });

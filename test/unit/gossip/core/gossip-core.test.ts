@@ -291,6 +291,15 @@ describe('a gossip core', () => {
     expect(core.nextDeadlineMs(), 'there is nothing more to do').to.equal(Number.POSITIVE_INFINITY);
   });
 
+  it('is done with leaving at once when its word left with answers to probes', () => {
+    const core = coreOf(5);
+    core.leave(1);
+    for (let seq = 1; seq <= 4; seq += 1) {
+      core.step({ sender: w(seq), messages: [{ type: 'ping', seq, target: w(0) }] }, at(seq), 1);
+    }
+    expect(core.drain().leaveDone).to.equal(true);
+  });
+
   it('is done at once when there is nobody to tell', () => {
     const core = coreOf(0);
     core.leave(1);
