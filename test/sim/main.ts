@@ -1,7 +1,6 @@
 /**
  * `npm run sim -- [groups|clusters|outages] [--seeds N] [--first SEED]` simulates Raft groups or whole clusters, one per seed, and
  * stops at the first that breaks a promise. Without a kind it simulates both. The same seed always gives the same run.
- * With SIM_JOURNAL=1, the directors of clusters have the option `raft.persistence.journal`.
  * `clusters` has three more options: `--faults 0,3` lets only these faults of a seed happen, `--log` prints what the
  * nodes log, and `--all` goes on after failures, which it prints. `outages` lets each kind of fault happen alone, `--seeds` times, and prints what users notice. Exit code 0: all promises were kept, 1: one was broken, 2: usage.
  */

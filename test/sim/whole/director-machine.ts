@@ -1,4 +1,5 @@
 import { FlotillaError, formatAddress, type Prng } from '../../../src/base/index.js';
+import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
 import { directorDependencies } from '../../../src/director/dependencies.js';
 import { Director } from '../../../src/director/director.js';
 import { openDiskStorage } from '../../../src/director/open-storage.js';
@@ -52,7 +53,7 @@ export class DirectorMachine extends Machine {
     const journal = random.fork('journal');
     const logsMin = 1 + journal.int(3);
     const checkpointBytes = 1_000 * 10 ** journal.int(4);
-    const hasJournal = process.env.SIM_JOURNAL === '1';
+    const { hasJournal } = world.options;
     this.journal = hasJournal ? { logsMin, checkpointBytes, segmentBytes: JOURNAL_SEGMENT_BYTES } : undefined;
     const { diskMsMax } = world.options;
     this.disk = new SimulatedDisk({
@@ -85,6 +86,8 @@ export class DirectorMachine extends Machine {
     const bytes = await directory.read(file);
     const end = bytes.findLastIndex((byte) => byte !== 0);
     if (end < 1_000 || !(await directory.list()).includes(file)) return;
+    // The disk may have stood still meanwhile. Two directors that are lost at once would be more than a single fault.
+    if (this.world.operator.isBusy || this.world.directors.some(({ isRotten }) => isRotten)) return;
     this.isRotten = true;
     const isAtEnd = random.fork('end').chance(0.4);
     this.disk.corrupt(name, file, isAtEnd ? end - random.int(200) : random.int(end >> 1), random.int(8));
@@ -118,9 +121,12 @@ export class DirectorMachine extends Machine {
     return isDiskWell && super.isWell;
   }
 
+  get cluster(): ClusterRuntime | undefined {
+    return (this.director as { readonly cluster?: ClusterRuntime } | undefined)?.cluster;
+  }
+
   get metadata(): MetadataStore | undefined {
-    const director = this.director as { readonly cluster?: { readonly metadata: MetadataStore } } | undefined;
-    return director?.cluster?.metadata;
+    return this.cluster?.metadata;
   }
 
   get isLeading(): boolean {

@@ -16,7 +16,7 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
   const machine = world.clients.find(({ id }) => id === name) as ClientMachine;
   const { client } = machine;
   // The client may repeat so few calls that it does not overload the workers which are left.
-  if (client === undefined || client.stats().retriesDenied > 0) return undefined;
+  if (client === undefined || client.stats().retriesDenied > call.retriesDenied) return undefined;
   const present = client.workers().map(({ instance }) => instance as string);
   const majority = bestMajority(world);
   const healthy = world.workers.filter((worker) => {

@@ -13,6 +13,9 @@ export class LogWitness {
   private hardState: HardState | undefined;
   private durableIndex = 0;
   private durableState: HardState | undefined;
+  /** What was durable before the last write. All batches of one write are reported in the same turn. */
+  private before: { readonly index: number; readonly state: HardState | undefined } = { index: 0, state: undefined };
+  private isInWrite = false;
 
   constructor(safety: RaftSafety, isRotten: () => boolean = () => false) {
     this.safety = safety;
@@ -28,8 +31,8 @@ export class LogWitness {
       const lastIndex = stored.base + stored.entries.length;
       // Rot in the last write cannot be told from a crash during it. The store has to say that it has removed something.
       if (stored.mayLackEntries === true && this.isRotten()) {
-        this.durableIndex = Math.min(this.durableIndex, lastIndex);
-        this.durableState = stored.hardState;
+        this.durableIndex = Math.min(this.durableIndex, Math.max(lastIndex, this.before.index));
+        this.durableState = this.before.state;
       }
       if (lastIndex < this.durableIndex) fail(`a log ends at ${lastIndex}, although ${this.durableIndex} was durable`);
       this.checkVote(this.durableState, stored.hardState, fail);
@@ -88,6 +91,13 @@ export class LogWitness {
   }
 
   private noteDurable({ snapshot, entries, hardState }: LogBatch): void {
+    if (!this.isInWrite) {
+      this.before = { index: this.durableIndex, state: this.durableState };
+      this.isInWrite = true;
+      queueMicrotask(() => {
+        this.isInWrite = false;
+      });
+    }
     this.durableIndex = entries.at(-1)?.index ?? snapshot?.index ?? this.durableIndex;
     this.durableState = hardState ?? this.durableState;
   }

@@ -54,6 +54,8 @@ export abstract class Machine {
   }
 
   starvedShare = 1;
+  /** Whether the process was ever paused or starved. */
+  wasLate = false;
   private isDraining = false;
   /** The node has left the cluster for good, and is not started again. */
   private isRetired = false;
@@ -152,6 +154,7 @@ export abstract class Machine {
 
   /** Call this after everything that makes the machine ill or well. */
   protected noteHealth(): void {
+    this.wasLate ||= this.process.isPaused || this.starvedShare < 1;
     if (!this.isWell) this.wellSinceMs = Number.POSITIVE_INFINITY;
     else if (this.wellSinceMs === Number.POSITIVE_INFINITY) this.wellSinceMs = this.world.clock.nowMs();
     this.illSinceMs = this.isWell ? Number.POSITIVE_INFINITY : Math.min(this.illSinceMs, this.world.clock.nowMs());

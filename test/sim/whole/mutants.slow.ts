@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { runSeeds } from '../seeds.js';
 import { MUTANTS } from './mutants.js';
+import { simulateWhole } from './simulate.js';
 
 const SEEDS_MAX = 300;
 
@@ -11,6 +12,7 @@ describe('the simulation of whole clusters notices a cluster that', () => {
     it(name, async () => {
       const failed = await runSeeds({ program, first: 1, count: SEEDS_MAX, settings: [name] });
       expect(failed, `none of ${SEEDS_MAX} seeds has failed`).to.not.equal(undefined);
+      await simulateWhole({ seed: failed!.seed }); // Without the mistake, the same seed has to pass.
     }).timeout(0);
   }
 });

@@ -4,7 +4,7 @@ import type { WorkerRecord } from '../../../src/registry/index.js';
 import type { DirectorMachine } from './director-machine.js';
 import { growthOf } from './growth.js';
 import { WRITE_GAP_MS } from './limits.js';
-import { hasFailed } from './use/calls.js';
+import { type CallRecord, hasFailed } from './use/calls.js';
 import { KEY_PREFIX } from './use/keys.js';
 import { entryText } from './use/old-reads.js';
 import { textOf } from './use/watches.js';
@@ -17,13 +17,14 @@ export async function demandRecovery(world: World): Promise<void> {
   const { operator, lists } = world;
   const isDone = () => !operator.isBusy;
   await demand(world, ORDER_MS, () => `the operator has done his work, which is: ${operator.state}`, isDone);
-  await demand(world, BACK_MS, 'all directors serve', () => world.directors.every((director) => director.isServing));
+  const serves = ({ isServing, wellSinceMs }: DirectorMachine) => isServing && wellSinceMs <= world.nowMs;
+  await demand(world, BACK_MS, 'all directors serve', () => world.directors.every(serves));
   const running = () => world.workers.map(({ worker }) => worker?.instance).sort();
   const knows = (node: { workers(): readonly WorkerRecord[] } | undefined) => {
     const known = node?.workers().map(({ instance }) => instance);
     return known?.sort().join() === running().join();
   };
-  await demand(world, BACK_MS, 'all directors know all workers', () =>
+  await demand(world, Math.max(BACK_MS, world.listedUntilMs - world.nowMs), 'all directors know all workers', () =>
     world.directors.every(({ director }) => knows(director)),
   );
   await demand(world, BACK_MS, 'all clients know all workers', () =>
@@ -32,18 +33,7 @@ export async function demandRecovery(world: World): Promise<void> {
   await world.run(Math.max(0, world.lostMs + SILENCE_MS - world.nowMs));
   const callsBefore = world.calls.records.length;
   await world.run(CALM_MS);
-  for (const call of world.calls.records.slice(callsBefore)) {
-    const { id, method, client, error } = call;
-    // The first call on a connection whose other side was lost is how that becomes known. Without resets, that may be any node that
-    // was restarted.
-    const mayBeLost = world.lostMs > 0 || !world.options.hasResets;
-    const isFirstToKnow = mayBeLost && ['CONNECTION_LOST', 'DEADLINE'].includes(error?.reason ?? '');
-    if (error !== undefined && hasFailed(call) && !isFirstToKnow) {
-      world.checks.fail(
-        `the call ${id} (${method}) of ${client} failed in good weather: ${error.reason}: ${error.message}`,
-      );
-    }
-  }
+  checkGoodWeather(world, world.calls.records.slice(callsBefore));
   world.isQuiet = true;
   await world.run(QUIET_MS, () => world.history.waiting.length === 0 && world.calls.isIdle);
   await demand(world, BACK_MS, 'all directors have applied the same log', () => {
@@ -69,6 +59,24 @@ export async function demandRecovery(world: World): Promise<void> {
   const hasShrunk = () => growthOf(world) === undefined;
   await demand(world, BACK_MS, () => growthOf(world) ?? '', hasShrunk);
   world.checks.assertNone();
+}
+
+function checkGoodWeather(world: World, calls: readonly CallRecord[]): void {
+  // The first calls on a connection whose other side was lost are how that becomes known. Without resets, that may be any node that
+  // was restarted. A client finds that out once for each worker.
+  const mayBeLost = world.lostMs > 0 || !world.options.hasResets;
+  const knownMs = new Map<string, number[]>();
+  for (const call of calls) {
+    const { id, method, client, error, startedMs, endedMs = startedMs } = call;
+    if (error === undefined || !hasFailed(call)) continue;
+    const known = knownMs.get(client) ?? [];
+    if (startedMs > (known.at(-1) ?? 0)) knownMs.set(client, [...known, endedMs]);
+    const isFirstToKnow = mayBeLost && (knownMs.get(client)?.length ?? 0) <= world.workers.length;
+    if (isFirstToKnow && ['CONNECTION_LOST', 'DEADLINE'].includes(error.reason)) continue;
+    world.checks.fail(
+      `the call ${id} (${method}) of ${client} failed in good weather: ${error.reason}: ${error.message}`,
+    );
+  }
 }
 
 async function demand(world: World, maxMs: number, what: string | (() => string), isSo: () => boolean): Promise<void> {

@@ -1,7 +1,9 @@
 import { expect } from 'chai';
+import { ClientMachine } from './client-machine.js';
 import type { DirectorMachine } from './director-machine.js';
 import { GOOD_WEATHER } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
+import { WorkerMachine } from './worker-machine.js';
 import { World } from './world.js';
 
 describe('a director that was removed from the cluster, in virtual time', () => {
@@ -25,7 +27,26 @@ describe('a director that was removed from the cluster, in virtual time', () => 
       expect(await world.run(300, lead), `${leader.id} leads in seed ${seed}`).to.equal(true);
       await world.run(1_000);
       expect(answer, `seed ${seed}`).to.equal('removed');
+      const named = world.leader?.cluster?.directory.addresses;
+      expect(named, 'the directors of which clients are told').to.have.lengthOf(2);
     }
+  }).timeout(0);
+
+  it('while it was cut off tells a new client and a new worker, who know no other, where the others are', async () => {
+    const world = new World(1, GOOD_WEATHER);
+    for (const machine of world.machines) machine.start();
+    await world.run(3_000);
+    const removed = world.directors.find((director) => director !== world.leader) as DirectorMachine;
+    for (const other of world.machines) {
+      world.cut(removed, other);
+      world.cut(other, removed);
+    }
+    void world.clients[0]?.client?.admin.removeDirector(removed.id);
+    await world.run(5_000);
+    world.someDirectors = () => [removed.place];
+    const newcomers = [new ClientMachine(world, 'client', 'c9'), new WorkerMachine(world, 'worker', 'w9')];
+    for (const machine of newcomers) machine.start();
+    expect(await world.run(5_000, () => newcomers.every(({ hasJoined }) => hasJoined))).to.equal(true);
   }).timeout(0);
 
   it('while it was down says so when it is started again, and serves nobody', async () => {

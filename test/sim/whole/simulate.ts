@@ -1,6 +1,7 @@
 import { checkKvHistory } from '../../../src/testing/index.js';
 import { Violation } from './checks.js';
 import { drawFaults, type Fault, Faults } from './faults.js';
+import { LONGEST_LEASE_MS } from './limits.js';
 import type { WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { demandRecovery } from './recovery.js';
@@ -26,8 +27,7 @@ export type WholeCounts = Record<
   | 'locks'
   | 'watched'
   | 'faults'
-  | 'directorsReplaced'
-  | 'undecided',
+  | 'directorsReplaced',
   number
 >;
 
@@ -76,7 +76,6 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
     watched: world.watches.reduce((sum, { events }) => sum + events.length, 0),
     faults: planned.length,
     directorsReplaced: world.operator.replaced,
-    undecided: world.undecided,
   };
 }
 
@@ -96,9 +95,10 @@ function planWorkers(world: World): void {
     world.after(atMs, () => world.workers.push(startWorker(world, `new-${number}`)));
     world.after(atMs + random.float() * (FAULTY_MS - atMs), () => {
       const leaving = world.workers[random.int(world.workers.length - 1)];
-      // The lease of a worker that was starved may be so long that it would outlast the run.
       if (leaving === undefined || leaving.wellSinceMs > world.nowMs - WELL_MS) return;
       world.workers.splice(world.workers.indexOf(leaving), 1);
+      // A worker that had been starved or paused has a long lease, which a new leader begins again.
+      if (leaving.wasLate) world.listedUntilMs = world.nowMs + FAULTY_MS + 2 * LONGEST_LEASE_MS;
       leaving.retire({ isPolite });
     });
   }
@@ -118,7 +118,7 @@ export function faultsOf(world: World): Fault[] {
 function checkHistory(world: World): void {
   const { verdict, keys, explanation } = checkKvHistory(world.history.close(), { stepsMax: STEPS_MAX });
   if (verdict === 'violated') world.checks.fail(`the clients' history of keys is not linearizable: ${explanation}`);
-  if (verdict === 'undecided') world.undecided += keys.length;
+  if (verdict === 'undecided') world.checks.fail(`the history of ${keys.join(', ')} is too hard to check`);
 }
 
 const FOUNDED_MS = 30_000;

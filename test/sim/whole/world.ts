@@ -44,8 +44,6 @@ export class World {
   readonly oldReads: OldRead[] = [];
   readonly lists = new Lists(this);
   readonly operator = new Operator(this);
-  /** Keys whose history was too hard to check. */
-  undecided = 0;
   /** Makes a logger for a machine, for a person who looks at one run. */
   readonly logger: ((machine: Machine) => Logger) | undefined;
   /** Clients begin nothing new. */
@@ -56,6 +54,8 @@ export class World {
   lostMs = Number.NEGATIVE_INFINITY;
   /** When a director last came to a new address. */
   movedMs = Number.NEGATIVE_INFINITY;
+  /** Until when the registry may list workers that have left without a word. */
+  listedUntilMs = 0;
   private readonly cuts: Cuts;
   /** By group. */
   private readonly safety = new Map<GroupId, RaftSafety>();

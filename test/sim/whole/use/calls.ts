@@ -25,6 +25,8 @@ export interface CallRecord {
   readonly timeoutMs: number;
   /** The processes of the workers that the client knew when the call began. */
   readonly known: readonly string[];
+  /** How many retries the client's budget had denied when the call began. */
+  readonly retriesDenied: number;
   /** Whether the process that made the call still runs. */
   isAlive(): boolean;
   endedMs?: number;
@@ -64,6 +66,7 @@ export function startCalls(user: User): void {
       startedMs: world.clock.nowMs(),
       timeoutMs,
       known: client.workers().map(({ instance }) => instance),
+      retriesDenied: client.stats().retriesDenied,
       isAlive,
     };
     records.push(record);

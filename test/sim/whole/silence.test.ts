@@ -1,0 +1,47 @@
+import { expect } from 'chai';
+import type { DirectorMachine } from './director-machine.js';
+import { GOOD_WEATHER, type WorldOptions } from './options.js';
+import { usePlainSignals } from './plain-signals.js';
+import { World } from './world.js';
+
+describe('the log says why somebody was given up, in virtual time', () => {
+  let restoreSignals: () => void;
+  before(() => {
+    restoreSignals = usePlainSignals();
+  });
+  after(() => restoreSignals());
+
+  async function started(options: Partial<WorldOptions> = {}) {
+    const lines: string[] = [];
+    const world = new World(1, { ...GOOD_WEATHER, ...options }, ({ id }) => {
+      const note = (_fields: object, message: string): void => void lines.push(`${id}: ${message}`);
+      return { debug: () => undefined, info: note, warn: note, error: note };
+    });
+    for (const machine of world.machines) machine.start();
+    await world.run(3_000);
+    const says = (pattern: RegExp) => () => lines.some((line) => pattern.test(line));
+    return { world, says };
+  }
+
+  it('a silent worker after the time of the option that the warning names', async () => {
+    const { world, says } = await started({ settings: { rpc: { silenceMs: 2_000 } } });
+    world.workers[0]?.pause();
+    const warns = says(/^c\d: nothing has come from the worker for 2000 ms \(rpc\.silenceMs\)/);
+    expect(await world.run(1_500, warns)).to.equal(false);
+    expect(await world.run(3_000, warns)).to.equal(true);
+  });
+
+  it('a silent leader, and for how long the director itself had stood still', async () => {
+    const { world, says } = await started();
+    const leader = world.leader as DirectorMachine;
+    const followers = world.directors.filter((director) => director !== leader);
+    for (const follower of followers) follower.pause();
+    leader.kill();
+    await world.run(2_000);
+    for (const follower of followers) follower.resume();
+    const tells = says(
+      /no leader is known; d\d was last heard of \d+ ms ago \(this process had stood still for \d{4} ms\)/,
+    );
+    expect(await world.run(3_000, tells)).to.equal(true);
+  });
+});
