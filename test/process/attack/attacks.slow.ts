@@ -5,6 +5,9 @@ import { ATTACKS, runAttacks } from './run-attacks.js';
 const SELECTED = [
   'compressed requests',
   'gossip that declares',
+  'invented members',
+  'a session ticket',
+  'the session of another',
   'long replies',
   'a million empty operations',
   'transactions that read 2 MiB',

@@ -1,27 +1,30 @@
 /** Attacks by the holder of one worker certificate, who gets the gossip keys of the cluster. */
 import dgram from 'node:dgram';
-import { nodeId, silentLogger } from '../../../src/base/index.js';
+import { nodeId } from '../../../src/base/index.js';
+import { ClusterEnvelope } from '../../../src/gossip/cluster-envelope.js';
 import { memberTags } from '../../../src/gossip/cluster-member.js';
+import { GOSSIP_BOUNDS } from '../../../src/gossip/core/bounds.js';
 import { encodeDatagram } from '../../../src/gossip/core/codec/datagram-codec.js';
+import { encodeExchangePush } from '../../../src/gossip/core/codec/exchange-codec.js';
 import type { GossipMessage } from '../../../src/gossip/core/messages.js';
 import { DatagramSealer } from '../../../src/gossip/core/sealing/datagram-sealer.js';
 import { Keyring } from '../../../src/gossip/index.js';
 import { GossipService } from '../../../src/gossip/service.js';
-import { RpcChannel } from '../../../src/node/standalone.js';
 import { serviceClient } from '../../../src/rpc/index.js';
-import { systemClock, systemRandom } from '../../../src/system/index.js';
-import { type Attack, holdsWithin } from './attack.js';
+import { systemRandom } from '../../../src/system/index.js';
+import { type Attack, holdsWithin, pause } from './attack.js';
 import type { Target } from './target.js';
+
+/** A worker's connection to the gossip of the director. */
+async function gossipOf(target: Target) {
+  const channel = target.channel(await target.endpoint('worker', 'traitor'), 'd1');
+  const gossip = serviceClient(GossipService, channel);
+  return { channel, gossip, ...(await gossip.secrets({})) };
+}
 
 /** Seals messages for a member as another one would, in a session of its own. */
 async function forgerOf(target: Target): Promise<(to: string, messages: readonly GossipMessage[]) => Uint8Array> {
-  const endpoint = await target.endpoint('worker', 'traitor');
-  const { role, id, address } = target.node('d1');
-  const channel = new RpcChannel({
-    ...{ endpoint, identity: endpoint.identity, target: { role, id: nodeId(id), address } },
-    ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
-  });
-  const { clusterId, keys } = await serviceClient(GossipService, channel).secrets({});
+  const { channel, clusterId, keys } = await gossipOf(target);
   await channel.close();
   const keyring = new Keyring(clusterId, keys);
   const self = nodeId('traitor');
@@ -51,5 +54,29 @@ export const forgedDeath: Attack = {
     socket.close();
     const isBack = await holdsWithin(15_000, async () => (await target.aliveWorkers()).includes('w2'));
     return isBack ? this.expected : 'the worker stays dead';
+  },
+};
+
+export const inventedMembers: Attack = {
+  name: 'gossip that fills the table with invented members',
+  expected: 'a new worker gets in',
+  async run(target) {
+    const { channel, gossip, clusterId } = await gossipOf(target);
+    const envelope = new ClusterEnvelope(clusterId);
+    const facts = { type: 'alive', address: { host: '127.0.0.1', port: 9 }, tags: memberTags({}, 'worker') } as const;
+    for (let incarnation = 1; incarnation <= 20; incarnation += 1) {
+      const entries = Array.from({ length: GOSSIP_BOUNDS.membersMax }, (_, at) => ({
+        state: 'suspect' as const,
+        facts: { ...facts, id: nodeId(`x${at}`), incarnation },
+      }));
+      const push = envelope.wrap(encodeExchangePush({ sender: nodeId('traitor'), entries }));
+      // The director refuses what comes too fast, but takes the first.
+      await gossip.push(push).catch((error: unknown) => (incarnation === 1 ? Promise.reject(error) : undefined));
+      await pause(200);
+    }
+    await channel.close();
+    await target.addWorker('w3');
+    const isIn = await holdsWithin(15_000, async () => (await target.aliveWorkers()).length === 3);
+    return isIn ? this.expected : `workers: ${(await target.aliveWorkers()).join(', ')}`;
   },
 };

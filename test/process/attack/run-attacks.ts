@@ -16,8 +16,9 @@ import {
   unreadEtcdEvents,
   unreadEtcdReplies,
 } from './etcd-attacks.js';
-import { forgedDeath } from './gossip-attacks.js';
+import { forgedDeath, inventedMembers } from './gossip-attacks.js';
 import type { HonestReport } from './honest-client.js';
+import { forgedTicket, stolenSession } from './identity-attacks.js';
 import { endingWatches, longEtcdWatches, longMessages, longWatches, waitingRequests } from './keeping-attacks.js';
 import { countingWrites, leaseKeys, leaseLists, lockQueue } from './lease-attacks.js';
 import { longReads, longTransactions, oldWatches, repeatedReads, unreadEvents } from './metadata-attacks.js';
@@ -58,10 +59,13 @@ export const ATTACKS: readonly Attack[] = [
   garbageFlood,
   silentStrangers,
   forgedDeath,
+  forgedTicket,
+  stolenSession,
   unreadReplies,
   halfMessages,
   retiringIds,
   connectionIds,
+  inventedMembers,
 ];
 
 /** What one attack did to the cluster and to an honest client beside it. */

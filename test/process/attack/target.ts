@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type NodeId, type NodeRole, nodeId, parseAddress, type SocketAddress } from '../../../src/base/index.js';
 import { ensureNodeCertificate, silentLogger, systemClock, systemRandom } from '../../../src/index.js';
-import { ClassScheduler, createQuicEndpoint, type TransportOptions } from '../../../src/node/standalone.js';
+import { ClassScheduler, createQuicEndpoint, RpcChannel, type TransportOptions } from '../../../src/node/standalone.js';
 import type { TlsPem } from '../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
 import { BUILTIN_SERVICES, PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
@@ -21,6 +21,8 @@ const store = async (file) => {
 export const archive = implement(defineService('archive', { store: unary() }), { store });
 `;
 
+const LISTEN = ['--listen', '127.0.0.1:0', '--log-level', 'warn', '--exit-with-parent'];
+
 /** A node of the attacked cluster, as an attacker knows it. */
 export interface Victim {
   readonly role: NodeRole;
@@ -37,24 +39,27 @@ export class Target {
   /** Where the director serves its dashboard and its metrics. */
   http: SocketAddress = { host: '', port: 0 };
   readonly nodes = new Map<string, Victim>();
+  private readonly config = this.sandbox.file('attacked.toml', '[network]\nbufferMemoryShare = 0.001\n');
+  private readonly services = this.sandbox.file('services.mjs', SERVICES);
   private readonly endpoints: QuicEndpoint[] = [];
 
   static async start(): Promise<Target> {
     const target = new Target();
     const { sandbox } = target;
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '2']);
-    const config = ['--config', sandbox.file('attacked.toml', '[network]\nbufferMemoryShare = 0.001\n')];
-    const listen = ['--listen', '127.0.0.1:0', '--log-level', 'warn', '--exit-with-parent', ...config];
-    const service = ['--service', sandbox.file('services.mjs', SERVICES)];
     const doors = ['--etcd', '0', '--http', '127.0.0.1:0'];
-    const director = await target.add('d1', ['director', '--id', 'd1', '--data', 'data', ...doors, ...listen]);
+    const director = await target.add('d1', ['director', '--id', 'd1', '--data', 'data', ...doors]);
     const [, etcd = ''] = await director.process.sees(/^flotilla: ready .* etcd=(\S+)/m);
     const [, http = ''] = await director.process.sees(/^flotilla: ready .* dashboard=http:\/\/([^/\s]+)/m);
     target.etcd = parseAddress(etcd);
     target.http = parseAddress(http);
-    const join = ['--join', formatted(director.address)];
-    await Promise.all(['w1', 'w2'].map((id) => target.add(id, ['worker', '--id', id, ...join, ...service, ...listen])));
+    await Promise.all(['w1', 'w2'].map((id) => target.addWorker(id)));
     return target;
+  }
+
+  async addWorker(id: string): Promise<void> {
+    await this.certificate('worker', id);
+    await this.add(id, ['worker', '--id', id, '--join', this.directors, '--service', this.services]);
   }
 
   get directors(): string {
@@ -95,6 +100,15 @@ export class Target {
     return endpoint;
   }
 
+  /** A channel from an attacker's socket to a node. */
+  channel(endpoint: QuicEndpoint, node: string): RpcChannel {
+    const { role, id, address } = this.node(node);
+    return new RpcChannel({
+      ...{ endpoint, identity: endpoint.identity, target: { role, id, address } },
+      ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+    });
+  }
+
   /** The workers that clients may use without a doubt, by id. */
   async aliveWorkers(): Promise<string[]> {
     const { code, stdout, stderr } = await this.sandbox.run(['members', '--json', '--connect', this.directors]);
@@ -131,7 +145,7 @@ export class Target {
   }
 
   private async add(id: string, args: readonly string[]): Promise<Victim> {
-    const process = this.sandbox.start(args);
+    const process = this.sandbox.start([...args, ...LISTEN, '--config', this.config]);
     const [, role, , address] = await process.sees(/^flotilla: ready role=(\w+) id=(\S+) address=(\S+)/m);
     const node = { id: nodeId(id), role: role as NodeRole, address: parseAddress(address ?? ''), process };
     this.nodes.set(id, node);

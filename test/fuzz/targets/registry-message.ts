@@ -1,0 +1,47 @@
+import { safeParse } from 'valibot';
+import { AccessRules } from '../../../src/access/index.js';
+import { decodeAccessState } from '../../../src/access/service.js';
+import {
+  clientReportSchema,
+  decodeLeaseReply,
+  decodeWatchMessage,
+  registerRequestSchema,
+} from '../../../src/registry/messages.js';
+import { decodeMessage, encodeMessage } from '../../../src/rpc/wire/message.js';
+import { decoded } from '../engine/decoded.js';
+
+/** What nodes tell each other about workers and about rights. */
+const DECODERS: readonly ((message: unknown) => unknown)[] = [
+  decodeWatchMessage,
+  decodeLeaseReply,
+  (message) => safeParse(registerRequestSchema, message),
+  (message) => safeParse(clientReportSchema, message),
+  (message) => new AccessRules(decodeAccessState(message)?.rules ?? []),
+];
+
+/** The first byte chooses the decoder. */
+export function seeds(): Uint8Array[] {
+  const methods = [{ name: 'a.b', kind: 'unary', idempotent: true }];
+  const self = { id: 'w1', instance: 'i', address: { host: 'h', port: 1 }, tags: { zone: 'a' }, methods };
+  const worker = { ...self, state: 'active', leaseMs: 3_000, revision: 2 };
+  const start = { epoch: 'e', revision: 2, settledInMs: 0, heartbeatMs: 1_000, directors: ['h:2'] };
+  const messages: readonly (readonly [number, object])[] = [
+    [0, { type: 'snapshot', ...start, workers: [worker], more: false }],
+    [0, { type: 'changes', changes: [{ type: 'put', revision: 3, worker }] }],
+    [0, { type: 'liveness', suspected: ['w1'], failed: [] }],
+    [1, { leaseMs: 3_000, ticketKey: { id: 'k', key: new Uint8Array(48) }, gossipKeysVersion: 1 }],
+    [2, self],
+    [3, { missing: [{ method: 'a.b', calls: 1 }], ejected: ['w1'] }],
+    [4, { rules: [{ who: 'client:a*', rights: ['read:a/*'] }], denied: ['ab'.repeat(32)] }],
+  ];
+  return messages.map(([decoder, message]) => {
+    const { bytes, start: from, end } = encodeMessage(message);
+    return Buffer.of(decoder, ...bytes.subarray(from, end));
+  });
+}
+
+export function fuzz(data: Buffer): void {
+  if (data.length === 0) return;
+  const decode = DECODERS[(data[0] as number) % DECODERS.length];
+  decoded(['MESSAGE_UNDECODABLE', 'PEER_VIOLATION'], () => decode?.(decodeMessage(data, 1, data.length)));
+}
