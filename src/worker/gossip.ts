@@ -1,4 +1,12 @@
-import { type FlotillaError, formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
+import {
+  type FlotillaError,
+  formatAddress,
+  linkSignals,
+  type NodeId,
+  pause,
+  RpcError,
+  type SocketAddress,
+} from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { fetchGossipSecrets, GossipNode, Keyring, type Tags } from '../gossip/index.js';
 import { type AskNode, askForDirectors, type NodeRuntime, workerToAsk } from '../node/index.js';
@@ -29,6 +37,8 @@ export class WorkerGossip {
   private readonly ended = new AbortController();
   private gossip: GossipNode | undefined;
   private startWaiters: (() => void)[] = [];
+  /** Ends the pause between two attempts to join. */
+  private resting = new AbortController();
   private running: Promise<void> | undefined;
   private keysVersion: number | undefined;
   private isRefreshing = false;
@@ -95,6 +105,7 @@ export class WorkerGossip {
 
   /** A director has named the version of the current keys. Fetches the keys when they have changed. */
   onKeysVersion(version: number): void {
+    this.resting.abort(); // A director answers, and the gossip is how this worker finds the others when that one is gone.
     if (this.keysVersion === version) return;
     const isFirst = this.keysVersion === undefined;
     this.keysVersion = version;
@@ -116,6 +127,7 @@ export class WorkerGossip {
   private async run(): Promise<void> {
     const { runtime, seeds, reconnect } = this.deps;
     for (let attempt = 0; !this.ended.signal.aborted; attempt += 1) {
+      this.resting = new AbortController();
       try {
         const secrets = await fetchGossipSecrets({
           channels: this.deps.channels,
@@ -129,7 +141,9 @@ export class WorkerGossip {
         const { message } = thrown as FlotillaError;
         runtime.logger.debug({ error: message }, 'gossip not joined yet');
       }
-      await pause(runtime.clock, backoffMs(reconnect, attempt, runtime.random.float()), this.ended.signal);
+      const { signal, unlink } = linkSignals(this.ended.signal, this.resting.signal);
+      await pause(runtime.clock, backoffMs(reconnect, attempt, runtime.random.float()), signal);
+      unlink();
     }
   }
 
