@@ -53,6 +53,8 @@ export class EtcdContext {
   readonly memory: ClientMemory;
   readonly audit: CallAudit;
   readonly longReads = new OneByOne();
+  /** For the writes by which clients enter and leave the queues of locks. Thousands at once would hold up all other writes. */
+  readonly queueWrites = new OneByOne(QUEUE_WRITES_MAX);
   private readonly clusterId: number;
   private readonly memberId: number;
   private readonly names = new WeakMap<MetadataUser, string>();
@@ -160,15 +162,11 @@ export class EtcdContext {
 
   /** Runs a long read after those that the caller has begun before; see {@link OneByOne}. @throws GrpcError */
   async oneByOne<Result>({ user, timeoutMs }: Caller, read: () => Promise<Result>): Promise<Result> {
-    const name = this.nameOf(user);
     const endMs = this.host.clock.nowMs() + timeoutMs;
-    await this.longReads.take(name);
-    try {
+    return await this.longReads.run(this.nameOf(user), () => {
       if (this.host.clock.nowMs() >= endMs) throw etcdError('timeout');
-      return await read();
-    } finally {
-      this.longReads.give(name);
-    }
+      return read();
+    });
   }
 
   private readerOf(call: Caller): ReplyReader {
@@ -196,4 +194,5 @@ export class EtcdContext {
 export type Caller = Pick<Call<MetadataUser>, 'user' | 'timeoutMs'> & Partial<Call<MetadataUser>>;
 /** The id of clients without a certificate. */
 export const ANONYMOUS_ID = 'etcd' as NodeId;
+const QUEUE_WRITES_MAX = 32;
 const PAGE_ITEMS = 1_000;

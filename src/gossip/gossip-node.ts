@@ -266,7 +266,11 @@ export class GossipNode {
     const { id, address, otherAddress, tags, incarnation, state } = member;
     const { meanMs, missed } = this.core.pathTo(id);
     return {
-      ...{ id, address, otherAddress, incarnation, state },
+      id,
+      address,
+      otherAddress,
+      incarnation,
+      state,
       role: roleOf(member),
       tags: userTags(tags),
       health: this.core.healthScore(id) ?? 1,

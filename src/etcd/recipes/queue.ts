@@ -29,12 +29,22 @@ export interface Place {
  *
  * @param lease 0 for a new one, which lives for a minute
  */
-export async function takePlace(
+export function takePlace(context: EtcdContext, name: string, entrant: Entrant, call: Caller): Promise<Place> {
+  return context.queueWrites.run(context.nameOf(call.user), () => enter(context, name, entrant, call));
+}
+
+interface Entrant {
+  readonly lease: number;
+  readonly value: Uint8Array;
+}
+
+async function enter(
   context: EtcdContext,
   name: string,
-  { lease: given, value }: { readonly lease: number; readonly value: Uint8Array },
+  { lease: given, value }: Entrant,
   call: Caller,
 ): Promise<Place> {
+  if (call.signal?.aborted === true) throw GIVEN_UP;
   if (name === '') throw etcdError('emptyKey');
   const lease = given === 0 ? await grantLease(context, 0, NEW_LEASE_MS, call) : given;
   const key = `${name}/${lease.toString(16)}`;
@@ -81,7 +91,8 @@ export async function leave(context: EtcdContext, place: Omit<Place, 'lease'>, c
   const { key, revision } = place;
   const remove = { type: 'delete', range: singleKey(key), returnPrevious: false } as const;
   const command = { type: 'txn', compare: [createdAt(key, revision)], thenOps: [remove], elseOps: [] } as const;
-  return (await context.execute(command, call)).answer.succeeded;
+  const { answer } = await context.queueWrites.run(context.nameOf(call.user), () => context.execute(command, call));
+  return answer.succeeded;
 }
 
 /** The holder, which has the first place, and the revision at which that was so. @throws GrpcError */
@@ -151,7 +162,7 @@ export async function changeAfter(
   const fromRevision = revision + 1;
   await new Promise<void>((resolve, reject) => {
     const watches = ranges.map((range) => store.watch({ range, fromRevision }, () => end(resolve), 'user'));
-    const onAbort = (): void => end(() => reject(new GrpcError(STATUS.cancelled, 'etcdserver: request canceled')));
+    const onAbort = (): void => end(() => reject(GIVEN_UP));
     const stopListening = host.onAccessChange(() => end(resolve));
     const end = (settle: () => void): void => {
       for (const watch of watches) watch.cancel();
@@ -173,6 +184,8 @@ function rangeOf(range: RangeOp['range'], revision = 0): RangeOp {
   return { type: 'range', range, limit: 0, revision, keysOnly: false, countOnly: false };
 }
 
+/** The same for all calls, because thousands may end with their connection. */
+const GIVEN_UP = new GrpcError(STATUS.cancelled, 'etcdserver: request canceled');
 /** Compacting the history at the wrong moment makes it necessary to read again. */
 const TRIES_MAX = 3;
 /** etcd's default for sessions. */
