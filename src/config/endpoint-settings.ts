@@ -41,9 +41,17 @@ export function endpointSettings(settings: Pick<Settings, 'transport' | 'network
   };
 }
 
-/** How many unsent and half-arrived bytes all connections of a node may hold, on a machine with `memoryBytes`. */
-export function bufferBytesMax({ network }: Pick<Settings, 'network'>, memoryBytes: number): number {
-  return Math.max(64 * MiB, Math.floor(network.bufferMemoryShare * memoryBytes));
+/** How much memory the peers of a node may make it use, on a machine with `memoryBytes`. */
+export function peerMemoryBytesMax({ network }: Pick<Settings, 'network'>, memoryBytes: number): number {
+  return Math.max(192 * MiB, network.bufferMemoryShare * memoryBytes);
+}
+
+/**
+ * How many unsent and half-arrived bytes all connections of a node may hold. Buffers are up to twice as long as what they hold, and
+ * the heap grows by some tens of megabytes under load.
+ */
+export function bufferBytesMax(settings: Pick<Settings, 'network'>, memoryBytes: number): number {
+  return Math.floor((peerMemoryBytesMax(settings, memoryBytes) - 64 * MiB) / 2);
 }
 
 /** The options for `ClassScheduler`, which divides the capacity of a connection between the traffic classes. */

@@ -79,7 +79,7 @@ export const networkSchema = v.strictObject({
     ratio(
       { min: 0.001, max: 1 },
       {
-        what: 'Part of the memory of the machine or container that a node uses for bytes which its peers have not read yet, for messages that have arrived in part, and for those whose calls are in progress, but at least 64 MiB. When it is used up, the peer that holds most loses a connection. Calls of a peer whose messages take more than is left for others are refused with `OVERLOADED`.',
+        what: 'Part of the memory of the machine or container that a node uses for bytes which its peers have not read yet, for messages that have arrived in part, and for those whose calls are in progress, but at least 192 MiB. Buffers are longer than what they hold, so it is enough for a third to a half as many bytes. When it is used up, the peer that holds most loses a connection. Calls of a peer whose messages take more than is left for others are refused with `OVERLOADED`.',
         larger: 'peers that do not read can make the node use more memory',
         smaller: 'slow peers lose their connections sooner',
       },

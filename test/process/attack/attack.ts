@@ -5,6 +5,8 @@ export interface Attack {
   readonly name: string;
   /** What `run` returns if the cluster resists. */
   readonly expected: string;
+  /** The attacker has no certificate and only sends datagrams, so honest clients must hardly notice it. */
+  readonly isByStranger?: boolean;
   /** Runs it, and returns what was seen in a few words. */
   run(target: Target): Promise<string>;
 }

@@ -23,7 +23,7 @@ import { endingWatches, longEtcdWatches, longMessages, longWatches, waitingReque
 import { countingWrites, leaseKeys, leaseLists, lockQueue } from './lease-attacks.js';
 import { longReads, longTransactions, oldWatches, repeatedReads, unreadEvents } from './metadata-attacks.js';
 import { deletedKeys, endlessSteps, oddRanges, watchedDelete } from './range-attacks.js';
-import { BUFFER_BYTES, Target } from './target.js';
+import { BUDGET_BYTES, Target } from './target.js';
 
 /** All attacks. Those that leave the most behind come last. */
 export const ATTACKS: readonly Attack[] = [
@@ -119,7 +119,8 @@ export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
       const { seen, memoryMiB, calls, failures, p99Ms, afterMs, error } = await measure(honest, attack, target);
       if (attack === NO_ATTACK) usualMs = p99Ms;
       const elsewhereMs = elsewhere?.p99Ms;
-      const p99MsMax = P99_FACTOR_MAX * Math.max(usualMs, P99_MS_MIN, elsewhereMs ?? 0);
+      const unnoticedMs = P99_FACTOR_MAX * Math.max(usualMs, P99_MS_MIN, elsewhereMs ?? 0);
+      const p99MsMax = attack.isByStranger === true ? unnoticedMs : Math.max(unnoticedMs, P99_MS_MAX);
       const faults = [
         ...(seen === attack.expected ? [] : ['outcome']),
         ...(calls > 0 && failures <= calls * FAILURE_SHARE_MAX ? [] : ['failures']),
@@ -173,6 +174,7 @@ const FAILURE_SHARE_MAX = 0.01;
 const P99_FACTOR_MAX = 3;
 /** Below this, one pause of the scheduler or the garbage collector decides. */
 const P99_MS_MIN = 4;
-/** Buffers are up to twice as large as what they hold, and the heap grows too. */
-const MEMORY_MIB_MAX = (2 * BUFFER_BYTES) / 2 ** 20 + 64;
+/** Whoever has a certificate can give a node much real work, for which others wait. */
+const P99_MS_MAX = 250;
+const MEMORY_MIB_MAX = BUDGET_BYTES / 2 ** 20;
 const HONEST_CLIENT = fileURLToPath(new URL('./honest-client.js', import.meta.url));

@@ -1,14 +1,22 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type NodeId, type NodeRole, nodeId, parseAddress, type SocketAddress } from '../../../src/base/index.js';
+import { peerMemoryBytesMax } from '../../../src/config/endpoint-settings.js';
+import { parseOptions } from '../../../src/config/index.js';
 import { ensureNodeCertificate, silentLogger, systemClock, systemRandom } from '../../../src/index.js';
 import { ClassScheduler, createQuicEndpoint, RpcChannel, type TransportOptions } from '../../../src/node/standalone.js';
+import { systemMemoryBytes } from '../../../src/system/index.js';
 import type { TlsPem } from '../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
 import { BUILTIN_SERVICES, PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
 
-/** What peers may leave unread at each node, as `bufferMemoryShare` sets it below: the least that there is. */
-export const BUFFER_BYTES = 64 * 2 ** 20;
+/** So little that the nodes have the smallest budget that there is. */
+const SHARE = 0.001;
+/** The memory that peers may make each node use. */
+export const BUDGET_BYTES = peerMemoryBytesMax(
+  parseOptions({ network: { bufferMemoryShare: SHARE } }),
+  systemMemoryBytes(),
+);
 
 /** What the workers serve: the examples, and a method that needs its message for a while. */
 const SERVICES = `
@@ -39,7 +47,7 @@ export class Target {
   /** Where the director serves its dashboard and its metrics. */
   http: SocketAddress = { host: '', port: 0 };
   readonly nodes = new Map<string, Victim>();
-  private readonly config = this.sandbox.file('attacked.toml', '[network]\nbufferMemoryShare = 0.001\n');
+  private readonly config = this.sandbox.file('attacked.toml', `[network]\nbufferMemoryShare = ${SHARE}\n`);
   private readonly services = this.sandbox.file('services.mjs', SERVICES);
   private readonly endpoints: QuicEndpoint[] = [];
 
