@@ -53,8 +53,7 @@ export class EtcdContext {
   readonly memory: ClientMemory;
   readonly audit: CallAudit;
   readonly longReads = new OneByOne();
-  /** For the writes by which clients enter and leave the queues of locks. Thousands at once would hold up all other writes. */
-  readonly queueWrites = new OneByOne(QUEUE_WRITES_MAX);
+  private readonly queueWrites = new OneByOne(QUEUE_WRITES_MAX);
   private readonly clusterId: number;
   private readonly memberId: number;
   private readonly names = new WeakMap<MetadataUser, string>();
@@ -161,11 +160,24 @@ export class EtcdContext {
   }
 
   /** Runs a long read after those that the caller has begun before; see {@link OneByOne}. @throws GrpcError */
-  async oneByOne<Result>({ user, timeoutMs }: Caller, read: () => Promise<Result>): Promise<Result> {
+  oneByOne<Result>(call: Caller, read: () => Promise<Result>): Promise<Result> {
+    return this.inTurnOf(this.longReads, call, read);
+  }
+
+  /**
+   * Runs the writes by which a client enters or leaves the queue of a lock, a few of each user at a time. Thousands at once would hold
+   * up all other writes. @throws GrpcError
+   */
+  atQueue<Result>(call: Caller, write: () => Promise<Result>): Promise<Result> {
+    return this.inTurnOf(this.queueWrites, call, write);
+  }
+
+  /** Work whose time is over before its turn is not done. */
+  private inTurnOf<Result>(turns: OneByOne, { user, timeoutMs }: Caller, work: () => Promise<Result>): Promise<Result> {
     const endMs = this.host.clock.nowMs() + timeoutMs;
-    return await this.longReads.run(this.nameOf(user), () => {
+    return turns.run(this.nameOf(user), () => {
       if (this.host.clock.nowMs() >= endMs) throw etcdError('timeout');
-      return read();
+      return work();
     });
   }
 

@@ -28,7 +28,6 @@ import { EventHub } from './event-hub.js';
 import { implementGossip } from './handlers.js';
 import { MemberCalls } from './member-calls.js';
 import type { EventOptions, GossipNodeOptions, JoinOptions } from './node-options.js';
-import { RateLimiter } from './rate-limiter.js';
 
 /**
  * A member of the cluster's gossip. It connects a {@link GossipCore} to the clock, to sealed datagrams on the node's
@@ -86,10 +85,8 @@ export class GossipNode {
         return member === undefined ? undefined : roleOf(member);
       },
     });
-    const exchangeLimiter = new RateLimiter(clock, EXCHANGE_MS_PER_SECOND);
     this.service = implementGossip({
       ...{ core: this.core, envelope, clock, pump, clusterId, keyring },
-      admit: (costMs) => exchangeLimiter.admit(costMs),
       knowsDenied: init.knowsDenied ?? (() => true),
       checkOpen: () => {
         if (this.isClosed) throw new RpcError('UNAVAILABLE', 'gossip is closed at this node');
@@ -317,6 +314,4 @@ type EventOf<T extends MembershipEventType> = MembershipEvent extends infer E
   : never;
 
 const EXCHANGE_TIMEOUT_MS_MIN = 10_000;
-/** How many milliseconds of each second the exchanges of others may take, by estimate. */
-const EXCHANGE_MS_PER_SECOND = 200;
 const EVENTS_QUEUED_MAX = 4_096;

@@ -6,6 +6,7 @@ import { decodeExchangePush, decodeExchangeRequest, encodeExchangeReply } from '
 import type { GossipCore } from './core/gossip-core.js';
 import type { Keyring } from './core/sealing/keyring.js';
 import { mergeEntries } from './merge-entries.js';
+import { RateLimiter } from './rate-limiter.js';
 import { GossipService } from './service.js';
 
 export interface GossipHandlersDependencies {
@@ -15,8 +16,6 @@ export interface GossipHandlersDependencies {
   readonly keyring: Keyring;
   readonly clock: Clock;
   pump(): void;
-  /** Returns false when exchanges have taken too much time lately. */
-  admit(costMs: number): boolean;
   knowsDenied(): boolean;
   /** @throws RpcError `UNAVAILABLE` when gossip is closed, because a node that has left must not answer probes */
   checkOpen(): void;
@@ -25,15 +24,22 @@ export interface GossipHandlersDependencies {
 /** The handlers of {@link GossipService}. A caller can speak only for the node that its certificate names. */
 export function implementGossip(deps: GossipHandlersDependencies): Implementation {
   const { core, envelope, clock, checkOpen } = deps;
-  const admit = (costMs: number): void => {
-    if (!deps.admit(costMs)) throw RpcError.of('OVERLOADED', 'the node answers no more exchanges at the moment');
+  const limiters = new Map<string, RateLimiter>();
+  const all = new RateLimiter(clock, ALL_MS_PER_SECOND);
+  const admit = ({ peer }: CallContext, costMs: number): void => {
+    if (limiters.size >= LIMITERS_MAX) limiters.clear();
+    const own = limiters.get(peer.fingerprint) ?? new RateLimiter(clock, OWN_MS_PER_SECOND);
+    limiters.set(peer.fingerprint, own);
+    // One long push leaves its sender in debt, and not all others.
+    if (own.admit(costMs) && all.admit(Math.min(costMs, OWN_MS_PER_SECOND))) return;
+    throw RpcError.of('OVERLOADED', 'the node answers no more exchanges at the moment');
   };
   return implement(GossipService, {
     exchange: (bytes, context) => {
       checkOpen();
       const request = envelope.decode(bytes, decodeExchangeRequest);
       checkSender(request.self.id, context);
-      admit(1 + core.memberCount / MEMBERS_PER_MS);
+      admit(context, 1 + core.memberCount / MEMBERS_PER_MS);
       const reply = core.answerExchange(request, clock.nowMs());
       deps.pump();
       return envelope.wrap(encodeExchangeReply(reply));
@@ -41,7 +47,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
     push: async (bytes, context) => {
       checkOpen();
       checkMember(context);
-      if (bytes instanceof Uint8Array && bytes.length > PUSHED_BYTES_PER_MS) admit(bytes.length / PUSHED_BYTES_PER_MS);
+      admit(context, 1 + (bytes instanceof Uint8Array ? bytes.length / PUSHED_BYTES_PER_MS : 0));
       const push = envelope.decode(bytes, decodeExchangePush);
       checkSender(push.sender, context);
       await mergeEntries(push, deps);
@@ -81,3 +87,7 @@ function checkMember({ peer }: CallContext): void {
 /** Estimates of what a node does in a millisecond: to list members for an answer, and to merge those of a push. */
 const MEMBERS_PER_MS = 1_000;
 const PUSHED_BYTES_PER_MS = 2_048;
+/** How many milliseconds of each second the exchanges of one certificate may take, and those of all. */
+const OWN_MS_PER_SECOND = 200;
+const ALL_MS_PER_SECOND = 500;
+const LIMITERS_MAX = 4_096;

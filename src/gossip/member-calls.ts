@@ -14,7 +14,7 @@ import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangeReply, encodeExchangePush, encodeExchangeRequest } from './core/codec/exchange-codec.js';
 import type { Exchange, Fallback } from './core/effects.js';
 import type { GossipCore } from './core/gossip-core.js';
-import { mergeEntries } from './merge-entries.js';
+import { mergeEntries, newTo } from './merge-entries.js';
 import { GossipService } from './service.js';
 
 export interface MemberCallsOptions {
@@ -122,7 +122,10 @@ export class MemberCalls {
       if (this.isClosed) return;
       const push = core.finishExchange({ ...reply, entries: [] }, clock.nowMs());
       this.options.pump();
-      if (push !== undefined) await channel.unary(PUSH, envelope.wrap(encodeExchangePush(push)), options);
+      const entries = newTo(reply, push?.entries ?? []);
+      if (entries.length > 0) {
+        await channel.unary(PUSH, envelope.wrap(encodeExchangePush({ sender: core.self.id, entries })), options);
+      }
       // A long answer may not have all that differs. Another exchange gets the rest.
       if (!(answer instanceof Uint8Array) || answer.length < GOSSIP_BOUNDS.exchangeBytesMax / 2) return;
     }

@@ -179,7 +179,7 @@ async function tellCluster(flags: DenyFlags, fingerprint: string, note: string):
     );
   } catch (thrown) {
     const error = RpcError.from(thrown);
-    const what = `only the file in ${flags.certs} was changed (--local does just that), and the cluster was not: `;
+    const what = `the file in ${flags.certs} was changed (--local does just that), and the cluster was not, or only in part; run this again: `;
     throw RpcError.of(error.reason, `${what}${error.message}`, { cause: error });
   }
 }

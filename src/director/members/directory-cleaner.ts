@@ -12,7 +12,7 @@ export interface DirectoryCleanerDependencies {
 }
 
 /**
- * Lets a new leader delete the records of directors that are no members any more, so that clients are not sent to them. Usually
+ * Lets the leader delete the records of directors that are no members any more, so that clients are not sent to them. Usually
  * the director that was asked for the removal does that. But it cannot write when it has removed itself, and it may end in between.
  */
 export class DirectoryCleaner {
@@ -37,15 +37,16 @@ export class DirectoryCleaner {
     this.stopListening();
   }
 
-  private async clean(): Promise<number | undefined> {
+  private async clean(): Promise<number> {
     const { group, directory } = this.deps;
     const { config, configIndex, commit } = group.status();
     if (config.outgoing.length > 0 || configIndex > commit) return CHANGING_MS;
     const gone = directory.list().filter(({ id }) => !config.members.some(({ node }) => node === id));
     await Promise.all(gone.map(({ id }) => directory.remove(id)));
-    return undefined;
+    return LOOK_MS;
   }
 }
 
 /** The pause while a change of the members is under way. */
 const CHANGING_MS = 100;
+const LOOK_MS = 10_000;

@@ -30,7 +30,7 @@ export interface Place {
  * @param lease 0 for a new one, which lives for a minute
  */
 export function takePlace(context: EtcdContext, name: string, entrant: Entrant, call: Caller): Promise<Place> {
-  return context.queueWrites.run(context.nameOf(call.user), () => enter(context, name, entrant, call));
+  return context.atQueue(call, () => enter(context, name, entrant, call));
 }
 
 interface Entrant {
@@ -91,7 +91,9 @@ export async function leave(context: EtcdContext, place: Omit<Place, 'lease'>, c
   const { key, revision } = place;
   const remove = { type: 'delete', range: singleKey(key), returnPrevious: false } as const;
   const command = { type: 'txn', compare: [createdAt(key, revision)], thenOps: [remove], elseOps: [] } as const;
-  const { answer } = await context.queueWrites.run(context.nameOf(call.user), () => context.execute(command, call));
+  // A client that asks again with the same lease keeps its place, so this must not happen much later.
+  const soon = { user: call.user, timeoutMs: Math.min(call.timeoutMs, LEAVE_WAIT_MS) };
+  const { answer } = await context.atQueue(soon, () => context.execute(command, call));
   return answer.succeeded;
 }
 
@@ -186,6 +188,7 @@ function rangeOf(range: RangeOp['range'], revision = 0): RangeOp {
 
 /** The same for all calls, because thousands may end with their connection. */
 const GIVEN_UP = new GrpcError(STATUS.cancelled, 'etcdserver: request canceled');
+const LEAVE_WAIT_MS = 2_000;
 /** Compacting the history at the wrong moment makes it necessary to read again. */
 const TRIES_MAX = 3;
 /** etcd's default for sessions. */

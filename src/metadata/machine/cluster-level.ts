@@ -7,6 +7,7 @@ import { RESERVED_PREFIX } from '../protocol/key-value.js';
  * The feature level of the cluster: the newest level of commands that may be proposed; see `COMMAND_LEVEL`. The leader
  * raises it with an entry of the log when all directors know the next one. It is never lowered. Every director thus
  * learns of a level before the first command that needs it, and a version that does not know the level stops there.
+ * The exception is `openLease` in the first moments of a new cluster; see `RequestGuardDependencies.allKnow`.
  */
 export interface ClusterLevel {
   readonly level: number;

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { FlotillaError, nodeId, Prng, type RpcError, silentLogger } from '../../../src/base/index.js';
-import { encodeExchangeRequest } from '../../../src/gossip/core/codec/exchange-codec.js';
+import { encodeExchangePush, encodeExchangeRequest } from '../../../src/gossip/core/codec/exchange-codec.js';
 import { clusterTag } from '../../../src/gossip/core/sealing/cluster-tag.js';
 import { fetchGossipSecrets, GossipService, Keyring, type MembershipEvent } from '../../../src/gossip/index.js';
 import type { GossipNodeOptions } from '../../../src/gossip/node-options.js';
@@ -327,6 +327,37 @@ describe('a gossip node', () => {
     expect(director.node.member(nodeId('w9'))).to.equal(undefined);
     request.close();
     expect((await call('worker', 'w9', body)).code).to.equal('UNAVAILABLE');
+  });
+
+  it('lets members join a large cluster at once, beside a certificate that pushes more than its share', async () => {
+    const director = world.host('director', 'd1');
+    const identity = testIdentity('worker', 'w9');
+    const endpoint = world.network.createEndpoint({ identity });
+    const target = { address: director.address, role: 'director' } as const;
+    const { clock, random } = world;
+    const channel = new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger });
+    const facts = {
+      type: 'alive',
+      incarnation: 1,
+      address: endpoint.address,
+      tags: { text: 'x'.repeat(250) },
+    } as const;
+    const entries = Array.from({ length: 2_000 }, (_, at) => ({
+      state: 'alive' as const,
+      facts: { ...facts, id: nodeId(`x${at}`) },
+    }));
+    const body = Buffer.concat([clusterTag(CLUSTER), encodeExchangePush({ sender: identity.id, entries })]);
+    const { push } = serviceClient(GossipService, channel);
+    await world.run(push(body));
+    expect(director.node.liveCount).to.equal(2_001);
+    expect(await failureOf(world.run(push(body)))).to.have.property('reason', 'OVERLOADED');
+    const joiners = ['w1', 'w2', 'w3', 'w4', 'w5'].map((id) => world.host('worker', id));
+    for (const { node } of joiners) void node.join([director.address]);
+    await world.until('all have joined', () => joiners.every(({ node }) => node.liveCount > 2_001), 300);
+    await clock.advance(100);
+    expect(joiners.map(({ node }) => node.counters.lanes.exchangesFailed)).to.deep.equal([0, 0, 0, 0, 0]);
+    await channel.close();
+    await endpoint.close();
   });
 
   it('has one timer armed, whatever is under way', async () => {
