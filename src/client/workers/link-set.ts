@@ -1,6 +1,7 @@
 import { type Clock, type Logger, type NodeId, sameAddress, type Timer } from '../../base/index.js';
 import type { WorkerChange, WorkerRecord, WorkerTable } from '../../registry/index.js';
 import { ClassLatency, type NodeChannel } from '../../rpc/index.js';
+import { USABILITY } from '../balancing/strategy.js';
 import { pingWorker, WorkerHealth } from './health.js';
 import { WorkerLink } from './link.js';
 import type { OutlierDetector } from './outlier-detection.js';
@@ -187,7 +188,18 @@ export class LinkSet {
     this.deps.table.removeUnconfirmed(nowMs);
     for (const link of this.linksById.values()) this.check(link, nowMs);
     for (const link of this.retired) this.checkRetired(link, nowMs);
+    if (this.deps.outliers.ejectedCount > 0) this.readmitLast(nowMs);
     this.setTimer();
+  }
+
+  /** When all other workers have failed or left, an ejected one is better than none. */
+  private readmitLast(nowMs: number): void {
+    const links = [...this.linksById.values()];
+    if (links.some(({ usability }) => usability !== USABILITY.failed)) return;
+    for (const link of links) {
+      this.deps.outliers.readmit(link.outlier, nowMs);
+      link.refreshUsability();
+    }
   }
 
   private check(link: WorkerLink, nowMs: number): void {

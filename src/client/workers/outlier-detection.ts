@@ -60,10 +60,7 @@ export class OutlierDetector {
   readmitWhenDue(worker: OutlierRecord, nowMs: number): boolean {
     if (worker.ejectedUntilMs !== 0) {
       if (nowMs < worker.ejectedUntilMs) return false;
-      this.ejected.delete(worker);
-      worker.ejectedUntilMs = 0;
-      worker.failures = 0;
-      worker.healthySinceMs = nowMs;
+      this.readmit(worker, nowMs);
       return true;
     }
     if (worker.ejections > 0 && nowMs - worker.healthySinceMs >= this.ejectionMaxMs) {
@@ -71,6 +68,14 @@ export class OutlierDetector {
       worker.healthySinceMs = nowMs;
     }
     return false;
+  }
+
+  /** Ends the ejection of `worker`, if it is ejected. */
+  readmit(worker: OutlierRecord, nowMs: number): void {
+    if (!this.ejected.delete(worker)) return;
+    worker.ejectedUntilMs = 0;
+    worker.failures = 0;
+    worker.healthySinceMs = nowMs;
   }
 
   /** Must be called when the worker was removed, so that it no longer counts as ejected. */

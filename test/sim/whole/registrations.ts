@@ -48,6 +48,9 @@ export class Registrations {
   /** Whether a worker has been connected with a majority for long enough, and with a director that it knows. */
   private canRegister(worker: WorkerMachine, majority: readonly DirectorMachine[]): boolean {
     const { world } = this;
+    // A twin may have got the id while this worker was away, also by a request that arrived late. Its lease has to end first.
+    const twins = world.twins.filter(({ id }) => id === worker.id);
+    if (twins.some(({ isUp, endedMs }) => !isUp && endedMs > world.nowMs - 2 * REGISTERED_MS)) return false;
     // A new worker has to be told first who may call it.
     const forMs = worker.hasJoined ? REGISTERED_MS : LOST_MS;
     const isSince = (directors: readonly DirectorMachine[]) =>

@@ -132,6 +132,18 @@ describe('the workers of a cluster client', () => {
     expect(failures).to.be.within(6, 10);
   });
 
+  it('are readmitted at once when no other one is left', async () => {
+    const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
+    const sick = cluster.channel('w1');
+    sick.auto = ({ settle }) => settle.reject(RpcError.of('HANDLER_FAILED', 'sick'));
+    cluster.channel('w2').auto = ({ settle }) => settle.resolve('well');
+    for (let n = 0; n < 100; n += 1) await cluster.client.unary(GET, {}).catch(() => undefined);
+    sick.auto = ({ settle }) => settle.resolve('better');
+    cluster.remove('w2');
+    await cluster.clock.advance(150);
+    expect(await cluster.client.unary(GET, {})).to.equal('better');
+  });
+
   it('have their idempotent calls sent to others as soon as they do not answer a ping', async () => {
     const cluster = new FakeCluster({ workers: 2 });
     const silent = cluster.channel('w1');
