@@ -108,7 +108,7 @@ export class Checks {
     if (world.isQuiet || sinceMs > world.nowMs - WRITE_GAP_MS) return;
     for (const client of world.clients) {
       const togetherMs = togetherSinceMs(world, [client, ...directors]);
-      const sinceWriteMs = Math.max(togetherMs, client.joinedMs, world.progress.lastWriteMsOf(client.id));
+      const sinceWriteMs = Math.max(togetherMs, client.joinedMs, world.progress.tryingSinceMs(client.id));
       if (sinceWriteMs > world.nowMs - WRITE_GAP_MS) continue;
       this.fail(`${client.id} and a majority are well and connected, but nothing was written for ${WRITE_GAP_MS} ms`);
     }

@@ -13,6 +13,8 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
   if (!isIdempotent(call) || !hasFailed(call) || hasReplies === true) return undefined;
   // A stream stays at a silent worker for `rpc.silenceMs`, which is longer than most calls have.
   if (method === 'count' && error?.reason === 'DEADLINE') return undefined;
+  // The attempts may have gone to twins that had got the ids of the healthy workers, and have ended since.
+  if (world.twinListedMs >= startedMs) return undefined;
   const machine = world.clients.find(({ id }) => id === name) as ClientMachine;
   const { client } = machine;
   // The client may repeat so few calls that it does not overload the workers which are left.

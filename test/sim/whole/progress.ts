@@ -6,15 +6,20 @@ export class Progress {
   reads = 0;
   lastWriteMs = 0;
   private readonly writesMs: number[] = [];
-  private readonly lastWritesMs = new Map<string, number>();
+  private readonly triedMs = new Map<string, number>();
   private readonly world: World;
 
   constructor(world: World) {
     this.world = world;
   }
 
-  lastWriteMsOf(client: string): number {
-    return this.lastWritesMs.get(client) ?? 0;
+  /** Since when a client has tried in vain to write; `Infinity` when it has begun no write since its last success. */
+  tryingSinceMs(client: string): number {
+    return this.triedMs.get(client) ?? Number.POSITIVE_INFINITY;
+  }
+
+  beginWrite(client: string): void {
+    if (!this.triedMs.has(client)) this.triedMs.set(client, this.world.nowMs);
   }
 
   /** The longest time without a write that ended between two moments. */
@@ -31,6 +36,6 @@ export class Progress {
     this.writes += 1;
     this.writesMs.push(this.world.nowMs);
     this.lastWriteMs = this.world.nowMs;
-    this.lastWritesMs.set(client, this.world.nowMs);
+    this.triedMs.delete(client);
   }
 }

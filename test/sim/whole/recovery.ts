@@ -19,6 +19,9 @@ export async function demandRecovery(world: World): Promise<void> {
   await demand(world, ORDER_MS, () => `the operator has done his work, which is: ${operator.state}`, isDone);
   const serves = ({ isServing, wellSinceMs }: DirectorMachine) => isServing && wellSinceMs <= world.nowMs;
   await demand(world, BACK_MS, 'all directors serve', () => world.directors.every(serves));
+  await demand(world, BACK_MS, 'all workers run', () =>
+    world.workers.every(({ wellSinceMs }) => wellSinceMs <= world.nowMs),
+  );
   const running = () => world.workers.map(({ worker }) => worker?.instance).sort();
   const knows = (node: { workers(): readonly WorkerRecord[] } | undefined) => {
     const known = node?.workers().map(({ instance }) => instance);

@@ -9,6 +9,10 @@ export class Registrations {
   private readonly world: World;
   /** The workers that a leader has had in its registry, by id. */
   private readonly known = new Map<string, string>();
+  /** When the id of a worker was last in the registry. A twin may get it while the worker is away, also by a request that arrives late. */
+  private readonly takenMs = new Map<string, number>();
+  /** The newest term that had a leader, and since when. */
+  private newest = { term: 0, sinceMs: 0 };
 
   constructor(world: World) {
     this.world = world;
@@ -19,17 +23,27 @@ export class Registrations {
     const { world } = this;
     const leader = world.leader;
     if (leader?.director === undefined) return undefined;
-    const registered = new Map(leader.director.workers().map(({ id, instance }) => [id as string, instance]));
-    const isSettled = directors.includes(leader) && sinceMs <= world.nowMs - REGISTERED_MS;
+    const term = leader.metadata?.group.leadership.term ?? 0;
+    if (term < this.newest.term) return undefined; // It stood still, and does not know yet that it leads no longer.
+    if (term > this.newest.term) this.newest = { term, sinceMs: world.nowMs };
+    const records = leader.director.workers();
+    const registered = new Map(records.map(({ id, instance }) => [id as string, instance]));
+    const latestMs = world.nowMs - REGISTERED_MS;
+    const isSettled = directors.includes(leader) && Math.max(sinceMs, this.newest.sinceMs) <= latestMs;
     for (const worker of world.workers) {
       const instance = worker.worker?.instance;
       if (instance === undefined) continue;
       const present = registered.get(worker.id);
+      const isTwin = world.twins.some(({ host }) =>
+        records.some(({ id, address }) => id === worker.id && address.host === host),
+      );
+      if (isTwin) world.twinListedMs = world.nowMs;
+      if (present === instance || isTwin) this.takenMs.set(worker.id, world.nowMs);
       if (present === instance) {
         this.known.set(worker.id, instance);
         continue;
       }
-      if (isSettled && this.canRegister(worker, directors)) {
+      if (isSettled && (this.takenMs.get(worker.id) ?? 0) <= latestMs && this.canRegister(worker, directors)) {
         return `${worker.id} is well and connected with a majority, but not registered`;
       }
       if (this.known.get(worker.id) !== instance) continue;
@@ -48,9 +62,6 @@ export class Registrations {
   /** Whether a worker has been connected with a majority for long enough, and with a director that it knows. */
   private canRegister(worker: WorkerMachine, majority: readonly DirectorMachine[]): boolean {
     const { world } = this;
-    // A twin may have got the id while this worker was away, also by a request that arrived late. Its lease has to end first.
-    const twins = world.twins.filter(({ id }) => id === worker.id);
-    if (twins.some(({ isUp, endedMs }) => !isUp && endedMs > world.nowMs - 2 * REGISTERED_MS)) return false;
     // A new worker has to be told first who may call it.
     const forMs = worker.hasJoined ? REGISTERED_MS : LOST_MS;
     const isSince = (directors: readonly DirectorMachine[]) =>

@@ -54,6 +54,8 @@ export class World {
   lostMs = Number.NEGATIVE_INFINITY;
   /** When a director last came to a new address. */
   movedMs = Number.NEGATIVE_INFINITY;
+  /** When a twin was last seen in the registry, in the place of a worker that had been away. */
+  twinListedMs = Number.NEGATIVE_INFINITY;
   /** Until when the registry may list workers that have left without a word. */
   listedUntilMs = 0;
   private readonly cuts: Cuts;

@@ -31,6 +31,7 @@ export function startKeys(user: User): void {
     world.expectEnd(machine, timeoutMs, `${input.type} ${key}`, () => hasEnded);
     const operation = { client: machine.id, key, input, invokedAt, isAlive };
     const pending = world.history.begin(operation);
+    if (input.type !== 'get') world.progress.beginWrite(machine.id);
     executeKvInput(client.metadata, random, { key, input, timeoutMs }).then(
       (answer) => {
         hasEnded = true;
