@@ -10,40 +10,54 @@ export function isClaimedOrderValid(operations: readonly KvOperation[]): boolean
   const answered = operations.filter(({ output }) => output !== undefined);
   if (answered.some(({ revision }) => revision === undefined)) return false;
   answered.sort(byClaim);
-  const unanswered = new Set(operations.filter(({ output }) => output === undefined));
+  // A write whose value somebody has seen is needed there, so others are tried first.
+  const seen = seenValues(operations);
+  const isSeen = ({ input }: KvOperation) => Number('value' in input && seen.has(input.value));
+  const unanswered = operations
+    .filter(({ output }) => output === undefined)
+    .sort((a, b) => isSeen(a) - isSeen(b) || a.invokedAt - b.invokedAt);
   const order: KvOperation[] = [];
   let state: string | undefined;
   for (const operation of answered) {
-    const next =
-      KV_MODEL.step(state, operation.input, operation.output) ?? explained(state, operation, unanswered, order);
-    if (next === undefined) return false;
-    state = next.state;
-    order.push(operation);
+    let writes: KvOperation[] | undefined;
+    for (let count = 0; writes === undefined && count <= WRITES_MAX; count += 1) {
+      writes = explained(state, operation, unanswered, count);
+    }
+    if (writes === undefined) return false;
+    for (const write of writes) unanswered.splice(unanswered.indexOf(write), 1);
+    for (const each of [...writes, operation]) {
+      state = KV_MODEL.step(state, each.input, each.output)?.state;
+      order.push(each);
+    }
   }
   return agreesWithTimes(order);
 }
 
-/**
- * Looks for writes without an answer, at most `writesMax`, that happened just before `operation`, and moves them into the order.
- */
+/** The values that operations have found or expected. */
+export function seenValues(operations: readonly KvOperation[]): Set<string | undefined> {
+  const seen = new Set<string | undefined>();
+  for (const { input, output } of operations) {
+    if (input.type === 'cas') seen.add(input.expected);
+    if (output?.type === 'got' || output?.type === 'notSwapped') seen.add(output.value);
+    if (output?.type === 'written') seen.add(output.before?.value);
+  }
+  return seen;
+}
+
+/** Looks for `count` writes without an answer after which the answer to `operation` is right. */
 function explained(
   state: string | undefined,
   operation: KvOperation,
-  unanswered: Set<KvOperation>,
-  order: KvOperation[],
-  writesMax = 3,
-): { readonly state: string | undefined } | undefined {
-  for (const write of [...unanswered]) {
+  unanswered: readonly KvOperation[],
+  count: number,
+): KvOperation[] | undefined {
+  if (count === 0) return KV_MODEL.step(state, operation.input, operation.output) === undefined ? undefined : [];
+  for (const write of unanswered) {
     const between = KV_MODEL.step(state, write.input, undefined);
     if (between === undefined || between.state === state || write.invokedAt > operation.returnedAt) continue;
-    unanswered.delete(write);
-    order.push(write);
-    const next =
-      KV_MODEL.step(between.state, operation.input, operation.output) ??
-      (writesMax > 1 ? explained(between.state, operation, unanswered, order, writesMax - 1) : undefined);
-    if (next !== undefined) return next;
-    unanswered.add(write);
-    order.pop();
+    const others = count === 1 ? [] : unanswered.filter((other) => other !== write);
+    const later = explained(between.state, operation, others, count - 1);
+    if (later !== undefined) return [write, ...later];
   }
   return undefined;
 }
@@ -67,3 +81,6 @@ function byClaim(a: KvOperation, b: KvOperation): number {
 function hasChanged({ output }: KvOperation): boolean {
   return output?.type === 'written' || output?.type === 'swapped' || (output?.type === 'deleted' && output.existed);
 }
+
+/** How many writes without an answer may explain one answer. */
+const WRITES_MAX = 3;

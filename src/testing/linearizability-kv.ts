@@ -1,4 +1,4 @@
-import { isClaimedOrderValid } from './claimed-order.js';
+import { isClaimedOrderValid, seenValues } from './claimed-order.js';
 import { KV_MODEL, type KvInput, type KvOperation, type KvOutput } from './kv-model.js';
 import { checkLinearizable, type LinearizabilityOptions, type LinearizabilityResult } from './linearizability.js';
 
@@ -44,12 +44,7 @@ export function checkKvHistory(history: readonly KvOperation[], options: Lineari
 
 /** Leaves out the deletes with an unknown outcome, and such writes whose value no other operation has found or expected. */
 function withoutUnseenWrites(operations: readonly KvOperation[]): KvOperation[] {
-  const found = new Set<string | undefined>();
-  for (const { input, output } of operations) {
-    if (input.type === 'cas') found.add(input.expected);
-    if (output?.type === 'got' || output?.type === 'notSwapped') found.add(output.value);
-    if (output?.type === 'written') found.add(output.before?.value);
-  }
+  const found = seenValues(operations);
   return operations.filter(({ input, output }) => output !== undefined || ('value' in input && found.has(input.value)));
 }
 

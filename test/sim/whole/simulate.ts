@@ -125,5 +125,4 @@ const FOUNDED_MS = 30_000;
 const FAULTY_MS = 12_000;
 /** Time in which a worker renews its lease. */
 const WELL_MS = 3_000;
-/** One history in a thousand needs more than 200,000 steps, and up to twenty seconds. */
-const STEPS_MAX = 10_000_000;
+const STEPS_MAX = 200_000;
