@@ -143,7 +143,7 @@ describe('the codec of push-pull exchanges', () => {
     const claim = Buffer.from(encodeExchangePush({ sender, entries: [] }));
     claim.writeUInt32BE(0xffff_ffff, claim.length - 4);
     expect(decodeExchangePush(claim)).to.match(/too many members/);
-    claim.writeUInt32BE(60_000, claim.length - 4);
+    claim.writeUInt32BE(16_000, claim.length - 4);
     expect(decodeExchangePush(claim)).to.match(/end early/);
   });
 });
