@@ -48,8 +48,14 @@ export class LinkSet {
     this.deps = deps;
     const { table } = deps;
     this.stopListening = [
-      table.onChange((change) => this.applyChange(change)),
-      table.onLiveness((id, liveness) => this.linksById.get(id)?.setLiveness(liveness)),
+      table.onChange((change) => {
+        this.applyChange(change);
+        this.readmitLast();
+      }),
+      table.onLiveness((id, liveness) => {
+        this.linksById.get(id)?.setLiveness(liveness);
+        this.readmitLast();
+      }),
     ];
     for (const worker of deps.table.list()) this.add(worker);
     this.setTimer();
@@ -86,6 +92,8 @@ export class LinkSet {
     const { outliers, clock, logger } = this.deps;
     if (link.retired || !outliers.countFailure(link.outlier, this.linksById.size, clock.nowMs())) return;
     link.refreshUsability();
+    this.readmitLast();
+    if (link.outlier.ejectedUntilMs === 0) return;
     this.deps.onEjected?.(link.record.id);
     logger.warn(
       { worker: link.record.id, failures: link.outlier.failures },
@@ -188,16 +196,18 @@ export class LinkSet {
     this.deps.table.removeUnconfirmed(nowMs);
     for (const link of this.linksById.values()) this.check(link, nowMs);
     for (const link of this.retired) this.checkRetired(link, nowMs);
-    if (this.deps.outliers.ejectedCount > 0) this.readmitLast(nowMs);
+    this.readmitLast();
     this.setTimer();
   }
 
   /** When all other workers have failed or left, an ejected one is better than none. */
-  private readmitLast(nowMs: number): void {
-    const links = [...this.linksById.values()];
+  private readmitLast(): void {
+    const { outliers, clock } = this.deps;
+    if (outliers.ejectedCount === 0) return;
+    const links = this.links();
     if (links.some(({ usability }) => usability !== USABILITY.failed)) return;
     for (const link of links) {
-      this.deps.outliers.readmit(link.outlier, nowMs);
+      outliers.readmit(link.outlier, clock.nowMs());
       link.refreshUsability();
     }
   }

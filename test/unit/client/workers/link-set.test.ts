@@ -139,9 +139,12 @@ describe('the workers of a cluster client', () => {
     cluster.channel('w2').auto = ({ settle }) => settle.resolve('well');
     for (let n = 0; n < 100; n += 1) await cluster.client.unary(GET, {}).catch(() => undefined);
     sick.auto = ({ settle }) => settle.resolve('better');
-    cluster.remove('w2');
-    await cluster.clock.advance(150);
+    cluster.table.setLiveness(nodeId('w2'), 'failed');
     expect(await cluster.client.unary(GET, {})).to.equal('better');
+    sick.auto = ({ settle }) => settle.reject(RpcError.of('HANDLER_FAILED', 'sick again'));
+    for (let n = 0; n < 10; n += 1) {
+      expect((await errorOf(cluster.client.unary(GET, {}))).reason, 'the last one stays').to.equal('HANDLER_FAILED');
+    }
   });
 
   it('have their idempotent calls sent to others as soon as they do not answer a ping', async () => {
