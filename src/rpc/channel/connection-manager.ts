@@ -111,9 +111,7 @@ export class ConnectionManager {
     if (this.state === 'idle') this.startNow();
   }
 
-  /**
-   * Connects without waiting for the end of a pause. Calls wait for the outcome, also if an attempt was in progress.
-   */
+  /** Connects without waiting for the end of a pause. Calls wait for the outcome, also if an attempt was in progress. */
   startNow(): void {
     if (this.state !== 'idle' && this.state !== 'unavailable') return;
     this.timer?.cancel();
@@ -133,6 +131,7 @@ export class ConnectionManager {
     if (latest !== current || current.ack === undefined) {
       // The peer has never answered here. After a cut of the network, a new handshake is sooner complete than an old one.
       if (this.isOverdue(latest)) this.drop(latest);
+      if (this.doubted !== undefined && this.state === 'idle') this.startNow(); // Its calls wait for a new connection.
       return;
     }
     const { clock, silenceMs } = options;

@@ -1,6 +1,7 @@
 import { type MetadataEvent, MetadataWatch } from '../../../src/metadata/client/watch.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
 import type { WorkerRecord } from '../../../src/registry/index.js';
+import type { ClientMachine } from './client-machine.js';
 import type { DirectorMachine } from './director-machine.js';
 import { growthOf } from './growth.js';
 import { WRITE_GAP_MS } from './limits.js';
@@ -33,6 +34,9 @@ export async function demandRecovery(world: World): Promise<void> {
   await demand(world, BACK_MS, 'all clients know all workers', () =>
     world.clients.every(({ hasJoined, client }) => hasJoined && knows(client)),
   );
+  await demand(world, RECONNECT_MS, 'no client is still connecting to a worker', () =>
+    world.clients.every(isConnected),
+  );
   await world.run(Math.max(0, world.lostMs + SILENCE_MS - world.nowMs));
   const callsBefore = world.calls.records.length;
   await world.run(CALM_MS);
@@ -62,6 +66,10 @@ export async function demandRecovery(world: World): Promise<void> {
   const hasShrunk = () => growthOf(world) === undefined;
   await demand(world, BACK_MS, () => growthOf(world) ?? '', hasShrunk);
   world.checks.assertNone();
+}
+
+function isConnected({ client }: ClientMachine): boolean {
+  return client?.stats().workers.every(({ connection }) => connection === 'ready' || connection === 'idle') === true;
 }
 
 function checkGoodWeather(world: World, calls: readonly CallRecord[]): void {
@@ -155,6 +163,8 @@ const BACK_MS = 15_000;
 const ORDER_MS = 60_000;
 /** A client gives up a connection whose other side was lost after `rpc.silenceMs`, which is 5 s. */
 const SILENCE_MS = 6_000;
+/** A handshake that began during a cut runs out, and the next one follows after `reconnect.maxMs` at most. */
+const RECONNECT_MS = 10_000;
 const CALM_MS = 3_000;
 /** The longest calls end in this time. */
 const QUIET_MS = 10_000;

@@ -1,10 +1,13 @@
 import { expect } from 'chai';
+import { nodeId } from '../../../src/base/index.js';
+import { NodeService } from '../../../src/node/index.js';
+import { type ChannelPool, methodRef } from '../../../src/rpc/index.js';
 import type { DirectorMachine } from './director-machine.js';
 import { GOOD_WEATHER, type WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { World } from './world.js';
 
-describe('the log says why somebody was given up, in virtual time', () => {
+describe('nodes notice, and log, in virtual time', () => {
   let restoreSignals: () => void;
   before(() => {
     restoreSignals = usePlainSignals();
@@ -29,6 +32,25 @@ describe('the log says why somebody was given up, in virtual time', () => {
     const warns = says(/^c\d: nothing has come from the worker for 2000 ms \(rpc\.silenceMs\)/);
     expect(await world.run(1_500, warns)).to.equal(false);
     expect(await world.run(3_000, warns)).to.equal(true);
+  });
+
+  it('a restarted director soon, also when the first new handshake came too early', async () => {
+    const { world } = await started({ directors: 1, hasResets: false });
+    const [director] = world.directors as [DirectorMachine];
+    const { deps } = world.workers[0]!.worker as unknown as { readonly deps: { readonly channels: ChannelPool } };
+    const target = { address: director.address, role: 'director', id: nodeId('d1') } as const;
+    const ping = () => deps.channels.ask(target, methodRef(NodeService, 'ping'), {}, { timeoutMs: 10_000 });
+    void ping();
+    await world.run(1_500);
+    director.kill();
+    let hasEnded = false;
+    const end = (): void => {
+      hasEnded = true;
+    };
+    ping().then(end, end);
+    await world.run(600);
+    director.start();
+    expect(await world.run(1_500, () => hasEnded)).to.equal(true);
   });
 
   it('a silent leader, and for how long the director itself had stood still', async () => {
