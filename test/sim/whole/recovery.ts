@@ -4,7 +4,7 @@ import type { WorkerRecord } from '../../../src/registry/index.js';
 import type { ClientMachine } from './client-machine.js';
 import type { DirectorMachine } from './director-machine.js';
 import { growthOf } from './growth.js';
-import { WRITE_GAP_MS } from './limits.js';
+import { REGISTERED_MS, WRITE_GAP_MS } from './limits.js';
 import { type CallRecord, hasFailed } from './use/calls.js';
 import { KEY_PREFIX } from './use/keys.js';
 import { entryText } from './use/old-reads.js';
@@ -23,6 +23,9 @@ export async function demandRecovery(world: World): Promise<void> {
   await demand(world, BACK_MS, 'all workers run', () =>
     world.workers.every(({ wellSinceMs }) => wellSinceMs <= world.nowMs),
   );
+  // A director that is alone lists the workers for a lease after its start, also those that have not found it again by then.
+  const [only, second] = world.directors;
+  if (second === undefined) await world.run(Math.max(0, (only?.wellSinceMs ?? 0) + 2 * REGISTERED_MS - world.nowMs));
   const running = () => world.workers.map(({ worker }) => worker?.instance).sort();
   const knows = (node: { workers(): readonly WorkerRecord[] } | undefined) => {
     const known = node?.workers().map(({ instance }) => instance);

@@ -77,7 +77,8 @@ export class Registrations {
   private canRenew(worker: WorkerMachine, forMs: number): boolean {
     const { world } = this;
     const { directors, nowMs, operator } = world;
-    const isRecent = (atMs: number) => atMs > nowMs - REGISTERED_MS;
+    // A lease begins again when a director is back, and a handshake with its old address may take as long again.
+    const isRecent = (atMs: number) => atMs > nowMs - 2 * REGISTERED_MS;
     const removed = operator.isBusy || isRecent(operator.changedMs) ? 1 : 0;
     const ended = directors.filter(({ endedMs }) => isRecent(endedMs)).length;
     if (removed + ended >= Math.min(2, directors.length)) return false;
