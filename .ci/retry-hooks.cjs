@@ -10,6 +10,11 @@ const FRAMES_MAX = 6;
 process.env.FLOTILLA_LOG ??= 'silent';
 
 exports.mochaHooks = {
+  /** A commit gives the same result each time. `PROPERTY_SEED=N` or `PROPERTY_SEED=random` tries other inputs. */
+  async beforeAll() {
+    const seed = process.env.PROPERTY_SEED ?? '1';
+    if (seed !== 'random') (await import('fast-check')).configureGlobal({ seed: Number(seed) });
+  },
   beforeEach() {
     if (REAL.test(this.currentTest?.file ?? '')) this.currentTest.retries(1);
   },

@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { LIMITS, RpcError } from '../../../../src/base/index.js';
@@ -26,6 +27,17 @@ const values = fc.letrec<{ value: unknown }>((tie) => ({
     ),
   ),
 })).value;
+
+/** chai sorts the entries of a Map by their text, and throws at this key. */
+const KEY_WITHOUT_TEXT = new Map<unknown, null>([
+  [null, null],
+  [{ toString: null }, null],
+]);
+
+/** The encoder writes -0 as the integer 0. */
+function assertSame(actual: unknown, sent: unknown): void {
+  deepStrictEqual(normal(actual), normal(sent));
+}
 
 function encoded(value: unknown): Buffer {
   return Buffer.from(joinedMessage(encodeMessage(value)));
@@ -61,9 +73,9 @@ describe('messages', () => {
       fc.property(values, (value) => {
         const bytes = encoded(value);
         expect(faultOf(bytes)).to.equal(undefined);
-        // The encoder writes -0 as the integer 0.
-        expect(normal(decoded(bytes))).to.deep.equal(normal(value));
+        assertSame(decoded(bytes), value);
       }),
+      { examples: [[KEY_WITHOUT_TEXT]] },
     );
   });
 
@@ -84,7 +96,7 @@ describe('messages', () => {
       fc.property(values, fc.nat(20), fc.nat(20), (value, before, after) => {
         const bytes = encoded(value);
         const around = Buffer.concat([Buffer.alloc(before, 0xc1), bytes, Buffer.alloc(after, 0xc1)]);
-        expect(normal(decodeMessage(around, before, before + bytes.length))).to.deep.equal(normal(value));
+        assertSame(decodeMessage(around, before, before + bytes.length), value);
         expect(() => decodeMessage(around, before, before + bytes.length - 1)).to.throw(RpcError);
       }),
     );
