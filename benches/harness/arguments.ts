@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { LONG_PACKETS, type LongPackets } from '../systems/flotilla/transport.js';
 
 /** The checked options of a bench run. */
 export interface BenchOptions {
@@ -14,6 +15,8 @@ export interface BenchOptions {
   readonly profileDir: string | undefined;
   /** The largest datagram that Flotilla sends, as with `transport.datagramBytesMax`; `undefined` for that of loopback. */
   readonly datagramBytes: number | undefined;
+  /** `transport.longPackets` of all nodes. */
+  readonly longPackets: LongPackets;
   /** The cases to run; empty for all. */
   readonly cases: readonly string[];
   /** The systems to run; empty for all. */
@@ -67,6 +70,7 @@ export function parseBenchArguments(
     jsonFile: values.json,
     plotFile: values.plot,
     profileDir: values.profile,
+    longPackets: longPacketsFlag(values['long-packets']),
     datagramBytes:
       values.datagram === undefined ? undefined : integerFlag('datagram', values.datagram, 1_350, 1_200, 65_507),
     cases: listFlag('case', values.case, names.cases),
@@ -95,6 +99,7 @@ options
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --calls N      number of calls of the suite memory (default 10000000)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default 65507, as on loopback)
+  --long-packets off|bulk|all   transport.longPackets (default bulk); off is what public addresses get
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a processor profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }
@@ -115,6 +120,7 @@ function parse(argv: readonly string[]) {
         plot: { type: 'string' },
         profile: { type: 'string' },
         datagram: { type: 'string' },
+        'long-packets': { type: 'string' },
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },
         rate: { type: 'string' },
@@ -143,6 +149,12 @@ function integerFlag(name: string, text: string | undefined, defaultValue: numbe
   const value = numberFlag(name, text, defaultValue, min, max);
   if (!Number.isInteger(value)) throw new UsageError(`--${name} ${JSON.stringify(text)} is not a whole number`);
   return value;
+}
+
+function longPacketsFlag(text = 'bulk'): LongPackets {
+  const value = LONG_PACKETS.find((allowed) => allowed === text);
+  if (value !== undefined) return value;
+  throw new UsageError(`--long-packets ${JSON.stringify(text)} is not one of ${LONG_PACKETS.join(', ')}`);
 }
 
 function listFlag(name: string, given: readonly string[] | undefined, allowed: readonly string[]): string[] {

@@ -16,6 +16,8 @@ const CASES: Readonly<Record<string, IsolationJob['transfer']>> = {
   alone: 'none',
   upload: 'upload',
   download: 'download',
+  'upload-alone': 'upload',
+  'download-alone': 'download',
 };
 
 /** The same over {@link LOSSY_PATH}. Only systems with QUIC take part, because a proxy cannot lose segments of TCP. */
@@ -46,7 +48,8 @@ export const isolationSuite: Suite = {
       { case: name, metric: 'dataP99Ms', system: 'flotilla', against: { case: 'alone' }, atMost: 3 },
       { case: name, metric: 'controlP99Ms', system: 'flotilla', atMost: 2 },
       { case: name, metric: 'dataP99Ms', system: 'flotilla', against: { system: 'http2' }, atMost: 0.2 },
-      { case: name, metric: 'bulkMBs', system: 'flotilla', against: { system: 'http2' }, atLeast: 1 },
+      { case: name, metric: 'bulkMBs', system: 'flotilla', atLeast: 250 },
+      { case: `${name}-alone`, metric: 'bulkMBs', system: 'flotilla', against: { system: 'http2' }, atLeast: 1 },
     ]),
     { case: 'directors-snapshot-1GB', metric: 'snapshotSeconds', system: 'flotilla', atMost: 8 },
     ...Object.keys(DIRECTOR_CASES).flatMap((name) => [
@@ -56,7 +59,7 @@ export const isolationSuite: Suite = {
   ],
   describe: ({ rounds, seconds, warmupSeconds }) =>
     `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds; small calls of ` +
-    '64 bytes one after the other, beside a transfer in messages of 256 KiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
+    '64 bytes one after the other, beside a transfer in messages of 256 KiB (upload-alone and download-alone: no calls); mutual TLS 1.3. directors: heartbeats (control) and small ' +
     'writes (data) of a director, beside log entries of 1 MB of another group, or while a new director gets a snapshot. ' +
     'lossy: 20 ms round trip, 1 % loss in each direction, datagrams of 1350 bytes unless --datagram is given',
   run: runIsolation,
@@ -127,6 +130,7 @@ async function runClients(
       const rounds = new Map<string, Figure[][]>(pairs.map(({ system }) => [system, []]));
       const job: IsolationJob = {
         transfer: CASES[name] ?? LOSSY_CASES[name] ?? 'none',
+        hasCalls: !/load-alone$/.test(name),
         warmupMs: options.warmupSeconds * 1_000,
         measureMs: options.seconds * 1_000,
       };

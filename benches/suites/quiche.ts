@@ -63,7 +63,7 @@ class Pair {
     const transport = parseTransportOptions({ datagramBytesMax });
     const configOf = async (own: TlsMaterial) =>
       (await TlsContext.load(quiche, transport, own, systemClock, silentLogger, randomBytes(48))).configFor(
-        CLIENT.host,
+        datagramBytesMax,
       );
     const name = serverNameOf('worker');
     const client = quiche.Connection.connect(name, randomBytes(20), CLIENT, SERVER, await configOf(tls.client));

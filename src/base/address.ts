@@ -42,3 +42,14 @@ export function sameAddress(a: SocketAddress, b: SocketAddress): boolean {
 export function isLoopback(host: string): boolean {
   return host === '::1' || host === 'localhost' || /^(?:::ffff:)?127\./.test(host);
 }
+
+/**
+ * Whether an IP address, as the kernel writes it, is not routed on the internet: loopback, link-local, RFC 1918, RFC 6598 or
+ * RFC 4193.
+ */
+export function isPrivateAddress(host: string): boolean {
+  return isLoopback(host) || PRIVATE_IPV4.test(host) || /^(?:f[cd][\da-f]{2}|fe[89ab][\da-f]):/.test(host);
+}
+
+const PRIVATE_IPV4 =
+  /^(?:::ffff:)?(?:10|192\.168|169\.254|172\.(?:1[6-9]|2\d|3[01])|100\.(?:6[4-9]|[7-9]\d|1[01]\d|12[0-7]))\./;

@@ -1,6 +1,15 @@
-export { formatAddress, isLoopback, parseAddress, parseAddresses, type SocketAddress, sameAddress } from './address.js';
+export {
+  formatAddress,
+  isLoopback,
+  isPrivateAddress,
+  parseAddress,
+  parseAddresses,
+  type SocketAddress,
+  sameAddress,
+} from './address.js';
 export { assert, unreachable } from './assert.js';
 export type { Brand } from './brand.js';
+export { BlockPool } from './bytes/block-pool.js';
 export { BlockPools } from './bytes/block-pools.js';
 export {
   BYTE_LIST_HEAD_BYTES,

@@ -33,11 +33,14 @@ export function endpointSettings(settings: Pick<Settings, 'transport' | 'network
       streamsMax: withOwn(shares('streamsMax', [100, transport.streamsMax, 16], 100_000)),
       keepAliveMs: shortest(shared.map(({ keepAliveMs }) => keepAliveMs)),
     }),
-    bulk: withClass(forBulk, {
-      windowBytes: bulkBytes,
-      streamsMax: withOwn(bulk.streamsMax),
-      keepAliveMs: bulk.keepAliveMs,
-    }),
+    bulk: withClass(
+      { ...forBulk, longPackets: transport.longPackets === 'off' ? 'off' : 'all' },
+      {
+        windowBytes: bulkBytes,
+        streamsMax: withOwn(bulk.streamsMax),
+        keepAliveMs: bulk.keepAliveMs,
+      },
+    ),
   };
 }
 

@@ -16,6 +16,9 @@ export interface EndpointCounters {
   /** Datagrams that the kernel has cut from a longer message, or joined to one. They are part of the numbers above. */
   datagramsCut: number;
   datagramsJoined: number;
+  /** Datagrams with a part of a long packet. They are part of the numbers above as well. */
+  fragmentsSent: number;
+  fragmentsReceived: number;
   /** Datagrams that were dropped on arrival, by cause. */
   droppedMalformed: number;
   droppedSmallInitial: number;
@@ -59,6 +62,8 @@ export function newEndpointCounters(): EndpointCounters {
     packetsLost: 0,
     datagramsCut: 0,
     datagramsJoined: 0,
+    fragmentsSent: 0,
+    fragmentsReceived: 0,
     droppedMalformed: 0,
     droppedSmallInitial: 0,
     droppedUnknownConnection: 0,

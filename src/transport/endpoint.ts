@@ -67,16 +67,16 @@ export type DatagramReceiver = (bytes: Uint8Array, from: SocketAddress) => void;
 export interface DatagramChannel {
   /**
    * Sends a datagram, or drops it and counts it as `foreignDropped`. It is dropped when it is longer than `bytesMax`,
-   * begins with a byte of 0x40 or more, cannot reach the address, goes to a host name that does not resolve, finds too
+   * begins with a byte of 0x3f or more, cannot reach the address, goes to a host name that does not resolve, finds too
    * much waiting for the kernel, or comes after the endpoint was closed. Never throws. `bytes` must not be changed
    * afterwards.
    */
   send(bytes: Uint8Array, to: SocketAddress): void;
 }
 
-/** Whether a datagram with this first byte belongs to QUIC. */
+/** Whether a datagram with this first byte belongs to QUIC: a packet (from 0x40 on) or a fragment of one (0x3f). */
 export function isQuicByte(firstByte: number): boolean {
-  return firstByte >= 0x40;
+  return firstByte >= 0x3f;
 }
 
 export interface ConnectTarget {

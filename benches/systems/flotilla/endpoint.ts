@@ -1,5 +1,5 @@
 import { nodeId, silentLogger } from '../../../src/base/index.js';
-import { bufferBytesMax, parseOptions, schedulerSettings } from '../../../src/config/index.js';
+import { bufferBytesMax, endpointSettings, parseOptions, schedulerSettings } from '../../../src/config/index.js';
 import { ClassScheduler, createQuicEndpoint } from '../../../src/node/index.js';
 import { systemClock, systemMemoryBytes, systemRandom } from '../../../src/system/index.js';
 import type { SessionStore, StreamEndpoint } from '../../../src/transport/index.js';
@@ -15,13 +15,17 @@ export const SERVER_IDENTITY = { id: nodeId('bench-server'), role: 'worker' } as
 export const CLIENT_IDENTITY = { id: nodeId('bench-client'), role: 'client' } as const;
 
 /** Creates a QUIC endpoint on a free port of loopback, with the default options that directors and workers use. */
-export function benchEndpoint(tls: TlsMaterial, sessions?: SessionStore): Promise<QuicEndpoint> {
+export function benchEndpoint(
+  tls: TlsMaterial,
+  sessions?: SessionStore,
+  socket: 'main' | 'bulk' = 'main',
+): Promise<QuicEndpoint> {
   return createQuicEndpoint({
     ...PARTS,
     listen: { host: '127.0.0.1', port: 0 },
     tls,
     sessions,
-    transport: benchTransport(),
+    transport: endpointSettings(parseOptions({ transport: benchTransport() }))[socket],
     scheduler: () => new ClassScheduler(),
   });
 }
@@ -29,14 +33,14 @@ export function benchEndpoint(tls: TlsMaterial, sessions?: SessionStore): Promis
 /** Creates the endpoint for bulk traffic, as directors and workers do with this `network.isolation`. */
 export async function benchBulkEndpoint(tls: TlsMaterial, isolation: Isolation): Promise<StreamEndpoint | undefined> {
   if (isolation === 'streams') return undefined;
-  if (isolation === 'sockets') return await benchEndpoint(tls);
-  const settings = parseOptions();
+  if (isolation === 'sockets') return await benchEndpoint(tls, undefined, 'bulk');
+  const settings = parseOptions({ transport: benchTransport() });
   const bytesMax = bufferBytesMax(settings, systemMemoryBytes()) / 2;
   return await startThreadEndpoint({
     ...PARTS,
     listen: { host: '127.0.0.1', port: 0 },
     tls,
-    transport: { ...settings.transport, ...benchTransport() },
+    transport: endpointSettings(settings).bulk,
     scheduling: schedulerSettings(settings),
     bufferBytesMax: bytesMax,
     buffers: new BufferBudget(bytesMax),

@@ -4,10 +4,20 @@ export function useDatagrams(bytes: number | undefined): void {
   else process.env[VARIABLE] = String(bytes);
 }
 
-/** The option `transport` of a node in a bench. */
-export function benchTransport(): { readonly datagramBytesMax: 'auto' | number } {
-  const bytes = process.env[VARIABLE];
-  return { datagramBytesMax: bytes === undefined ? 'auto' : Number(bytes) };
+/** Sets `transport.longPackets` in the same way. */
+export function useLongPackets(value: LongPackets): void {
+  process.env[LONG_PACKETS_VARIABLE] = value;
 }
 
+/** The option `transport` of a node in a bench. */
+export function benchTransport(): { readonly datagramBytesMax: 'auto' | number; readonly longPackets: LongPackets } {
+  const bytes = process.env[VARIABLE];
+  const longPackets = LONG_PACKETS.find((value) => value === process.env[LONG_PACKETS_VARIABLE]) ?? 'bulk';
+  return { datagramBytesMax: bytes === undefined ? 'auto' : Number(bytes), longPackets };
+}
+
+export const LONG_PACKETS = ['off', 'bulk', 'all'] as const;
+export type LongPackets = (typeof LONG_PACKETS)[number];
+
 const VARIABLE = 'FLOTILLA_BENCH_DATAGRAM';
+const LONG_PACKETS_VARIABLE = 'FLOTILLA_BENCH_LONG_PACKETS';

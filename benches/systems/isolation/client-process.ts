@@ -9,6 +9,8 @@ import { ISOLATION_SYSTEMS, type MixedClients } from './registry.js';
 
 export interface IsolationJob {
   readonly transfer: 'none' | 'upload' | 'download';
+  /** Whether small calls are made beside the transfer. */
+  readonly hasCalls: boolean;
   readonly warmupMs: number;
   readonly measureMs: number;
 }
@@ -35,13 +37,11 @@ async function measure({ small, transfer, hasPriority }: MixedClients, job: Isol
   if (job.transfer === 'upload') stream = transfer.upload(MESSAGE_BYTES, onMessage);
   if (job.transfer === 'download') stream = transfer.openStream(MESSAGE_BYTES, onMessage);
   const payload = Buffer.alloc(64, 0x61);
-  const calls = new PacedCalls(
-    {
-      data: () => small.echo(payload, false),
-      ...(hasPriority ? { control: () => small.echo(payload, true) } : {}),
-    },
-    1,
-  );
+  const kinds = {
+    data: () => small.echo(payload, false),
+    ...(hasPriority ? { control: () => small.echo(payload, true) } : {}),
+  };
+  const calls = new PacedCalls(job.hasCalls ? kinds : {}, 1);
   await sleep(job.warmupMs);
   calls.measure();
   const [startMs, startBytes, startCpuUs] = [performance.now(), bytes, cpuUs()];

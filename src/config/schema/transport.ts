@@ -110,6 +110,27 @@ export const transportSchema = v.strictObject({
     }),
     true,
   ),
+  longPackets: v.optional(
+    choice(['off', 'bulk', 'all'], {
+      what: 'Which connections send QUIC packets of up to 16 KB, each in several datagrams. It needs `segmentation` and this option on both sides, and applies only to private addresses. A path that loses datagrams gets ordinary packets.',
+      larger:
+        'less processor time for each byte, but a connection takes more than its share of a narrow link, and with `all` a lost datagram also delays more calls',
+      smaller: 'with `off`, every datagram is standard QUIC, and transfers reach about a third of the speed',
+    }),
+    'bulk',
+  ),
+  collectAfterBytes: v.optional(
+    size(
+      { min: 0, max: 1024 * MiB },
+      {
+        what: 'During a transfer, the young generation of the JavaScript heap is collected after this many bytes. 0 leaves it to V8.',
+        larger:
+          'from about twice the default on, and with 0, V8 starts full collections, whose pauses delay other calls',
+        smaller: 'more collections, of less than a millisecond each',
+      },
+    ),
+    6 * MiB,
+  ),
   halfOpenMax: v.optional(
     integer(
       { min: 1, max: 65_536 },

@@ -5,9 +5,7 @@ import {
   messageOf,
   type PeerIdentity,
   pollUntil,
-  type Random,
   type SocketAddress,
-  serverNameOf,
 } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import {
@@ -25,22 +23,25 @@ import type { SessionCache } from '../tls/session-cache.js';
 import type { BufferBudget } from './buffer-budget.js';
 import { QuicConnection } from './connection/connection.js';
 import { LateAcks } from './connection/late-acks.js';
+import { ConnectionStarter } from './connection/starter.js';
 import type { EndpointParts } from './endpoint-parts.js';
 import { EndpointTimers } from './endpoint-timers.js';
 import { Housekeeping } from './housekeeping.js';
-import type { Quiche } from './native.js';
 import type { TransportOptions } from './options.js';
 import type { PeerCosts } from './peer-costs.js';
 import { Acceptor, type Admission } from './socket/acceptor.js';
+import { CONNECTION_ID_BYTES } from './socket/connection-id.js';
 import { DatagramBatch } from './socket/datagram-batch.js';
 import type { DatagramSocket } from './socket/datagram-socket.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
+import { FRAGMENT } from './socket/fragments.js';
 import { Inbox } from './socket/inbox.js';
-import { parseLongHeader } from './socket/long-header.js';
+import { type LongHeader, parseLongHeader } from './socket/long-header.js';
 import { StatelessResets } from './socket/stateless-resets.js';
 import { withoutZone } from './socket/without-zone.js';
 import type { TlsContext } from './tls-context.js';
 import { TurnQueue } from './turn-queue.js';
+import { YoungGarbage } from './young-garbage.js';
 
 /**
  * The {@link Endpoint} of production, which carries client and server connections on one UDP socket.
@@ -70,6 +71,7 @@ export class QuicEndpoint implements Endpoint {
   readonly counters: EndpointCounters = newEndpointCounters();
   readonly inbox: Inbox;
   readonly lateAcks: LateAcks;
+  readonly garbage: YoungGarbage;
   /**
    * Received stream data is read into this buffer and passed to the handlers. One is enough for all connections,
    * because handlers may not keep the data.
@@ -77,8 +79,7 @@ export class QuicEndpoint implements Endpoint {
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
   /** How many bytes a connection may send before the receivers get a turn. */
   readonly burstBytes: number;
-  private readonly quiche: Quiche;
-  private readonly random: Random;
+  private readonly starter: ConnectionStarter;
   private readonly tls: TlsContext;
   private readonly acceptor: Acceptor;
   private readonly resets: StatelessResets;
@@ -96,7 +97,6 @@ export class QuicEndpoint implements Endpoint {
   private closing: Promise<void> | undefined;
 
   constructor(parts: EndpointParts) {
-    this.quiche = parts.quiche;
     this.socket = parts.socket;
     this.batch = new DatagramBatch(parts.socket, this.counters);
     this.options = parts.options;
@@ -106,7 +106,6 @@ export class QuicEndpoint implements Endpoint {
     this.buffers = parts.buffers;
     this.peerCosts = parts.peerCosts;
     this.clock = parts.clock;
-    this.random = parts.random;
     this.logger = parts.logger;
     this.address = parts.socket.address;
     this.nativeAddress = withoutZone(this.address);
@@ -115,9 +114,11 @@ export class QuicEndpoint implements Endpoint {
     this.inbox = new Inbox(this.clock, this.deliver);
     const isBlocked = () => this.socket.isBlocked();
     this.turns = new TurnQueue(this.clock, this.runTurn, isBlocked, () => this.inbox.isShortTurn);
+    this.garbage = new YoungGarbage(this.clock, this.options.collectAfterBytes);
     this.lateAcks = new LateAcks(this.clock);
-    this.acceptor = new Acceptor(this.quiche, this.socket, this.options, this.counters, this.random, this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.socket, this.counters, this.clock);
+    this.starter = new ConnectionStarter(parts, this.resets);
+    this.acceptor = new Acceptor(parts, this.counters, this.starter.newId);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
     this.socket.onDatagram(this.onDatagram, (error) => this.logger.warn({ error: error.message }, 'UDP socket error'));
     const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = this.options;
@@ -261,7 +262,8 @@ export class QuicEndpoint implements Endpoint {
 
   private readonly deliver = (connection: QuicConnection, datagram: Buffer, isLast: boolean): void => {
     try {
-      connection.receive(datagram, isLast);
+      if (datagram[0] !== FRAGMENT) connection.receive(datagram, isLast);
+      else if (connection.confirmed && connection.usable) connection.reassembly?.add(datagram, isLast);
       if (connection.confirmed) this.acceptor.onHandshakeEnd(connection);
       else if (connection.state === 'closed') this.acceptor.onGarbage(connection.remote.host);
     } catch (error) {
@@ -290,8 +292,7 @@ export class QuicEndpoint implements Endpoint {
       this.counters.droppedMalformed += 1;
       return undefined;
     }
-    const id = header.dcid.toString('latin1');
-    const known = this.routes.get(id);
+    const known = this.routes.get(header.dcid.toString('latin1'));
     if (known !== undefined) return known;
     if (!this.isServing) {
       if (header.type === 'initial') this.counters.connectionsRefused += 1;
@@ -299,46 +300,36 @@ export class QuicEndpoint implements Endpoint {
       return undefined;
     }
     const admission = this.acceptor.admit(datagram, header, host, port, this.live.size);
-    return admission === undefined ? undefined : this.createAccepted(admission, id, { host, port });
+    return admission === undefined ? undefined : this.createAccepted(admission, header, { host, port });
   }
 
-  private createAccepted(admission: Admission, clientChosenId: string, remote: SocketAddress): QuicConnection {
-    const { originalId, assignedId } = admission;
-    const ownId = assignedId ?? Buffer.from(this.random.bytes(CONNECTION_ID_BYTES));
-    const nativeRemote = withoutZone(remote);
-    const config = this.tls.configFor(remote.host);
-    config.setStatelessResetToken(originalId === undefined ? this.resets.tokenFor(ownId) : null);
-    const native = this.quiche.Connection.accept(ownId, originalId ?? null, this.nativeAddress, nativeRemote, config);
+  private createAccepted(admission: Admission, header: LongHeader, remote: SocketAddress): QuicConnection {
     const connection = new QuicConnection(this, remote, undefined);
-    connection.start(native, remote, nativeRemote);
-    if (originalId !== undefined) connection.sender.unlimit();
+    try {
+      this.route(connection, this.starter.accept(connection, admission, header.scid));
+    } catch (error) {
+      connection.buffers.close();
+      throw error;
+    }
+    this.route(connection, header.dcid);
     this.live.add(connection);
     this.housekeeping.schedule();
     this.acceptor.onHandshakeStart(connection, admission);
-    this.route(connection, ownId.toString('latin1'));
-    this.route(connection, clientChosenId);
     return connection;
   }
 
   private async dial(connection: QuicConnection, target: ConnectTarget): Promise<void> {
     try {
-      const { host: name, port } = target.address;
+      const { host: name } = target.address;
       const host = this.socket.literal(name) ?? (await this.socket.resolve(name));
-      if (connection.state === 'closed') return;
-      const remote = { host, port };
-      const nativeRemote = withoutZone(remote);
-      const ownId = Buffer.from(this.random.bytes(CONNECTION_ID_BYTES));
-      const serverName = serverNameOf(target.role);
-      const config = this.tls.configFor(host);
-      const native = this.quiche.Connection.connect(serverName, ownId, this.nativeAddress, nativeRemote, config);
-      this.route(connection, ownId.toString('latin1'));
-      connection.start(native, remote, nativeRemote);
+      if (connection.state !== 'closed') this.route(connection, this.starter.connect(connection, target, host));
     } catch (error) {
       connection.fail(messageOf(error));
     }
   }
 
-  private route(connection: QuicConnection, id: string): void {
+  private route(connection: QuicConnection, connectionId: Buffer): void {
+    const id = connectionId.toString('latin1');
     connection.routes.push(id);
     this.routes.set(id, connection);
   }
@@ -346,6 +337,7 @@ export class QuicEndpoint implements Endpoint {
   private readonly runTurn = (connection: QuicConnection): void => {
     try {
       connection.runTurn();
+      this.garbage.collectIfDue();
     } catch (error) {
       this.closeAfterError(connection, error);
     }
@@ -387,7 +379,6 @@ export class QuicEndpoint implements Endpoint {
 }
 
 export const TICKET_KEY_BYTES = 48;
-const CONNECTION_ID_BYTES = 20;
 /** One byte of flags and the connection id. quiche checks the rest. */
 const SHORT_HEADER_BYTES_MIN = 21;
 /** The most that a stream's handler gets at once. If it is full of small calls, they take a few milliseconds. */

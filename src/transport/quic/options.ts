@@ -41,6 +41,13 @@ export interface TransportOptions {
   readonly socketBufferBytes: number;
   /** Whether to let the kernel cut and join datagrams, if it can. It saves much processor time between machines. */
   readonly segmentation: boolean;
+  /**
+   * With `all`, connections with private addresses send packets of up to 16 KB in several datagrams, if both sides have this value and
+   * segmentation. `bulk` is for nodes, which then give `all` to their endpoint for bulk; an endpoint takes it as `off`.
+   */
+  readonly longPackets: 'off' | 'bulk' | 'all';
+  /** During a transfer, the young generation of the heap is collected after so many bytes of streams. 0 leaves that to V8. */
+  readonly collectAfterBytes: number;
   /** How many accepted connections may be in their handshake. Further ones are refused without an answer. */
   readonly halfOpenMax: number;
   /**

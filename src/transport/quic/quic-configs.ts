@@ -7,7 +7,7 @@ import type { TransportOptions } from './options.js';
 export const ALPN = 'flotilla/1';
 
 /**
- * The configurations of quiche for one endpoint. There is one for each datagram size, shared by client and server
+ * The configurations of quiche for one endpoint. There is one for each packet size, shared by client and server
  * connections. A new certificate needs a new object; existing connections keep the configuration that they began with.
  */
 export class QuicConfigs {
@@ -22,12 +22,11 @@ export class QuicConfigs {
     this.options = options;
     this.material = material;
     this.ticketKey = ticketKey;
-    this.for('127.0.0.1'); // fails now if BoringSSL cannot use the certificates
+    this.for(datagramBytesFor('127.0.0.1', options.datagramBytesMax)); // fails now if BoringSSL cannot use the certificates
   }
 
-  /** Returns the configuration for connections with `host`. */
-  for(host: string): NativeConfig {
-    const size = datagramBytesFor(host, this.options.datagramBytesMax);
+  /** Returns the configuration for connections whose packets have at most `size` bytes. */
+  for(size: number): NativeConfig {
     let config = this.bySize.get(size);
     if (config === undefined) {
       config = this.build(size);

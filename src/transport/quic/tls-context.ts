@@ -88,9 +88,9 @@ export class TlsContext {
     return 'caFile' in this.source ? (this.source.reloadIntervalMs ?? RELOAD_INTERVAL_MS) : 0;
   }
 
-  /** Returns the configuration for new connections with `host`. */
-  configFor(host: string): NativeConfig {
-    return this.configs.for(host);
+  /** Returns the configuration for new connections whose packets have at most `packetBytes`. */
+  configFor(packetBytes: number): NativeConfig {
+    return this.configs.for(packetBytes);
   }
 
   setTicketKey(key: Uint8Array): void {

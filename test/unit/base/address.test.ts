@@ -1,6 +1,13 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { FlotillaError, formatAddress, isLoopback, parseAddress, parseAddresses } from '../../../src/base/index.js';
+import {
+  FlotillaError,
+  formatAddress,
+  isLoopback,
+  isPrivateAddress,
+  parseAddress,
+  parseAddresses,
+} from '../../../src/base/index.js';
 
 describe('base: addresses', () => {
   it('reads IPv4, bracketed IPv6 and names', () => {
@@ -75,5 +82,18 @@ describe('base: addresses', () => {
     }
     for (const host of ['10.0.0.1', '1.127.0.0', '::2', 'fe80::1', 'example'])
       expect(isLoopback(host), host).to.equal(false);
+  });
+});
+
+describe('isPrivateAddress', () => {
+  it('knows the ranges that the internet does not route', () => {
+    const inside = '10.0.0.1 172.16.0.1 172.31.9.9 192.168.1.1 100.64.0.1 100.127.0.1 169.254.1.1 127.0.0.1 ::1';
+    const outside = '11.0.0.1 101.0.0.1 172.15.0.1 172.32.0.1 192.169.1.1 100.63.0.1 100.128.0.1 2001:db8::1 fd::1';
+    const more = {
+      inside: ['::ffff:10.1.2.3', 'fd12:3456::1', 'fe80::1%eth0'],
+      outside: ['::ffff:8.8.8.8', 'fec0::1'],
+    };
+    expect([...inside.split(' '), ...more.inside].filter((host) => !isPrivateAddress(host))).to.deep.equal([]);
+    expect([...outside.split(' '), ...more.outside].filter(isPrivateAddress)).to.deep.equal([]);
   });
 });

@@ -14,6 +14,7 @@ describe('the command line of the benches', () => {
       plotFile: undefined,
       profileDir: undefined,
       datagramBytes: undefined,
+      longPackets: 'bulk',
       cases: [],
       systems: [],
       ratePerSecond: undefined,

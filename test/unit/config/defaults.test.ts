@@ -17,7 +17,8 @@ describe('the documented default of an option is what reaches the part that it i
   it('transport', () => {
     const { main, bulk } = endpointSettings(parseOptions());
     expectDefaults('transport', main);
-    expectDefaults('transport', bulk);
+    expect(bulk.longPackets).to.equal('all');
+    expectDefaults('transport', { ...bulk, longPackets: main.longPackets });
   });
 
   it('network', () => {

@@ -56,7 +56,20 @@ describe('presets', () => {
 describe('settings derived for the parts of a node', () => {
   it('give both sockets the transport’s settings unless a class says otherwise', () => {
     const settings = parseOptions({ transport: { idleTimeoutMs: '20s' } });
-    expect(endpointSettings(settings)).to.deep.equal({ main: settings.transport, bulk: settings.transport });
+    const bulk = { ...settings.transport, longPackets: 'all' };
+    expect(endpointSettings(settings)).to.deep.equal({ main: settings.transport, bulk });
+  });
+
+  it('give long packets to the sockets that the option names', () => {
+    const sockets = (['off', 'bulk', 'all'] as const).map((longPackets) => {
+      const { main, bulk } = endpointSettings(parseOptions({ transport: { longPackets } }));
+      return [main.longPackets === 'all', bulk.longPackets === 'all'];
+    });
+    expect(sockets).to.deep.equal([
+      [false, false],
+      [false, true],
+      [true, true],
+    ]);
   });
 
   it('add up what control and data need on their shared connection', () => {

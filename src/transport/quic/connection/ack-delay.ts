@@ -7,6 +7,9 @@
  * its sender waits for room in its windows. That is why RFC 9000, section 13.2.2, recommends an acknowledgement for every
  * second datagram; for short ones it is every eighth here.
  *
+ * Long packets are the exception, because a receiver that is busy with them has several turns in a millisecond. As long as each
+ * turn brings more, one acknowledgement for 256 KiB is enough. It leaves in the first turn that brings none.
+ *
  * If there is nothing to send for several times, the connection stops waiting, and tries again now and then.
  */
 export class AckDelay {
@@ -16,6 +19,7 @@ export class AckDelay {
   private skipped = 0;
   /** How many datagrams have arrived since the last send. */
   private unacknowledged = 0;
+  private unacknowledgedBytes = 0;
   /** How many short datagrams have arrived since the last long one. */
   private shortInARow = SHORT_MIN;
   /** Whether the acknowledgement has already waited for a whole interval of `LateAcks`. */
@@ -32,7 +36,10 @@ export class AckDelay {
     this.unacknowledged += 1;
     this.shortInARow = bytes < LONG_BYTES ? this.shortInARow + 1 : 0;
     const isTalk = this.shortInARow > SHORT_MIN && this.unacknowledged < UNACKNOWLEDGED_MAX;
-    if (!mayWait || !isTalk) this.state = SEND;
+    this.unacknowledgedBytes += bytes;
+    const isStream = bytes >= LONG_PACKET_BYTES && this.unacknowledgedBytes < UNACKNOWLEDGED_BYTES_MAX;
+    if (mayWait && isStream && this.state !== SEND) this.state = STREAMING;
+    else if (!mayWait || !isTalk) this.state = SEND;
     else if (this.state === NOTHING) this.state = DELIVERED;
   }
 
@@ -49,12 +56,22 @@ export class AckDelay {
     if (this.state === WAITING) this.waitsInVain = 0;
     this.state = NOTHING;
     this.unacknowledged = 0;
+    this.unacknowledgedBytes = 0;
   }
 
-  /** Returns what to do at the end of this turn. After `wait`, `isOverdue` is called at regular intervals. */
-  next(): 'nothing' | 'wait' | 'send' {
+  /**
+   * Returns what to do at the end of this turn. After `wait`, `isOverdue` is called at regular intervals. After `again`, this is
+   * called in the next turn.
+   *
+   * @param hasUnsent whether bytes wait, for which the datagrams may have made room
+   */
+  next(hasUnsent = false): 'nothing' | 'wait' | 'again' | 'send' {
     if (this.state === NOTHING || this.state === WAITING) return 'nothing';
-    if (this.state === SEND || !this.isWorthWaiting()) return 'send';
+    if (this.state === STREAMING && !hasUnsent) {
+      this.state = STREAMED;
+      return 'again';
+    }
+    if (this.state !== DELIVERED || !this.isWorthWaiting()) return 'send';
     this.state = WAITING;
     this.isOld = false;
     return 'wait';
@@ -84,13 +101,16 @@ export class AckDelay {
   }
 }
 
-type State = 0 | 1 | 2 | 3;
+type State = 0 | 1 | 2 | 3 | 4 | 5;
 const NOTHING = 0;
 /** Short datagrams have delivered data to the user in this turn, and nothing was sent since. */
 const DELIVERED = 1;
 const SEND = 2;
 /** Their acknowledgement waits for something to leave with. */
 const WAITING = 3;
+/** Long packets have arrived in this turn, or in the one before. */
+const STREAMING = 4;
+const STREAMED = 5;
 const WAITS_IN_VAIN_MAX = 4;
 const RETRY_AFTER = 16;
 /** Datagrams of a transfer are at least as long, save the last one. */
@@ -98,3 +118,6 @@ const LONG_BYTES = 1_100;
 /** After a long datagram, so many short ones are acknowledged at once. */
 const SHORT_MIN = 8;
 const UNACKNOWLEDGED_MAX = 8;
+/** No datagram of a network is so long. */
+const LONG_PACKET_BYTES = 10_000;
+const UNACKNOWLEDGED_BYTES_MAX = 256 * 1024;

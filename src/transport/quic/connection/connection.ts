@@ -21,18 +21,11 @@ import { QuicStream } from '../streams/stream.js';
 import { StreamWriter } from '../streams/writer.js';
 import { AckDelay } from './ack-delay.js';
 import { ClientSession } from './client-session.js';
-import {
-  certificateRefused,
-  closedHere,
-  closeReasonOf,
-  nativeEndReason,
-  peerCloseReason,
-  peerText,
-  tooCostly,
-} from './close-reason.js';
+import * as reasons from './close-reason.js';
 import { DatagramSender, type SendOutcome } from './datagram-sender.js';
 import { guarded } from './guarded.js';
 import { QuicHandshake } from './handshake.js';
+import type { Reassembly } from './reassembly.js';
 import { ConnectionTimer } from './timer.js';
 import { ConnectionUpkeep } from './upkeep.js';
 
@@ -86,6 +79,8 @@ export class QuicConnection implements Connection {
   /** What the native calls for this peer cost, once its certificate is known. */
   costs: CostAccount | undefined;
   inboxPlace: InboxPlace;
+  /** Exists if the peer may send long packets. */
+  reassembly: Reassembly | undefined;
   readonly ackDelay = new AckDelay();
   /** Whether datagrams have arrived since the last search for stopped streams. */
   private hasReceived = false;
@@ -167,7 +162,7 @@ export class QuicConnection implements Connection {
 
   /** Ends the connection after an internal error, or because it could not be started. */
   fail(message: string): void {
-    this.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
+    this.refuse(reasons.closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
   }
 
   /** Takes over the connection of quiche. The connecting side then sends its first datagram. */
@@ -217,9 +212,10 @@ export class QuicConnection implements Connection {
     if (isReading) this.requestTurn();
     if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
-    if (!isReading && native?.isDraining() === true) this.finish(peerCloseReason(native, this.wasOpen));
-    const next = this.ackDelay.next();
+    if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
+    const next = this.ackDelay.next(this.unsentBytes > 0);
     if (next === 'send') this.transmit();
+    else if (next === 'again') this.endpoint.schedule(this);
     else if (next === 'wait') this.endpoint.lateAcks.add(this);
   }
 
@@ -264,8 +260,8 @@ export class QuicConnection implements Connection {
   housekeep(nowMs: number): void {
     const { native, upkeep } = this;
     if (this.state === 'closed') return;
-    const why = upkeep.reasonToEnd(this, nowMs);
-    if (why !== undefined) this.refuse(why);
+    const reason = upkeep.reasonToEnd(this, nowMs);
+    if (reason !== undefined) this.refuse(reason);
     this.buffers.countHidden(upkeep.receivedBytes, this.reader.readBytes, this.sender.sentBytes);
     if (native === undefined || !this.usable) return;
     this.findStoppedStreams(native);
@@ -275,9 +271,9 @@ export class QuicConnection implements Connection {
   /** Closes the connection if the peer's certificate has expired or was put on the deny list. */
   recheckPeer(denied: ReadonlySet<string>, wallMs: number): void {
     if (this.peer === undefined || this.state === 'closed') return;
-    if (this.endpoint.peerCosts.isRefused(this.peer.fingerprint)) this.refuse(tooCostly(this.wasOpen));
-    const why = reasonToDisconnect(this.peer, denied, wallMs);
-    if (why !== undefined) this.refuse(certificateRefused(why, this.wasOpen));
+    if (this.endpoint.peerCosts.isRefused(this.peer.fingerprint)) this.refuse(reasons.tooCostly(this.wasOpen));
+    const reason = reasonToDisconnect(this.peer, denied, wallMs);
+    if (reason !== undefined) this.refuse(reasons.certificateRefused(reason, this.wasOpen));
   }
 
   /** Frees the connection of quiche. Datagrams that arrive later are dropped. */
@@ -342,7 +338,7 @@ export class QuicConnection implements Connection {
     // `timeout` is rounded down to whole milliseconds. With one more the timer is never early.
     this.timer.set(delay === null ? undefined : delay + 1);
     if (delay !== null || !native.isClosed()) return;
-    this.finish(nativeEndReason(native, this.wasOpen, this.endpoint.options.idleTimeoutMs));
+    this.finish(reasons.nativeEndReason(native, this.wasOpen, this.endpoint.options.idleTimeoutMs));
     this.abandon();
   }
 
@@ -357,7 +353,7 @@ export class QuicConnection implements Connection {
   /** quiche or TLS has refused what the peer sent. The connection is closed, and the next datagram tells the peer why. */
   private onNativeError(native: NativeConnection): void {
     const error = native.localError();
-    if (this.state !== 'closed' && error !== null) this.finish(closeReasonOf(error, 'local', this.wasOpen));
+    if (this.state !== 'closed' && error !== null) this.finish(reasons.closeReasonOf(error, 'local', this.wasOpen));
     // quiche 0.18 aborts the process if it has to send a transport error while it writes with 0-RTT keys.
     if (this.initiator && !this.confirmed && native.isInEarlyData()) this.abandon();
     else this.requestTurn();
@@ -370,7 +366,7 @@ export class QuicConnection implements Connection {
     if (native !== undefined) {
       // During the handshake the peer needs our part of it before it can read the close.
       guarded(this.endpoint.logger, () => this.send(native));
-      guarded(this.endpoint.logger, () => native.close(true, reason.code, peerText(reason.message)));
+      guarded(this.endpoint.logger, () => native.close(true, reason.code, reasons.peerText(reason.message)));
     }
     this.finish(reason);
     // If a probe timer fired before the end of this turn, quiche would send a probe instead of the close.

@@ -1,6 +1,7 @@
 import { type Clock, LIMITS, type Random } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { QuicConnection } from '../connection/connection.js';
+import type { EndpointParts } from '../endpoint-parts.js';
 import type { Quiche } from '../native.js';
 import type { TransportOptions } from '../options.js';
 import type { DatagramSocket } from './datagram-socket.js';
@@ -31,18 +32,15 @@ export class Acceptor {
   private readonly counters: EndpointCounters;
   private readonly random: Random;
   private readonly clock: Clock;
+  private readonly newId: (host: string) => Buffer;
   private readonly tokens: RetryTokens;
   private readonly halfOpen: HalfOpenConnections;
   private readonly budget = new SourceBudget();
 
-  constructor(
-    quiche: Quiche,
-    socket: DatagramSocket,
-    options: TransportOptions,
-    counters: EndpointCounters,
-    random: Random,
-    clock: Clock,
-  ) {
+  /** @param newId makes the id of a connection with a host */
+  constructor(parts: EndpointParts, counters: EndpointCounters, newId: (host: string) => Buffer) {
+    const { quiche, socket, options, random, clock } = parts;
+    this.newId = newId;
     this.quiche = quiche;
     this.socket = socket;
     this.options = options;
@@ -134,7 +132,7 @@ export class Acceptor {
   }
 
   private retry(header: LongHeader, host: string, port: number): void {
-    const assignedId = Buffer.from(this.random.bytes(CONNECTION_ID_BYTES));
+    const assignedId = this.newId(host);
     const token = this.tokens.mint(host, port, header.dcid, assignedId, this.clock.wallMs());
     const size = this.quiche.retry(header.scid, header.dcid, assignedId, token, header.version, this.socket.sendBuffer);
     this.counters.retriesSent += 1;
@@ -149,6 +147,5 @@ export class Acceptor {
   }
 }
 
-const CONNECTION_ID_BYTES = 20;
 /** A client's first connection id has at least 8 bytes (RFC 9000, section 7.2). */
 const CLIENT_ID_BYTES_MIN = 8;

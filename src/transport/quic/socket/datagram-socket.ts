@@ -78,7 +78,7 @@ export class DatagramSocket {
     const { joined, kernel } = this;
     const slice = new ReceiveSlice(this.socket);
     this.socket.on('message', (message, { address, port }) => {
-      slice.begin(message.length);
+      slice.begin(message);
       let start = 0;
       let isWanted = true;
       do {

@@ -1,10 +1,14 @@
 import { isQuicByte } from '../../endpoint.js';
+import { CONNECTION_ID_BYTES } from './connection-id.js';
+import { FRAGMENT, fragmentsEnd } from './fragments.js';
 
 /**
  * Finds the datagrams in a message that the kernel has joined from several. All of them are as long as the first one, save
  * the last, which may be shorter. The kernel tells that length, but Node.js does not pass it on. So it is found in the
- * datagrams themselves, and the sender need not know of it: all packets to a connection contain its id, 20 random bytes,
+ * datagrams themselves, and the sender need not know of it: all packets to a connection contain its id, which is random,
  * and datagrams of the other protocol on the port have a common prefix as well (`DatagramOptions.prefixBytes`).
+ *
+ * Fragments tell their length, and those of a connection stay together.
  *
  * Packets with long headers may share a datagram. They tell their length, so quiche cuts them itself. Only a packet with a
  * short header that follows them is cut off, if another one comes behind it.
@@ -26,6 +30,7 @@ export class JoinedDatagrams {
     if (this.isKnown) return Math.min(start + this.lastBytes, message.length);
     if (message.length - start <= DATAGRAM_BYTES_MIN) return message.length;
     const first = message[start] as number;
+    if (first === FRAGMENT) return fragmentsEnd(message, start);
     if (!isQuicByte(first)) return this.next(message, start, 0, this.foreignPrefixBytes);
     if ((first & LONG_HEADER) === 0) return this.next(message, start, 1, CONNECTION_ID_BYTES);
     return firstShortHeader(message, start);
@@ -78,7 +83,6 @@ function indexOf(message: Buffer, bytes: Buffer, from: number): number {
 /** Longer datagrams are not joined. It is the payload of a jumbo frame. */
 export const JOINED_BYTES_MAX = 9_000;
 const LONG_HEADER = 0x80;
-const CONNECTION_ID_BYTES = 20;
 /** In a long header, flags, version and the length of the connection id come before the id. */
 const LONG_ID_AT = 6;
 /** One byte of flags, the connection id, and 20 bytes that an encrypted packet has at least. */

@@ -1,4 +1,6 @@
 import type dgram from 'node:dgram';
+import { TransferSlice } from '../transfer-slice.js';
+import { FRAGMENT } from './fragments.js';
 import { handleOf } from './udp-handle.js';
 
 /**
@@ -8,7 +10,7 @@ import { handleOf } from './udp-handle.js';
  */
 export class ReceiveSlice {
   private readonly socket: dgram.Socket;
-  private startedMs = 0;
+  private readonly slice = new TransferSlice();
   private isOpen = false;
   private isStopped = false;
 
@@ -17,16 +19,16 @@ export class ReceiveSlice {
   }
 
   /** Call it before a message is handled. Short ones do not begin a slice, because 32 of them are quick. */
-  begin(bytes: number): void {
-    if (this.isOpen || bytes < LONG_BYTES) return;
+  begin(message: Buffer): void {
+    if (this.isOpen || message.length < LONG_BYTES) return;
     this.isOpen = true;
-    this.startedMs = performance.now();
+    this.slice.begin(performance.now(), message[0] === FRAGMENT);
     setImmediate(this.endTurn);
   }
 
   /** Call it when a message was handled. */
   check(): void {
-    if (!this.isOpen || this.isStopped || performance.now() - this.startedMs < SLICE_MS) return;
+    if (!this.isOpen || this.isStopped || !this.slice.isOver(performance.now())) return;
     this.isStopped = handleOf(this.socket).recvStop?.() === 0;
   }
 
@@ -38,5 +40,4 @@ export class ReceiveSlice {
   };
 }
 
-const SLICE_MS = 0.5;
 const LONG_BYTES = 4_096;

@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { type Clock, formatAddress } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { QuicConnection } from '../connection/connection.js';
+import { CONNECTION_ID_BYTES } from './connection-id.js';
 import type { DatagramSocket } from './datagram-socket.js';
 
 /**
@@ -87,7 +88,6 @@ export class StatelessResets {
   }
 }
 
-const CONNECTION_ID_BYTES = 20;
 const TOKEN_BYTES = 16;
 /** One less than the shortest packet that quiche sends to a connection id of 20 bytes. */
 const RESET_BYTES = 41;

@@ -202,6 +202,7 @@ export class StreamReader {
           data = buffer.subarray(0, result[0]);
           fin = result[1];
           this.readBytes += result[0];
+          connection.endpoint.garbage.count(result[0]);
           connection.endpoint.counters[RECEIVED[stream.trafficClass]] += result[0];
         } catch (error) {
           this.onError(stream, error);

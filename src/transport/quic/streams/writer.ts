@@ -133,6 +133,7 @@ export class StreamWriter {
     if (accepted > 0) {
       this.connection.endpoint.counters[SENT[stream.trafficClass]] += accepted;
       out.consume(accepted);
+      this.connection.endpoint.garbage.count(accepted);
       stream.countedBytes -= accepted;
       this.changeUnsent(-accepted);
     }

@@ -28,6 +28,22 @@ describe('AckDelay', () => {
     expect(passTime()).to.equal(false);
   });
 
+  it('acknowledges long packets in the first turn that brings none, or after 256 KiB', () => {
+    ackDelay.onDatagram(16_000, true);
+    expect([ackDelay.next(), ackDelay.next()]).to.deep.equal(['again', 'send']);
+    ackDelay.onSent();
+    const turns = Array.from({ length: 17 }, () => {
+      ackDelay.onDatagram(16_000, true);
+      return ackDelay.next();
+    });
+    expect(turns).to.deep.equal([...Array(16).fill('again'), 'send']);
+  });
+
+  it('sends at once after a long packet if bytes wait, for which it may have made room', () => {
+    ackDelay.onDatagram(16_000, true);
+    expect(ackDelay.next(true)).to.equal('send');
+  });
+
   it('sends it alone after one to two intervals', () => {
     ackDelay.onDatagram(SHORT, true);
     ackDelay.next();

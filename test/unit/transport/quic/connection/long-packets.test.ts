@@ -1,0 +1,41 @@
+import { expect } from 'chai';
+import { LongPackets } from '../../../../../src/transport/quic/connection/long-packets.js';
+
+describe('LongPackets', () => {
+  /** Sends ten packets in each millisecond in which it may. Returns the lengths of the pauses. */
+  function pausesOf(durationMs: number, lossAt: (nowMs: number) => number): number[] {
+    let lost = 0;
+    const packets = new LongPackets(() => Math.floor(lost));
+    const pauses: number[] = [];
+    let pausedMs = 0;
+    for (let nowMs = 0; nowMs < durationMs; nowMs += 1) {
+      if (!packets.areAllowed(nowMs, nowMs)) {
+        pausedMs += 1;
+        continue;
+      }
+      if (pausedMs > 0) pauses.push(pausedMs);
+      pausedMs = 0;
+      for (let i = 0; i < 10; i += 1) packets.onSent();
+      lost += 10 * lossAt(nowMs);
+    }
+    return pauses;
+  }
+
+  it('go on with the few losses that congestion control causes', () => {
+    expect(pausesOf(10_000, () => 0.02)).to.deep.equal([]);
+  });
+
+  it('pause for longer and longer on a path that loses many', () => {
+    expect(pausesOf(100_000, () => 0.11)).to.deep.equal([250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 32_000]);
+  });
+
+  it('begin with a short pause again after the path was good', () => {
+    const isBad = (nowMs: number) => nowMs < 1_000 || (nowMs > 5_000 && nowMs < 5_100);
+    expect(pausesOf(10_000, (nowMs) => (isBad(nowMs) ? 0.5 : 0))).to.deep.equal([250, 500, 1_000, 250]);
+  });
+
+  it('are not the first to leave after a silence, which may be probes', () => {
+    const packets = new LongPackets(() => 0);
+    expect([packets.areAllowed(1_025, 1_000), packets.areAllowed(1_026, 1_026)]).to.deep.equal([false, true]);
+  });
+});
