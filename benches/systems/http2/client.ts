@@ -61,17 +61,24 @@ function echo(session: http2.ClientHttp2Session, payload: Uint8Array): Promise<B
 }
 
 function listen(stream: http2.ClientHttp2Stream, onMessage: (message: Uint8Array) => void): MessageStream {
-  let rest: Buffer | undefined;
+  let parts: Buffer[] = [];
+  let partsBytes = 0;
+  /** The parts are joined only when they are enough for a frame, so that a long message is copied once. */
+  let neededBytes = FRAME_HEADER_BYTES;
   const onData = (chunk: Buffer) => {
-    const bytes = rest === undefined ? chunk : Buffer.concat([rest, chunk]);
+    parts.push(chunk);
+    partsBytes += chunk.length;
+    if (partsBytes < neededBytes) return;
+    const bytes = parts.length === 1 ? chunk : Buffer.concat(parts, partsBytes);
     let at = 0;
-    while (bytes.length - at >= FRAME_HEADER_BYTES) {
-      const end = at + FRAME_HEADER_BYTES + bytes.readUInt32LE(at);
-      if (end > bytes.length) break;
-      onMessage(bytes.subarray(at + FRAME_HEADER_BYTES, end));
-      at = end;
+    for (;;) {
+      neededBytes = FRAME_HEADER_BYTES + (bytes.length - at < FRAME_HEADER_BYTES ? 0 : bytes.readUInt32LE(at));
+      if (at + neededBytes > bytes.length) break;
+      onMessage(bytes.subarray(at + FRAME_HEADER_BYTES, at + neededBytes));
+      at += neededBytes;
     }
-    rest = at === bytes.length ? undefined : bytes.subarray(at);
+    partsBytes = bytes.length - at;
+    parts = partsBytes === 0 ? [] : [bytes.subarray(at)];
   };
   const ended = new Promise<void>((resolve, reject) => {
     stream.on('data', onData);
