@@ -32,8 +32,12 @@ export interface SnapshotDraft {
  * as a replacement when the newest one turns out to be damaged.
  */
 export interface SnapshotStore {
-  /** The newest snapshot that is not damaged. */
-  latest(): Promise<StoredSnapshot | undefined>;
+  /**
+   * The newest snapshot that is not damaged.
+   *
+   * @param check `ends` checks only its beginning and end, for a caller that goes on to `read` it. Default: `whole`
+   */
+  latest(check?: 'whole' | 'ends'): Promise<StoredSnapshot | undefined>;
   /** Writes a snapshot of this member's own state. Resolves when it is durable. */
   save(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<StoredSnapshot>;
   /** Reads a snapshot from the offset `fromBytes` on. Its checksums are verified on the way. */

@@ -27,6 +27,8 @@ export class ChunkPacker {
   private readonly aboveBytes: number;
   /** The number of next chunks that are sent as they are, because an earlier one could hardly be compressed. */
   private skipping = 0;
+  /** Doubles with each attempt in vain, which takes as long as sending twenty chunks. */
+  private nextSkip = SKIPPED_CHUNKS_MIN;
 
   constructor(zip: ChunkDeflate, aboveBytes: number) {
     this.zip = zip;
@@ -41,8 +43,12 @@ export class ChunkPacker {
       return { ...chunk, isCompressed: false, bytes: plain };
     }
     const packed = await this.zip.deflate(plain);
-    if (packed.length <= plain.length * WORTHWHILE) return { ...chunk, isCompressed: true, bytes: packed };
-    this.skipping = SKIPPED_CHUNKS;
+    if (packed.length <= plain.length * WORTHWHILE) {
+      this.nextSkip = SKIPPED_CHUNKS_MIN;
+      return { ...chunk, isCompressed: true, bytes: packed };
+    }
+    this.skipping = this.nextSkip;
+    this.nextSkip = Math.min(2 * this.nextSkip, SKIPPED_CHUNKS_MAX);
     return { ...chunk, isCompressed: false, bytes: plain };
   }
 }
@@ -70,6 +76,7 @@ export async function unpackChunk(zip: ChunkDeflate, chunk: TransferChunk): Prom
 
 const FAST = { level: zlib.constants.Z_BEST_SPEED };
 const WORTHWHILE = 0.8;
-const SKIPPED_CHUNKS = 15;
+const SKIPPED_CHUNKS_MIN = 15;
+const SKIPPED_CHUNKS_MAX = 240;
 /** The longest chunk that is decompressed for a peer. Twice the largest value of `raft.snapshot.chunkBytes`. */
 const CHUNK_BYTES_MAX = 2 * 1024 * 1024;

@@ -55,7 +55,7 @@ export class SnapshotSender {
   private renewal = new AbortController();
   /** The bytes that the receiver has confirmed. */
   private receivedBytes = 0;
-  /** The snapshot that is sent. It was verified once, which reads the whole file. */
+  /** The snapshot that is sent. Its bytes are verified when they are read. */
   private stored: StoredSnapshot | undefined;
   /** The error of this member's own snapshot store, which ends the transfer. */
   private unreadable: unknown;
@@ -114,7 +114,7 @@ export class SnapshotSender {
 
   private async findStored(): Promise<StoredSnapshot> {
     const { store, message } = this.job;
-    const stored = await store.latest();
+    const stored = await store.latest('ends');
     if (stored !== undefined && stored.meta.index >= message.meta.index) return stored;
     throw new FlotillaError('SNAPSHOT_CORRUPT', `snapshot ${message.meta.index} is damaged or missing`);
   }

@@ -36,12 +36,12 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   /** @throws FlotillaError `SNAPSHOT_CORRUPT` when there are snapshots and none of them verifies */
-  async latest(): Promise<StoredSnapshot | undefined> {
+  async latest(check: 'whole' | 'ends' = 'whole'): Promise<StoredSnapshot | undefined> {
     const names = (await this.namesOf('snap')).reverse();
     // An earlier process may have ended before it had made the names durable.
     if (names.length > 0) await this.syncNames();
     for (const name of names) {
-      const stored = await this.verified(name).catch((error: unknown) => this.logDamage(name, error));
+      const stored = await this.verified(name, check).catch((error: unknown) => this.logDamage(name, error));
       if (stored !== undefined) return stored;
     }
     if (names.length > 0) throw damaged(`${this.files.path}/${names[0]}`, 'it is damaged, and so are all older ones');
@@ -53,8 +53,12 @@ export class DiskSnapshotStore implements SnapshotStore {
     try {
       await this.withFile(this.files.create(name), async (file) => {
         const writer = await SnapshotFileWriter.begin(file, this.group, meta, this.crc32);
-        for await (const chunk of chunks) await writer.write(chunk);
-        await writer.finish();
+        try {
+          for await (const chunk of chunks) await writer.write(chunk);
+          await writer.finish();
+        } finally {
+          await writer.settled();
+        }
       });
       return await this.publish(name, meta);
     } catch (error) {
@@ -102,7 +106,7 @@ export class DiskSnapshotStore implements SnapshotStore {
 
   /** Verifies a finished file by reading it, then renames it to its final name. */
   async publish(name: string, meta: SnapshotMeta): Promise<StoredSnapshot> {
-    const stored = await this.verified(name);
+    const stored = await this.verified(name, 'whole');
     await this.files.rename(name, snapshotName(meta, 'snap'));
     await this.files.syncDirectory();
     return stored;
@@ -122,10 +126,10 @@ export class DiskSnapshotStore implements SnapshotStore {
     });
   }
 
-  private verified(name: string): Promise<StoredSnapshot> {
+  private verified(name: string, check: 'whole' | 'ends'): Promise<StoredSnapshot> {
     return this.withFile(this.files.openToRead(name), async (file) => {
       const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, this.crc32);
-      await reader.verify();
+      if (check === 'whole') await reader.verify();
       return { meta: reader.meta, ...reader.foot };
     });
   }
@@ -220,6 +224,7 @@ class FileDraft implements SnapshotDraft {
   async close(): Promise<void> {
     if (this.isClosed) return;
     this.isClosed = true;
+    await this.writer.settled();
     await this.file.close();
   }
 

@@ -38,6 +38,9 @@ export class SnapshotFileWriter {
   private payloadBytes = 0;
   /** CRC-32 of the payload of all complete frames. */
   private checksum = 0;
+  private unsyncedBytes = 0;
+  /** The last sync in the background. It resolves with its error. */
+  private syncing: Promise<Error | undefined> = Promise.resolve(undefined);
 
   private constructor(file: DiskFile, headSize: number, crc32: Crc32) {
     this.file = file;
@@ -82,6 +85,27 @@ export class SnapshotFileWriter {
 
   /** Writes all complete frames to the file. They are not yet durable then. */
   async flush(): Promise<void> {
+    this.unsyncedBytes += this.finishedBytes;
+    await this.writeFrames();
+    if (this.unsyncedBytes < SYNC_BYTES) return;
+    // Otherwise the kernel writes everything at the end, which takes seconds, in which the syncs of the logs wait as well.
+    await this.synced();
+    this.unsyncedBytes = 0;
+    this.syncing = new Promise((resolve) => this.file.sync(resolve));
+  }
+
+  /** Resolves when no operation on the file is in progress in the background. Wait for it before the file is closed. */
+  async settled(): Promise<void> {
+    await this.syncing;
+  }
+
+  /** The kernel reports a failed write to one sync only, so this error stays. */
+  private async synced(): Promise<void> {
+    const error = await this.syncing;
+    if (error !== undefined) throw error;
+  }
+
+  private async writeFrames(): Promise<void> {
     const { block, finishedBytes } = this;
     if (finishedBytes === 0) return;
     await toPromise((done) => this.file.write(block.subarray(0, finishedBytes), this.position, done));
@@ -93,7 +117,8 @@ export class SnapshotFileWriter {
   /** Completes the file and makes its content durable. */
   async finish(): Promise<SnapshotFoot> {
     if (this.frameBytes > 0) this.endFrame();
-    await this.flush();
+    await this.writeFrames();
+    await this.synced();
     const foot = { sizeBytes: this.payloadBytes, checksum: this.checksum };
     await toPromise((done) => this.file.write(encodeFoot(foot, this.crc32), this.position, done));
     await toPromise((done) => this.file.sync(done));
@@ -131,7 +156,7 @@ export class SnapshotFileWriter {
       this.payloadBytes += FRAME_BYTES;
     }
     const isFull = this.finishedBytes === BLOCK_BYTES;
-    await this.flush();
+    await this.writeFrames();
     return isFull;
   }
 }
@@ -176,9 +201,10 @@ export class SnapshotFileReader {
    * @throws FlotillaError `SNAPSHOT_CORRUPT`
    */
   async *read(fromBytes: number): AsyncGenerator<Buffer> {
-    for (let at = fromBytes - (fromBytes % FRAME_BYTES); at < this.foot.sizeBytes; at += BLOCK_PAYLOAD_BYTES) {
-      let start = Math.max(0, fromBytes - at);
-      for (const { payload } of await this.framesAt(at, this.makeBlock(at))) {
+    const first = fromBytes - (fromBytes % FRAME_BYTES);
+    let start = fromBytes - first;
+    for await (const frames of this.blocksFrom(first, (at) => this.makeBlock(at))) {
+      for (const { payload } of frames) {
         yield start > 0 ? payload.subarray(start) : payload;
         start = 0;
       }
@@ -187,14 +213,31 @@ export class SnapshotFileReader {
 
   /** Reads the whole file and checks all checksums. @throws FlotillaError `SNAPSHOT_CORRUPT` */
   async verify(): Promise<void> {
-    const block = this.makeBlock(0);
+    const blocks: Buffer[] = [];
+    const inTurn = (at: number) => (blocks[(at / BLOCK_PAYLOAD_BYTES) % 2] ??= this.makeBlock(at));
     let whole = 0;
-    for (let at = 0; at < this.foot.sizeBytes; at += BLOCK_PAYLOAD_BYTES) {
-      for (const { payload, checksum } of await this.framesAt(at, block)) {
-        whole = combineCrc32(whole, payload, checksum, this.crc32);
-      }
+    for await (const frames of this.blocksFrom(0, inTurn)) {
+      for (const { payload, checksum } of frames) whole = combineCrc32(whole, payload, checksum, this.crc32);
     }
     if (whole !== this.foot.checksum) throw damaged(this.name, 'its checksum is wrong');
+  }
+
+  /** Yields the frames of each block from the payload byte `from` on. The next block is read while the caller has one. */
+  private async *blocksFrom(from: number, bufferFor: (at: number) => Buffer): AsyncGenerator<Iterable<SnapshotFrame>> {
+    const begin = (at: number) => (at < this.foot.sizeBytes ? this.framesAt(at, bufferFor(at)) : undefined);
+    let next = begin(from);
+    let settled: Promise<unknown> | undefined;
+    try {
+      for (let at = from; next !== undefined; at += BLOCK_PAYLOAD_BYTES) {
+        const frames = await next;
+        next = begin(at + BLOCK_PAYLOAD_BYTES);
+        settled = next?.catch(() => undefined);
+        yield frames;
+      }
+    } finally {
+      // The file is closed after this.
+      await settled;
+    }
   }
 
   /** Allocates a buffer for the frames from the payload byte `at` on, at most {@link BLOCK_BYTES}. */
@@ -239,3 +282,5 @@ function endOfFrames(headSize: number, sizeBytes: number): number {
 
 /** Size of the payload in a full block. */
 const BLOCK_PAYLOAD_BYTES = (BLOCK_BYTES / FRAME_STRIDE) * FRAME_BYTES;
+/** A long file is synced in the background after so many bytes. */
+const SYNC_BYTES = 8 * 1024 * 1024;

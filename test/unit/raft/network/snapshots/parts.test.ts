@@ -92,7 +92,8 @@ describe('the chunks of a snapshot', () => {
       },
     };
     const packer = new ChunkPacker(useless, 100);
-    for (let count = 0; count < 33; count += 1) {
+    // The first chunk is tried, then one after 15, and one after 30 more.
+    for (let count = 0; count < 100; count += 1) {
       expect((await packer.pack(Buffer.alloc(200), 0)).isCompressed).to.equal(false);
     }
     expect(tried).to.equal(3);

@@ -317,6 +317,35 @@ describe('storage/disk: snapshot store', () => {
     expect(open).to.equal(0);
   });
 
+  it('syncs a long file while it is written, and fails if only that sync has failed', async () => {
+    const files = setUp().disk.directory('snap');
+    let syncs = 0;
+    const create = async (name: string): Promise<DiskFile> => {
+      const file = await files.create(name);
+      const sync = file.sync.bind(file);
+      file.sync = (done) => (syncs++ === 0 ? done(Object.assign(new Error('lost'), { code: 'EIO' })) : sync(done));
+      return file;
+    };
+    const failingOnce: FileSystem = Object.create(files, { create: { value: create } });
+    const store = new DiskSnapshotStore({ files: failingOnce, group: 1, logger: silentLogger });
+    const bytes = Buffer.alloc(20 * BLOCK, 1);
+    expect(await codeOf(store.save(meta(5), chunksOf(bytes)))).to.equal('DISK_FAILED');
+    expect(await store.latest()).to.equal(undefined);
+    expect(await store.save(meta(5), chunksOf(bytes))).to.include({ sizeBytes: bytes.length });
+    expect(syncs).to.equal(3);
+  });
+
+  it('leaves damage between the ends to `read`, if it is asked to', async () => {
+    const { disk, store } = setUp();
+    const bytes = fileOf(meta(5), random.bytes(3 * BLOCK));
+    bytes[2 * BLOCK] = ~(bytes[2 * BLOCK] as number);
+    const file = await disk.directory('snap').create(FILE_5);
+    await new Promise((resolve) => file.write(bytes, 0, resolve));
+    expect(await store.latest('ends')).to.include({ sizeBytes: 3 * BLOCK });
+    expect(await codeOf(collect(store.read(meta(5))))).to.equal('SNAPSHOT_CORRUPT');
+    expect(await codeOf(store.latest())).to.equal('SNAPSHOT_CORRUPT');
+  });
+
   it('prunes older snapshots and drafts, but never the newest', async () => {
     const { disk, store } = setUp();
     for (const index of [3, 5, 9]) await store.save(meta(index), chunksOf(random.bytes(10)));
