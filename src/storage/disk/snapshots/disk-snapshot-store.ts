@@ -75,6 +75,8 @@ export class DiskSnapshotStore implements SnapshotStore {
     try {
       const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, this.crc32);
       yield* reader.read(fromBytes);
+    } catch (error) {
+      throw diskError(error, this.files.path);
     } finally {
       await file.close();
     }

@@ -203,12 +203,16 @@ export class SnapshotFileReader {
   async *read(fromBytes: number): AsyncGenerator<Buffer> {
     const first = fromBytes - (fromBytes % FRAME_BYTES);
     let start = fromBytes - first;
+    let whole = 0;
     for await (const frames of this.blocksFrom(first, (at) => this.makeBlock(at))) {
-      for (const { payload } of frames) {
+      for (const { payload, checksum } of frames) {
+        whole = combineCrc32(whole, payload, checksum, this.crc32);
         yield start > 0 ? payload.subarray(start) : payload;
         start = 0;
       }
     }
+    // A valid frame may be in the wrong place.
+    if (first === 0 && whole !== this.foot.checksum) throw damaged(this.name, 'its checksum is wrong');
   }
 
   /** Reads the whole file and checks all checksums. @throws FlotillaError `SNAPSHOT_CORRUPT` */

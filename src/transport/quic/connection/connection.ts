@@ -299,6 +299,7 @@ export class QuicConnection implements Connection {
   private readonly onTimer = (): void => {
     const startMs = this.costs?.begin() ?? 0;
     this.native?.onTimeout();
+    this.sender.onTimeout();
     if (this.costs?.end(startMs, 0) === true) this.endpoint.refusePeer(this);
     this.transmitGuarded();
   };

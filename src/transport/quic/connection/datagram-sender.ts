@@ -57,6 +57,11 @@ export class DatagramSender {
     this.pathBytes = bytes;
   }
 
+  /** A timer of quiche has fired. */
+  onTimeout(): void {
+    this.long?.packets.onTimeout();
+  }
+
   /** Sends what may leave now. */
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
@@ -102,7 +107,7 @@ export class DatagramSender {
     if (!takesFragments(peerId)) return;
     this.pathBytes = Math.min(this.datagramBytes, FRAGMENT_BYTES_MAX);
     this.datagramBytes = this.pathBytes;
-    const packets = new LongPackets(() => native.stats().lost);
+    const packets = new LongPackets(() => native.stats().lost, this.connection.endpoint.clock.nowMs());
     this.long = { packets, fragmenter: new Fragmenter(peerId, this.datagramBytes) };
   }
 

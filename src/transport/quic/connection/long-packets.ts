@@ -5,6 +5,8 @@
  */
 export class LongPackets {
   private readonly lostPackets: () => number;
+  private readonly startedMs: number;
+  private isProbing = false;
   private pausedUntilMs = 0;
   private pauseMs = PAUSE_MS_MIN;
   /** Long packets since the losses were `lostBefore`. */
@@ -12,15 +14,26 @@ export class LongPackets {
   private lostBefore = 0;
   private countedMs = 0;
 
-  /** @param lostPackets how many packets the connection has lost so far; it takes 10 us */
-  constructor(lostPackets: () => number) {
+  /**
+   * @param lostPackets how many packets the connection has lost so far; it takes 10 us
+   * @param startedMs when the handshake was complete on this side. A client has yet to send its last part then, and a server takes no
+   * fragments before it has that. So long packets wait for the next datagram of the peer.
+   */
+  constructor(lostPackets: () => number, startedMs: number) {
+    this.startedMs = startedMs;
     this.lostPackets = lostPackets;
   }
 
-  /** @param heardMs when the last datagram of the peer arrived */
+  /** A timer of quiche has fired. The next packets may be probes for lost ones, which have to get through. */
+  onTimeout(): void {
+    this.isProbing = true;
+  }
+
+  /** Call it once for each burst. @param heardMs when the last datagram of the peer arrived */
   areAllowed(nowMs: number, heardMs: number): boolean {
-    // What follows a silence may be a probe for lost packets, which has to get through.
-    if (nowMs < this.pausedUntilMs || nowMs - heardMs > SILENCE_MS) return false;
+    const { isProbing } = this;
+    this.isProbing = false;
+    if (isProbing || nowMs < this.pausedUntilMs || heardMs <= this.startedMs) return false;
     return this.sent === 0 || nowMs - this.countedMs < COUNT_MS || this.countLosses(nowMs);
   }
 
@@ -48,8 +61,6 @@ export class LongPackets {
   }
 }
 
-/** Less than the shortest probe timeout, which includes the peer's `max_ack_delay` of 25 ms (RFC 9002, section 6.2.1). */
-const SILENCE_MS = 20;
 const COUNT_MS = 5;
 /** Congestion control loses a few packets whenever it has found the capacity of the path. */
 const LOST_MIN = 8;

@@ -2,7 +2,8 @@ import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import { Prng } from '../../../../src/base/index.js';
 import type { TransportOptions } from '../../../../src/node/standalone.js';
-import { FRAGMENT } from '../../../../src/transport/quic/socket/fragments.js';
+import type { Connection } from '../../../../src/transport/index.js';
+import { FRAGMENT, HEADER_BYTES, INDEX_AT } from '../../../../src/transport/quic/socket/fragments.js';
 import { RawProxy } from './raw-peer.js';
 import { closeEndpoints, endpoint, listen, openStream, until, Watched, write } from './support.js';
 
@@ -66,6 +67,36 @@ describe('Long packets', () => {
     );
     expect(fragments).to.be.above(0);
     expect(server.counters.fragmentsReceived).to.equal(0);
+  });
+
+  it('give way there also while the peer keeps talking, and never carry a part of the handshake', async () => {
+    const client = await endpoint('client', 'c1', { transport: { ...LONG, handshakeTimeoutMs: 60_000 } });
+    const server = await endpoint('worker', 'w1', { transport: { ...LONG, handshakeTimeoutMs: 60_000 } });
+    proxy = await RawProxy.open(server.address);
+    const firstBytes: number[] = [];
+    let talk = (): void => undefined;
+    proxy.toServer = (datagram) => {
+      if (datagram[0] !== FRAGMENT) return [datagram];
+      if (datagram[INDEX_AT] === 0) firstBytes.push(datagram[HEADER_BYTES] as number);
+      return [];
+    };
+    let size = 0;
+    listen(server, (stream) => {
+      talk = () => write(stream, 'more');
+      stream.react = (_own, chunk) => {
+        size += chunk.length;
+      };
+    });
+    const dialled: Watched = new Watched(undefined, () =>
+      write(openStream(dialled.connection as Connection, 'bulk'), data),
+    );
+    dialled.connection = client.connect({ address: proxy.address, role: 'worker' }, dialled);
+    await until('everything to arrive', () => {
+      talk();
+      return size >= data.length;
+    });
+    expect(firstBytes).to.not.be.empty;
+    expect(firstBytes.filter((first) => (first & 0x80) !== 0)).to.deep.equal([]);
   });
 
   it('lose no data on a path that loses, repeats, overtakes and changes datagrams', async () => {

@@ -346,6 +346,33 @@ describe('storage/disk: snapshot store', () => {
     expect(await codeOf(store.latest())).to.equal('SNAPSHOT_CORRUPT');
   });
 
+  it('notices when it reads that valid frames have changed places', async () => {
+    const { disk, store } = setUp();
+    const bytes = fileOf(meta(5), random.bytes(2 * FRAME));
+    const stride = FRAME + 8;
+    const first = bytes.length - 20 - 2 * stride;
+    bytes.copyWithin(first, first + stride, first + 2 * stride);
+    const file = await disk.directory('snap').create(FILE_5);
+    await new Promise((resolve) => file.write(bytes, 0, resolve));
+    expect(await codeOf(collect(store.read(meta(5))))).to.equal('SNAPSHOT_CORRUPT');
+  });
+
+  it('reports a bad sector in the middle of a snapshot with its code', async () => {
+    const { disk, store: good } = setUp();
+    await good.save(meta(5), chunksOf(random.bytes(3 * BLOCK)));
+    const files = disk.directory('snap');
+    const openToRead = async (name: string) => {
+      const file = await files.openToRead(name);
+      const readInto = file.readInto.bind(file);
+      const bad = Object.assign(new Error('bad sector'), { code: 'EIO' });
+      file.readInto = (bytes, at) => (at > BLOCK && at < 2 * BLOCK ? Promise.reject(bad) : readInto(bytes, at));
+      return file;
+    };
+    const damaged: FileSystem = Object.create(files, { openToRead: { value: openToRead } });
+    const store = new DiskSnapshotStore({ files: damaged, group: 1, logger: silentLogger });
+    expect(await codeOf(collect(store.read(meta(5))))).to.equal('DISK_FAILED');
+  });
+
   it('prunes older snapshots and drafts, but never the newest', async () => {
     const { disk, store } = setUp();
     for (const index of [3, 5, 9]) await store.save(meta(index), chunksOf(random.bytes(10)));

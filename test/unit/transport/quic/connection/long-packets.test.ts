@@ -5,7 +5,7 @@ describe('LongPackets', () => {
   /** Sends ten packets in each millisecond in which it may. Returns the lengths of the pauses. */
   function pausesOf(durationMs: number, lossAt: (nowMs: number) => number): number[] {
     let lost = 0;
-    const packets = new LongPackets(() => Math.floor(lost));
+    const packets = new LongPackets(() => Math.floor(lost), -1);
     const pauses: number[] = [];
     let pausedMs = 0;
     for (let nowMs = 0; nowMs < durationMs; nowMs += 1) {
@@ -34,8 +34,14 @@ describe('LongPackets', () => {
     expect(pausesOf(10_000, (nowMs) => (isBad(nowMs) ? 0.5 : 0))).to.deep.equal([250, 500, 1_000, 250]);
   });
 
-  it('are not the first to leave after a silence, which may be probes', () => {
-    const packets = new LongPackets(() => 0);
-    expect([packets.areAllowed(1_025, 1_000), packets.areAllowed(1_026, 1_026)]).to.deep.equal([false, true]);
+  it('wait until the peer has answered the end of the handshake', () => {
+    const packets = new LongPackets(() => 0, 1_000);
+    expect([packets.areAllowed(1_001, 999), packets.areAllowed(1_002, 1_002)]).to.deep.equal([false, true]);
+  });
+
+  it('are not used for the probes after a timeout', () => {
+    const packets = new LongPackets(() => 0, 0);
+    packets.onTimeout();
+    expect([packets.areAllowed(10, 10), packets.areAllowed(11, 11)]).to.deep.equal([false, true]);
   });
 });
