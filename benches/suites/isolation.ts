@@ -16,6 +16,7 @@ const CASES: Readonly<Record<string, IsolationJob['transfer']>> = {
   alone: 'none',
   upload: 'upload',
   download: 'download',
+  'calls-3MiB': 'longCalls',
   'upload-alone': 'upload',
   'download-alone': 'download',
 };
@@ -59,7 +60,7 @@ export const isolationSuite: Suite = {
   ],
   describe: ({ rounds, seconds, warmupSeconds }) =>
     `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds; small calls of ` +
-    '64 bytes one after the other, beside a transfer in messages of 256 KiB (upload-alone and download-alone: no calls); mutual TLS 1.3. directors: heartbeats (control) and small ' +
+    '64 bytes one after the other, beside a transfer in messages of 256 KiB (upload-alone and download-alone: no calls) or beside echoes of 3 MiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
     'writes (data) of a director, beside log entries of 1 MB of another group, or while a new director gets a snapshot. ' +
     'lossy: 20 ms round trip, 1 % loss in each direction, datagrams of 1350 bytes unless --datagram is given',
   run: runIsolation,

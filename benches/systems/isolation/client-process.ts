@@ -4,11 +4,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { PacedCalls } from '../../harness/paced-calls.js';
 import type { Figure } from '../../harness/row.js';
-import type { MessageStream, TlsMaterial } from '../types.js';
+import type { MessageStream, TlsMaterial, TransferClient } from '../types.js';
 import { ISOLATION_SYSTEMS, type MixedClients } from './registry.js';
 
 export interface IsolationJob {
-  readonly transfer: 'none' | 'upload' | 'download';
+  readonly transfer: 'none' | 'upload' | 'download' | 'longCalls';
   /** Whether small calls are made beside the transfer. */
   readonly hasCalls: boolean;
   readonly warmupMs: number;
@@ -36,6 +36,7 @@ async function measure({ small, transfer, hasPriority }: MixedClients, job: Isol
   let stream: MessageStream | undefined;
   if (job.transfer === 'upload') stream = transfer.upload(MESSAGE_BYTES, onMessage);
   if (job.transfer === 'download') stream = transfer.openStream(MESSAGE_BYTES, onMessage);
+  if (job.transfer === 'longCalls') stream = longCalls(transfer, onMessage);
   const payload = Buffer.alloc(64, 0x61);
   const kinds = {
     data: () => small.echo(payload, false),
@@ -57,4 +58,18 @@ async function measure({ small, transfer, hasPriority }: MixedClients, job: Isol
   return figures;
 }
 
+/** Makes ordinary calls with a long request and a long reply, one after the other. */
+function longCalls(client: TransferClient, onMessage: (message: Uint8Array) => void): MessageStream {
+  const payload = Buffer.alloc(LONG_CALL_BYTES, 0x61);
+  const stopping = new AbortController();
+  const repeat = async (): Promise<void> => {
+    while (!stopping.signal.aborted) {
+      await client.echo(payload, false);
+      for (const message of [payload, payload]) onMessage(message);
+    }
+  };
+  return { ended: repeat(), stop: () => stopping.abort() };
+}
+
+const LONG_CALL_BYTES = 3 * 1024 * 1024;
 const MESSAGE_BYTES = 256 * 1024;

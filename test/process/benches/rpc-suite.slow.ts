@@ -32,13 +32,15 @@ describe('npm run bench -- rpc', () => {
       '--system',
       'flotilla,single-stream,http2',
       '--case',
-      'upload,download,lossy-upload',
+      'upload,download,calls-3MiB,download-alone,lossy-upload',
     );
     const metrics = (name: string, system: string) =>
       rows.filter((row) => row.case === name && row.system === system).map((row) => row.metric);
     expect(metrics('upload', 'flotilla')).to.include.members(['dataP99Ms', 'controlP99Ms', 'bulkMBs']);
     expect(metrics('download', 'single-stream')).to.include.members(['dataP99Ms', 'bulkMBs']);
     expect(metrics('lossy-upload', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
+    expect(metrics('calls-3MiB', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
+    expect(metrics('download-alone', 'http2')).to.include('bulkMBs').and.not.include('dataP99Ms');
     expect(metrics('download', 'http2')).to.include.members(['dataP99Ms', 'bulkMBs']);
   });
 
