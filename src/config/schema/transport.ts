@@ -123,7 +123,7 @@ export const transportSchema = v.strictObject({
     size(
       { min: 0, max: 1024 * MiB },
       {
-        what: 'During a transfer, the young generation of the JavaScript heap is collected after this many bytes. 0 leaves it to V8.',
+        what: 'During a transfer, the young generation of the JavaScript heap is collected whenever the memory of buffers has grown by this many bytes. 0 leaves it to V8.',
         larger:
           'from about twice the default on, and with 0, V8 starts full collections, whose pauses delay other calls',
         smaller: 'more collections, of less than a millisecond each',

@@ -114,7 +114,7 @@ export class QuicEndpoint implements Endpoint {
     this.inbox = new Inbox(this.clock, this.deliver);
     const isBlocked = () => this.socket.isBlocked();
     this.turns = new TurnQueue(this.clock, this.runTurn, isBlocked, () => this.inbox.isShortTurn);
-    this.garbage = new YoungGarbage(this.clock, this.options.collectAfterBytes);
+    this.garbage = new YoungGarbage(this.options.collectAfterBytes);
     this.lateAcks = new LateAcks(this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.socket, this.counters, this.clock);
     this.starter = new ConnectionStarter(parts, this.resets);

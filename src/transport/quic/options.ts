@@ -46,7 +46,7 @@ export interface TransportOptions {
    * segmentation. `bulk` is for nodes, which then give `all` to their endpoint for bulk; an endpoint takes it as `off`.
    */
   readonly longPackets: 'off' | 'bulk' | 'all';
-  /** During a transfer, the young generation of the heap is collected after so many bytes of streams. 0 leaves that to V8. */
+  /** During a transfer, the young generation of the heap is collected when buffers have grown by so many bytes. 0 leaves that to V8. */
   readonly collectAfterBytes: number;
   /** How many accepted connections may be in their handshake. Further ones are refused without an answer. */
   readonly halfOpenMax: number;

@@ -1,6 +1,5 @@
-import { setFlagsFromString } from 'node:v8';
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import type { Clock } from '../../base/index.js';
 
 /**
  * Collects the young generation of the heap while a transfer is in progress. Long messages are buffers outside the heap, and most
@@ -9,21 +8,19 @@ import type { Clock } from '../../base/index.js';
  * than a millisecond, and then there are no full ones.
  */
 export class YoungGarbage {
-  private readonly clock: Clock;
   private readonly afterBytes: number;
-  private readonly collect: () => void;
+  private readonly heap: Heap;
   private bytes = 0;
-  private sinceMs: number;
+  /** The least memory of buffers since the last collection, which frees them in the background. */
+  private lowBytes = Number.POSITIVE_INFINITY;
 
   /**
-   * @param afterBytes the bytes of streams between two collections; 0 for none
-   * @param collect another function in tests
+   * @param afterBytes by how much the memory of buffers may grow between two collections; 0 for no collections
+   * @param heap another one in tests
    */
-  constructor(clock: Clock, afterBytes: number, collect: () => void = collectYoung) {
-    this.clock = clock;
-    this.sinceMs = clock.nowMs();
+  constructor(afterBytes: number, heap: Heap = V8_HEAP) {
     this.afterBytes = afterBytes;
-    this.collect = collect;
+    this.heap = heap;
   }
 
   /** So many bytes of a stream were read or written. */
@@ -33,17 +30,24 @@ export class YoungGarbage {
 
   /** Call it between the turns of connections, when no handler is running. */
   collectIfDue(): void {
-    if (this.bytes < this.afterBytes || this.afterBytes === 0) return;
-    const nowMs = this.clock.nowMs();
-    const isTransfer = nowMs - this.sinceMs < TRANSFER_MS_MAX;
+    if (this.bytes < LOOK_BYTES || this.afterBytes === 0) return;
     this.bytes = 0;
-    this.sinceMs = nowMs;
-    if (isTransfer) this.collect();
+    const bytes = this.heap.externalBytes();
+    this.lowBytes = Math.min(this.lowBytes, bytes);
+    if (bytes - this.lowBytes < this.afterBytes) return;
+    this.lowBytes = bytes;
+    this.heap.collectYoung();
   }
 }
 
-/** If the bytes take longer, V8 does well enough by itself. */
-const TRANSFER_MS_MAX = 1_000;
+interface Heap {
+  externalBytes(): number;
+  collectYoung(): void;
+}
+
+const V8_HEAP: Heap = { externalBytes: () => getHeapStatistics().external_memory, collectYoung };
+/** The memory is looked at after so many bytes of streams, which takes a few microseconds. */
+const LOOK_BYTES = 512 * 1024;
 
 type Collector = (options: { readonly type: 'minor' }) => void;
 let collector: Collector | undefined;

@@ -1,30 +1,33 @@
 import { execFileSync } from 'node:child_process';
 import { expect } from 'chai';
-import { systemClock } from '../../../../src/system/index.js';
 import { YoungGarbage } from '../../../../src/transport/quic/young-garbage.js';
 
 describe('YoungGarbage', () => {
-  /** Counts 100 bytes in each of 100 turns. */
-  function collections(afterBytes: number, turnMs: number): number {
-    let nowMs = 0;
+  const MiB = 2 ** 20;
+
+  /** Transfers 1 MiB in each of 100 turns, in which the memory of buffers grows by `growthBytes`. */
+  function collections(afterBytes: number, growthBytes: number, isGarbage: boolean): number {
+    let bytes = 0;
     let count = 0;
-    const clock = Object.create(systemClock, { nowMs: { value: () => nowMs } });
-    const garbage = new YoungGarbage(clock, afterBytes, () => {
+    const collectYoung = (): void => {
       count += 1;
-    });
-    for (let turn = 0; turn < 100; turn += 1, nowMs += turnMs) {
-      garbage.count(100);
+      if (isGarbage) bytes = 0;
+    };
+    const garbage = new YoungGarbage(afterBytes, { externalBytes: () => bytes, collectYoung });
+    for (let turn = 0; turn < 100; turn += 1) {
+      bytes += growthBytes;
+      garbage.count(MiB);
       garbage.collectIfDue();
     }
     return count;
   }
 
-  it('is collected after so many bytes of a transfer', () => {
-    expect(collections(1_000, 1)).to.equal(10);
+  it('is collected whenever the buffers have grown by so many bytes, also if the application keeps them', () => {
+    expect([collections(9 * MiB, MiB, true), collections(9 * MiB, MiB, false)]).to.deep.equal([10, 11]);
   });
 
-  it('is left to V8 if the bytes come slowly, or the option is 0', () => {
-    expect([collections(1_000, 200), collections(0, 1)]).to.deep.equal([0, 0]);
+  it('is left to V8 if a transfer makes no buffers, or the option is 0', () => {
+    expect([collections(MiB, 0, true), collections(0, MiB, true)]).to.deep.equal([0, 0]);
   });
 
   it('is really collected, and the application gets no function gc by that', () => {
@@ -33,15 +36,17 @@ describe('YoungGarbage', () => {
       import { GCProfiler } from 'node:v8';
       import { runInNewContext } from 'node:vm';
       import { YoungGarbage } from '${module}';
-      const garbage = new YoungGarbage({ nowMs: () => 0 }, 1);
+      const garbage = new YoungGarbage(1);
+      const kept = [];
       const profiler = new GCProfiler();
       profiler.start();
-      for (let i = 0; i < 20; i += 1) {
-        garbage.count(1);
+      for (let i = 0; i <= 20; i += 1) {
+        kept.push(new ArrayBuffer(100_000));
+        garbage.count(1e6);
         garbage.collectIfDue();
       }
       const young = profiler.stop().statistics.filter(({ gcType }) => gcType === 'Scavenge');
-      console.log(JSON.stringify([young.length >= 20, typeof gc, runInNewContext('typeof gc')]));`;
+      console.log(JSON.stringify([young.length >= 15, typeof gc, runInNewContext('typeof gc')]));`;
     const output = execFileSync(process.execPath, ['--input-type=module', '--eval', script], { encoding: 'utf8' });
     expect(JSON.parse(output)).to.deep.equal([true, 'undefined', 'undefined']);
   });
