@@ -2,6 +2,9 @@
  * Decides whether a connection sends long packets now. One lost fragment loses a whole packet, so a path that loses 1 % of its
  * datagrams loses 11 % of the long packets, and a firewall may let no fragment through. Then the connection sends ordinary packets,
  * and tries again after a pause that doubles each time.
+ *
+ * Long packets do no harm where a full buffer drops datagrams in a row. A socket buffer of Linux' default size loses 2 % of a fast
+ * transfer in that way, dozens of packets at a time. So losses are paid from a token bucket, which the sent packets fill.
  */
 export class LongPackets {
   private readonly lostPackets: () => number;
@@ -9,9 +12,10 @@ export class LongPackets {
   private isProbing = false;
   private pausedUntilMs = 0;
   private pauseMs = PAUSE_MS_MIN;
-  /** Long packets since the losses were `lostBefore`. */
-  private sent = 0;
-  private lostBefore = 0;
+  /** How many packets may still get lost. */
+  private tokens = TOKENS_FIRST;
+  /** The losses that were paid; `undefined` until the first long packet after a pause. */
+  private lostBefore: number | undefined;
   private countedMs = 0;
 
   /**
@@ -34,38 +38,33 @@ export class LongPackets {
     const { isProbing } = this;
     this.isProbing = false;
     if (isProbing || nowMs < this.pausedUntilMs || heardMs <= this.startedMs) return false;
-    return this.sent === 0 || nowMs - this.countedMs < COUNT_MS || this.countLosses(nowMs);
+    return this.lostBefore === undefined || nowMs - this.countedMs < COUNT_MS || this.payLosses(nowMs, this.lostBefore);
   }
 
   /** A long packet has left. */
   onSent(): void {
-    if (this.sent === 0) this.lostBefore = this.lostPackets();
-    this.sent += 1;
+    this.lostBefore ??= this.lostPackets();
+    this.tokens += LOST_SHARE_MAX;
   }
 
   /** Returns whether long packets may go on. */
-  private countLosses(nowMs: number): boolean {
+  private payLosses(nowMs: number, lostBefore: number): boolean {
     this.countedMs = nowMs;
-    const lost = this.lostPackets() - this.lostBefore;
-    if (lost >= LOST_MIN && lost > this.sent * LOST_SHARE_MAX) {
-      this.pausedUntilMs = nowMs + this.pauseMs;
-      this.pauseMs = Math.min(2 * this.pauseMs, PAUSE_MS_MAX);
-      this.sent = 0;
-      return false;
-    }
-    if (this.sent >= SAMPLE) {
-      this.pauseMs = PAUSE_MS_MIN;
-      this.sent = 0;
-    }
-    return true;
+    this.lostBefore = this.lostPackets();
+    this.tokens = Math.min(TOKENS_MAX, this.tokens - (this.lostBefore - lostBefore));
+    if (this.tokens === TOKENS_MAX) this.pauseMs = PAUSE_MS_MIN;
+    if (this.tokens > 0) return true;
+    this.pausedUntilMs = nowMs + this.pauseMs;
+    this.pauseMs = Math.min(2 * this.pauseMs, PAUSE_MS_MAX);
+    this.tokens = TOKENS_FIRST;
+    this.lostBefore = undefined;
+    return false;
   }
 }
 
 const COUNT_MS = 5;
-/** Congestion control loses a few packets whenever it has found the capacity of the path. */
-const LOST_MIN = 8;
-const LOST_SHARE_MAX = 0.04;
-/** So many long packets with few losses show that the path is good. */
-const SAMPLE = 1_024;
+const LOST_SHARE_MAX = 0.07;
+const TOKENS_FIRST = 8;
+const TOKENS_MAX = 128;
 const PAUSE_MS_MIN = 250;
 const PAUSE_MS_MAX = 32_000;

@@ -25,6 +25,10 @@ describe('LongPackets', () => {
     expect(pausesOf(10_000, () => 0.02)).to.deep.equal([]);
   });
 
+  it('go on when a small socket buffer drops dozens at a time', () => {
+    expect(pausesOf(10_000, (nowMs) => (nowMs % 200 === 199 ? 4 : 0))).to.deep.equal([]);
+  });
+
   it('pause for longer and longer on a path that loses many', () => {
     expect(pausesOf(100_000, () => 0.11)).to.deep.equal([250, 500, 1_000, 2_000, 4_000, 8_000, 16_000, 32_000, 32_000]);
   });
