@@ -17,6 +17,8 @@ export interface BenchOptions {
   readonly datagramBytes: number | undefined;
   /** `transport.longPackets` of all nodes. */
   readonly longPackets: LongPackets;
+  /** `transport.socketBufferBytes` of all nodes; `undefined` for the default. */
+  readonly socketBufferBytes: number | undefined;
   /** The cases to run; empty for all. */
   readonly cases: readonly string[];
   /** The systems to run; empty for all. */
@@ -71,6 +73,7 @@ export function parseBenchArguments(
     plotFile: values.plot,
     profileDir: values.profile,
     longPackets: longPacketsFlag(values['long-packets']),
+    socketBufferBytes: values.buffer === undefined ? undefined : integerFlag('buffer', values.buffer, 0, 0, 2 ** 30),
     datagramBytes:
       values.datagram === undefined ? undefined : integerFlag('datagram', values.datagram, 1_350, 1_200, 65_507),
     cases: listFlag('case', values.case, names.cases),
@@ -100,6 +103,7 @@ options
   --calls N      number of calls of the suite memory (default 10000000)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default 65507, as on loopback)
   --long-packets off|bulk|all   transport.longPackets (default bulk); off is what public addresses get
+  --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a processor profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }
@@ -120,6 +124,7 @@ function parse(argv: readonly string[]) {
         plot: { type: 'string' },
         profile: { type: 'string' },
         datagram: { type: 'string' },
+        buffer: { type: 'string' },
         'long-packets': { type: 'string' },
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },

@@ -4,20 +4,26 @@ export function useDatagrams(bytes: number | undefined): void {
   else process.env[VARIABLE] = String(bytes);
 }
 
-/** Sets `transport.longPackets` in the same way. */
-export function useLongPackets(value: LongPackets): void {
-  process.env[LONG_PACKETS_VARIABLE] = value;
+/** Sets other options of `transport` in the same way. */
+export function useTransport(options: Pick<BenchTransport, 'longPackets' | 'socketBufferBytes'>): void {
+  process.env[OTHERS_VARIABLE] = JSON.stringify(options);
 }
 
 /** The option `transport` of a node in a bench. */
-export function benchTransport(): { readonly datagramBytesMax: 'auto' | number; readonly longPackets: LongPackets } {
+export function benchTransport(): BenchTransport {
   const bytes = process.env[VARIABLE];
-  const longPackets = LONG_PACKETS.find((value) => value === process.env[LONG_PACKETS_VARIABLE]) ?? 'bulk';
-  return { datagramBytesMax: bytes === undefined ? 'auto' : Number(bytes), longPackets };
+  const others = JSON.parse(process.env[OTHERS_VARIABLE] ?? '{}') as Partial<BenchTransport>;
+  return { ...others, datagramBytesMax: bytes === undefined ? 'auto' : Number(bytes) };
+}
+
+interface BenchTransport {
+  readonly datagramBytesMax: 'auto' | number;
+  readonly longPackets?: LongPackets;
+  readonly socketBufferBytes?: number | undefined;
 }
 
 export const LONG_PACKETS = ['off', 'bulk', 'all'] as const;
 export type LongPackets = (typeof LONG_PACKETS)[number];
 
 const VARIABLE = 'FLOTILLA_BENCH_DATAGRAM';
-const LONG_PACKETS_VARIABLE = 'FLOTILLA_BENCH_LONG_PACKETS';
+const OTHERS_VARIABLE = 'FLOTILLA_BENCH_TRANSPORT';

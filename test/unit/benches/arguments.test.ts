@@ -15,6 +15,7 @@ describe('the command line of the benches', () => {
       profileDir: undefined,
       datagramBytes: undefined,
       longPackets: 'bulk',
+      socketBufferBytes: undefined,
       cases: [],
       systems: [],
       ratePerSecond: undefined,
