@@ -11,6 +11,7 @@ import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import type { BackupDirectorStart, FillJob } from '../systems/flotilla/backup-director-process.js';
+import { benchTransport } from '../systems/flotilla/transport.js';
 import { makeDataDirectory } from '../systems/raft/data-directory.js';
 import { freeUdpPorts } from '../systems/raft/free-port.js';
 
@@ -95,7 +96,11 @@ class FilledDirector {
       const backup = { folder: join(dir, 'backups'), intervalMs };
       await child.request('start', { ...start, backup } satisfies BackupDirectorStart);
       const tls = await certificates.issue('client', 'c1');
-      return new FilledDirector(dir, child, await ClusterClient.connect({ directors: [listen], tls }));
+      return new FilledDirector(
+        dir,
+        child,
+        await ClusterClient.connect({ directors: [listen], tls, transport: benchTransport() }),
+      );
     } catch (error) {
       await child.stop();
       throw error;

@@ -27,6 +27,11 @@ export interface EndpointCounters {
   droppedOverLimit: number;
   /** Dropped because too many datagrams of the same source, or of all, have led to no connection. */
   droppedOverBudget: number;
+  /**
+   * Datagrams of a connection that QUIC could not use, as of the last seconds: duplicates, forgeries, and those that were cut wrongly
+   * from a message that the kernel had joined.
+   */
+  droppedUnreadable: number;
   /** Datagrams of the protocol that shares the port with QUIC (see `Endpoint.datagrams`). */
   foreignReceived: number;
   foreignSent: number;
@@ -70,6 +75,7 @@ export function newEndpointCounters(): EndpointCounters {
     droppedAddressMismatch: 0,
     droppedOverLimit: 0,
     droppedOverBudget: 0,
+    droppedUnreadable: 0,
     foreignReceived: 0,
     foreignSent: 0,
     foreignDropped: 0,

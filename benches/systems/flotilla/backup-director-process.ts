@@ -1,7 +1,9 @@
 /** Entry point of a director process that makes backups on a schedule, and can fill its metadata itself. */
+
 import { Director, letHeapGrow } from '../../../src/index.js';
 import { serveRequests } from '../../harness/child.js';
 import type { TlsMaterial } from '../types.js';
+import { benchTransport } from './transport.js';
 
 export interface BackupDirectorStart {
   readonly listen: string;
@@ -21,7 +23,7 @@ letHeapGrow();
 
 serveRequests({
   start: async (options: BackupDirectorStart) => {
-    director = await Director.start({ id: 'd1', ...options });
+    director = await Director.start({ id: 'd1', ...options, transport: benchTransport() });
     // It has applied its log then.
     await director.metadata.get('key/0', { timeoutMs: APPLY_MS });
   },

@@ -17,6 +17,7 @@ export class ConnectionUpkeep {
   private lastKeepAliveMs = 0;
   private stopScanMs = 0;
   private countedLost = 0;
+  private countedUnreadable = 0;
   private lossesMs: number;
   private readonly options: TransportOptions;
   private readonly counters: EndpointCounters;
@@ -81,9 +82,13 @@ export class ConnectionUpkeep {
   private countLosses(native: NativeConnection, nowMs: number): void {
     if (nowMs - this.lossesMs < LOSSES_MS) return;
     this.lossesMs = nowMs;
-    const { lost } = native.stats();
+    const { lost, recv } = native.stats();
     this.counters.packetsLost += lost - this.countedLost;
     this.countedLost = lost;
+    // `recv` counts the packets that quiche could use. A datagram of the handshake has several.
+    const unreadable = this.received - recv;
+    this.counters.droppedUnreadable += Math.max(0, unreadable - this.countedUnreadable);
+    this.countedUnreadable = unreadable;
   }
 
   private keepAlive(native: NativeConnection, nowMs: number): boolean {

@@ -2,7 +2,19 @@ import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import type { TransportOptions } from '../../../../src/node/standalone.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
-import { closeEndpoints, connect, endpoint, listen, openStream, until, write } from './support.js';
+import { RawProxy } from './raw-peer.js';
+import {
+  closeEndpoints,
+  connect,
+  echo,
+  endpoint,
+  listen,
+  listenEcho,
+  openStream,
+  until,
+  Watched,
+  write,
+} from './support.js';
 
 describe('Datagrams that the kernel cuts and joins', () => {
   const data = randomBytes(3_000_000);
@@ -27,6 +39,29 @@ describe('Datagrams that the kernel cuts and joins', () => {
   it('reach a peer that receives them one by one, which can also send to one that joins them', async () => {
     await transfer({ datagramBytesMax: 1_350 }, { segmentation: false });
     await transfer({ datagramBytesMax: 1_350, segmentation: false }, {});
+  });
+
+  it('are counted if they were cut wrongly, and the sender repeats them', async () => {
+    const server = await endpoint('worker', 'w1');
+    listenEcho(server);
+    const client = await endpoint('client', 'c1');
+    const proxy = await RawProxy.open(server.address);
+    try {
+      const dialled = new Watched();
+      dialled.connection = client.connect({ address: proxy.address, role: 'worker' }, dialled);
+      const connection = await dialled.open();
+      await echo(connection, 'the handshake is over');
+      let count = 0;
+      // This is how a datagram looks to which the kernel has joined one of another connection.
+      proxy.toServer = (datagram) => {
+        count += 1;
+        return [count % 4 === 0 ? Buffer.concat([datagram, randomBytes(60)]) : datagram];
+      };
+      for (let i = 0; count < 40; i += 1) expect(await echo(connection, `text ${i}`)).to.equal(`text ${i}`);
+      await until('the count', () => server.counters.droppedUnreadable >= 5);
+    } finally {
+      proxy.close();
+    }
   });
 
   it('leave long datagrams to other peers whole', async () => {
