@@ -128,7 +128,10 @@ class ListSettle implements CommandSettle {
   }
 }
 
-/** A longer list would not fit into a frame of a lane, and would need a stream of its own. */
-const BYTES_MAX = LIMITS.laneFrameBytesMax - 16 * 1024;
+/**
+ * A longer list would need a stream of its own, as a transfer. A frame of a lane keeps room for the longest headers and name of a
+ * method, and some bytes for its own head.
+ */
+const BYTES_MAX = LIMITS.laneFrameBytesMax - LIMITS.headersBytesMax - LIMITS.methodNameBytesMax - 64;
 const COMMANDS_MAX = 256;
 const TIMEOUT_RATIO_MAX = 2;

@@ -6,6 +6,8 @@ import { encodeRequest, type KvCommand, prefixRange } from '../../../../src/meta
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { BatchedReplies } from '../../../../src/metadata/store/batched-replies.js';
 import type { CommandSettle } from '../../../../src/raft/index.js';
+import { LANE_PAYLOAD_MAX } from '../../../../src/rpc/channel/connection.js';
+import { encodedBytes, encodeMessage } from '../../../../src/rpc/wire/message.js';
 import { MetadataCluster } from '../../../support/metadata-cluster.js';
 
 function put(key: string): KvCommand {
@@ -64,6 +66,16 @@ describe('metadata/client: commands of one turn', () => {
     expect(sent.map(({ commands }) => commands)).to.deep.equal([['a']]);
     sent[0]?.settle.resolve(Buffer.from('1'));
     expect(heard).to.deep.equal(['a: 1']);
+  });
+
+  it('never make a list that is too long for a lane', async () => {
+    for (let size = 190; size < 400; size += 1) {
+      const { sent } = await gathered((given) => {
+        for (let put = 0; put < 256; put += 1) given.add('x'.repeat(size));
+      });
+      const list = encodeByteList((sent[0]?.commands ?? []).map((text) => Buffer.from(text)));
+      expect(encodedBytes(encodeMessage(list)), `puts of ${size} bytes`).to.be.at.most(LANE_PAYLOAD_MAX);
+    }
   });
 
   it('are split over several calls when they are many or long', async () => {
