@@ -17,6 +17,7 @@ import { RaftCore } from '../core/raft-core.js';
 import { DISK_ROOM } from '../disk-room.js';
 import type { LogEntry, MemberId, SnapshotMeta, Term } from '../log-entry.js';
 import { Applier } from './applier.js';
+import { CommitNews } from './commit-news.js';
 import type { GroupCounters, LeadershipCounts } from './counters.js';
 import { diskFullError } from './disk-full.js';
 import type { GroupDurations } from './durations.js';
@@ -73,7 +74,10 @@ export class GroupEngine implements GroupHost {
   readonly leadershipLog: LeadershipLog;
   private readonly violationLog: ViolationLog;
   private readonly repeatedAccepts = new RepeatedAccepts();
+  private readonly commitNews: CommitNews;
   private isAwake = false;
+  /** When the last turn began. */
+  private turnMs = 0;
   /** When a deadline last passed unread messages by, and how long ago the deadline was. */
   private late = { atMs: Number.NEGATIVE_INFINITY, byMs: 0 };
   /** The newest term that this member knows. */
@@ -107,6 +111,7 @@ export class GroupEngine implements GroupHost {
     this.snapshotter = new Snapshotter(this, parts, this.applier, restored.snapshot);
     this.reads = new ReadBarriers(this, () => this.applier.appliedIndex);
     this.membership = new MembershipRequests(this);
+    this.commitNews = new CommitNews((message) => this.transmit(message), parts.options.raft.heartbeatIntervalMs);
     const durable = { index: status.durable, hardState: restored.hardState };
     this.writes = new LogWrites(this, parts.store, durable, this.send);
     parts.store.onRoom?.(() => this.wake());
@@ -203,6 +208,7 @@ export class GroupEngine implements GroupHost {
     this.isAwake = false;
     if (this.ended !== undefined) return;
     const nowMs = this.clock.nowMs();
+    this.turnMs = nowMs;
     this.counters.turns += 1;
     this.beforeDrain(nowMs);
     for (let isMore = true; isMore && this.ended === undefined; ) {
@@ -213,6 +219,7 @@ export class GroupEngine implements GroupHost {
       isMore = this.writes.acknowledge(nowMs) || isMore;
     }
     if (this.ended !== undefined) return;
+    if (nowMs >= this.commitNews.dueMs) this.commitNews.release();
     this.reads.applied(this.applier.appliedIndex);
     this.announce();
     this.snapshotter.run(nowMs);
@@ -257,6 +264,7 @@ export class GroupEngine implements GroupHost {
     const { persist, sendNow, sendAfterPersist, apply, readStates, events } = effects;
     if (persist !== undefined) this.writes.persist(persist);
     if (persist?.hardState !== undefined) this.noteTerm(persist.hardState.term);
+    if (events.length > 0) this.commitNews.reset();
     for (const event of events) this.onEvent(event);
     for (const message of sendNow) this.send(message);
     this.writes.hold(sendAfterPersist);
@@ -265,7 +273,9 @@ export class GroupEngine implements GroupHost {
   }
 
   private readonly send = (message: RaftMessage): void => {
-    if (this.repeatedAccepts.passes(message, this.clock.nowMs())) this.transmit(message);
+    if (!this.repeatedAccepts.passes(message, this.turnMs)) return;
+    // Clients watch the metadata at followers, so its news does not wait longer because of other groups.
+    this.commitNews.send(message, this.turnMs, this.parts.mayBeQuiet ? this.busyGroups : 1);
   };
 
   private transmit(message: RaftMessage): void {
@@ -374,7 +384,8 @@ export class GroupEngine implements GroupHost {
   private dueMs(): number {
     const { core, proposer, reads, membership, writes } = this;
     const dueMs = Math.min(core.nextDeadlineMs(), proposer.dueMs, reads.dueMs, membership.dueMs);
-    return Math.min(Math.max(dueMs, this.late.atMs + READ_MS), writes.dueMs, this.repeatedAccepts.dueMs);
+    const heldMs = Math.min(this.repeatedAccepts.dueMs, this.commitNews.dueMs);
+    return Math.min(Math.max(dueMs, this.late.atMs + READ_MS), writes.dueMs, heldMs);
   }
 }
 

@@ -35,7 +35,7 @@ describe('raft/group: turns of the engine', () => {
     expect(turnsOf()).to.deep.equal(cluster.nodes.map((node, at) => (before[at] ?? 0) + (node === leader ? 1 : 0)));
   });
 
-  it('a follower acknowledges each write once under a steady load, and the news of a commit soon', async () => {
+  it('a write takes one message to each follower and one back under a steady load, and the last commit is told soon', async () => {
     const cluster = await GroupCluster.start({ size: 3 });
     const leader = await cluster.leader();
     await cluster.clock.advance(1_000);
@@ -43,10 +43,11 @@ describe('raft/group: turns of the engine', () => {
     const count = (type: string) =>
       cluster.network.sent.slice(before).filter(({ message }) => message.type === type).length;
     for (let at = 0; at < 100; at += 1) await cluster.run(leader.group.propose(bytes(`c${at}`)));
-    // An entry and the news of its commit for each of two followers.
-    expect(count('appendRequest')).to.be.within(300, 400);
-    expect(count('appendAccept')).to.be.within(200, 250);
+    expect(count('appendRequest')).to.be.within(200, 210);
+    expect(count('appendAccept')).to.be.within(200, 210);
     const answered = count('appendAccept');
+    await cluster.clock.advance(10);
+    for (const { machine } of cluster.nodes) expect(machine.items).to.have.length(100);
     await cluster.clock.advance(50);
     expect(count('appendAccept')).to.equal(answered + 2);
   });

@@ -1,0 +1,116 @@
+import type { AppendRequest, RaftMessage } from '../core/message.js';
+import type { MemberId } from '../log-entry.js';
+
+/**
+ * Holds back appends that only tell a follower of a commit, while entries follow each other closely. The next entry or heartbeat
+ * brings the same news, and then this message is not sent at all. For the core it is a message that was slow or lost.
+ *
+ * The news leaves at once after an entry that came alone, and when the follower waits for it to answer a read.
+ */
+export class CommitNews {
+  /** The time at which `release` is to be called. */
+  dueMs = Number.POSITIVE_INFINITY;
+  private readonly followers = new Map<MemberId, Follower>();
+  private readonly transmit: (message: RaftMessage) => void;
+  private readonly holdMsMax: number;
+  private heldCount = 0;
+
+  constructor(transmit: (message: RaftMessage) => void, holdMsMax: number) {
+    this.transmit = transmit;
+    this.holdMsMax = holdMsMax;
+  }
+
+  /**
+   * Sends a message now, later or not at all.
+   *
+   * @param busyGroups among how many groups the node divides its time; each of them gets its next entry later
+   */
+  send(message: RaftMessage, nowMs: number, busyGroups: number): void {
+    if (message.type === 'appendRequest') {
+      if (this.holds(message, nowMs, busyGroups)) return;
+    } else if (message.type === 'heartbeat' || message.type === 'quietRequest') {
+      const follower = this.followers.get(message.to);
+      if (follower?.held !== undefined && message.commit >= follower.held.commit) this.take(follower);
+    } else if (message.type === 'readIndexReply') {
+      const follower = this.followerOf(message.to);
+      // The core may make the append with the news after this answer.
+      follower.isWaiting = (message.index ?? 0) > follower.commit;
+      this.releaseTo(follower);
+    }
+    this.transmit(message);
+  }
+
+  /** Sends all messages that are held. */
+  release(): void {
+    for (const follower of this.followers.values()) this.releaseTo(follower);
+  }
+
+  /** Call when the leader or the members change. The next news leaves at once, because it may be the last one for a member. */
+  reset(): void {
+    this.release();
+    this.followers.clear();
+  }
+
+  private holds(message: AppendRequest, nowMs: number, busyGroups: number): boolean {
+    const { entries, previous, commit } = message;
+    const follower = this.followerOf(message.to);
+    const isNews = entries.length === 0 && previous.index === follower.index && commit > follower.commit;
+    const mayWait = isNews && !follower.isWaiting && follower.pauseMs < PAUSE_MS_MAX * busyGroups;
+    follower.index = previous.index + entries.length;
+    follower.commit = commit;
+    follower.isWaiting = false;
+    if (entries.length > 0) {
+      follower.pauseMs = nowMs - follower.entryMs;
+      follower.entryMs = nowMs;
+    }
+    if (!mayWait) {
+      this.take(follower);
+      return false;
+    }
+    if (this.heldCount === 0) this.dueMs = nowMs + Math.min(HOLD_MS * busyGroups, this.holdMsMax);
+    if (follower.held === undefined) this.heldCount += 1;
+    follower.held = message;
+    return true;
+  }
+
+  private releaseTo(follower: Follower): void {
+    const held = this.take(follower);
+    if (held !== undefined) this.transmit(held);
+  }
+
+  private take(follower: Follower): AppendRequest | undefined {
+    const { held } = follower;
+    if (held === undefined) return undefined;
+    follower.held = undefined;
+    this.heldCount -= 1;
+    if (this.heldCount === 0) this.dueMs = Number.POSITIVE_INFINITY;
+    return held;
+  }
+
+  private followerOf(id: MemberId): Follower {
+    let follower = this.followers.get(id);
+    if (follower === undefined) {
+      const [entryMs, pauseMs] = [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY];
+      follower = { index: 0, commit: 0, entryMs, pauseMs, isWaiting: false, held: undefined };
+      this.followers.set(id, follower);
+    }
+    return follower;
+  }
+}
+
+interface Follower {
+  /** The last entry and the commit index of the last append for this follower. */
+  index: number;
+  commit: number;
+  /** When it was last sent an entry, and how long after the one before. */
+  entryMs: number;
+  pauseMs: number;
+  /** It was told to apply entries for a read, and does not know yet that they are committed. */
+  isWaiting: boolean;
+  held: AppendRequest | undefined;
+}
+
+/** Watches and eventual reads at a follower see the last of many writes so much later. */
+const HOLD_MS = 4;
+/** After a longer pause between two entries, a third one is not expected soon. */
+const PAUSE_MS_MAX = 10;

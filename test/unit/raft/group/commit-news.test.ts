@@ -1,0 +1,82 @@
+import { expect } from 'chai';
+import type { RaftMessage } from '../../../../src/raft/core/message.js';
+import { CommitNews } from '../../../../src/raft/group/commit-news.js';
+
+/** A leader that has sent the entries 1 and 2 to one follower, the second one at the time `pauseMs`. */
+function afterTwoEntries(pauseMs = 1, busyGroups = 1) {
+  const sent: string[] = [];
+  const news = new CommitNews(
+    (message) => sent.push('commit' in message ? `${message.type} ${message.commit}` : message.type),
+    150,
+  );
+  const send = (fields: object, nowMs = pauseMs) =>
+    news.send({ to: 2, term: 1, ...fields } as RaftMessage, nowMs, busyGroups);
+  const append = (index: number, count: number, commit: number, nowMs = pauseMs) =>
+    send({ type: 'appendRequest', previous: { index, term: 1 }, entries: new Array(count).fill({}), commit }, nowMs);
+  append(0, 1, 0, 0);
+  append(1, 1, 1);
+  sent.length = 0;
+  return { news, sent, send, append };
+}
+
+describe('raft/group: the news of a commit', () => {
+  it('is not sent when the next entry brings it', () => {
+    const { news, sent, append } = afterTwoEntries();
+    append(2, 0, 2);
+    append(2, 1, 2);
+    expect(news.dueMs).to.equal(Number.POSITIVE_INFINITY);
+    news.release();
+    expect(sent).to.deep.equal(['appendRequest 2']);
+  });
+
+  it('is not sent when a heartbeat brings all of it', () => {
+    for (const commit of [1, 2]) {
+      const { news, sent, send, append } = afterTwoEntries();
+      append(2, 0, 2);
+      send({ type: 'heartbeat', commit, round: 1 });
+      news.release();
+      expect(sent).to.deep.equal(commit === 2 ? ['heartbeat 2'] : ['heartbeat 1', 'appendRequest 2']);
+    }
+  });
+
+  it('waits for 4 ms, and longer among busy groups, but not beyond its limit', () => {
+    const dueMs = [1, 10, 100].map((busyGroups) => {
+      const { news, append } = afterTwoEntries(1, busyGroups);
+      append(2, 0, 2);
+      return news.dueMs - 1;
+    });
+    expect(dueMs).to.deep.equal([4, 40, 150]);
+  });
+
+  it('leaves at once after an entry that came alone', () => {
+    const { sent, append } = afterTwoEntries(50);
+    append(2, 0, 2);
+    expect(sent).to.deep.equal(['appendRequest 2']);
+  });
+
+  it('leaves at once when a read at the follower needs it, whether it is made before or after the answer', () => {
+    for (const isBefore of [true, false]) {
+      const { sent, send, append } = afterTwoEntries();
+      if (isBefore) append(2, 0, 2);
+      send({ type: 'readIndexReply', id: 1, index: 2 });
+      if (!isBefore) append(2, 0, 2);
+      expect(sent).to.have.members(['readIndexReply', 'appendRequest 2']);
+    }
+  });
+
+  it('leaves at once when the members change, and so does the next one', () => {
+    const { news, sent, append } = afterTwoEntries();
+    append(2, 1, 1);
+    append(3, 0, 2);
+    news.reset();
+    append(3, 0, 3);
+    expect(sent).to.deep.equal(['appendRequest 1', 'appendRequest 2', 'appendRequest 3']);
+  });
+
+  it('is not confused with an append that compares the logs', () => {
+    const { sent, append } = afterTwoEntries();
+    append(2, 0, 1);
+    append(1, 0, 2);
+    expect(sent).to.deep.equal(['appendRequest 1', 'appendRequest 2']);
+  });
+});
