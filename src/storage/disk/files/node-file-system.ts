@@ -1,9 +1,11 @@
-import { close, constants, fdatasync, fsync, open as openFile, write as writeFile } from 'node:fs';
+import { constants, fdatasync, fsync, open as openFile } from 'node:fs';
 import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { isMissing } from '../errors.js';
+import { DirectWrites } from './direct-writes.js';
 import type { DiskFile, Done, FileSystem, ReadableFile } from './file-system.js';
+import { writeAll } from './write-all.js';
 
 /**
  * A directory on the real disk.
@@ -75,7 +77,7 @@ export class NodeFileSystem implements FileSystem {
     const handle = await open(path, flags, 0o600);
     if (DSYNC === undefined) return new NodeFile(handle, undefined);
     try {
-      return new NodeFile(handle, await openDescriptor(path, constants.O_RDWR | DSYNC));
+      return new NodeFile(handle, new DirectWrites(await openDescriptor(path, constants.O_RDWR | DSYNC)));
     } catch (error) {
       await handle.close();
       throw error;
@@ -85,21 +87,22 @@ export class NodeFileSystem implements FileSystem {
 
 class NodeFile implements DiskFile {
   private readonly handle: FileHandle;
-  /** Writes with this descriptor are durable when they return. `undefined` where `O_DSYNC` does not exist. */
-  private readonly durableFd: number | undefined;
+  /** `undefined` where `O_DSYNC` does not exist. */
+  private readonly durable: DirectWrites | undefined;
 
-  constructor(handle: FileHandle, durableFd: number | undefined) {
+  constructor(handle: FileHandle, durable: DirectWrites | undefined) {
     this.handle = handle;
-    this.durableFd = durableFd;
+    this.durable = durable;
   }
 
   write(bytes: Uint8Array, position: number, done: Done): void {
+    this.durable?.forget();
     writeAll(this.handle.fd, bytes, position, done);
   }
 
   writeDurably(bytes: Uint8Array, position: number, done: Done): void {
-    if (this.durableFd !== undefined) {
-      writeAll(this.durableFd, bytes, position, done);
+    if (this.durable !== undefined) {
+      this.durable.writeDurably(bytes, position, done);
       return;
     }
     writeAll(this.handle.fd, bytes, position, (error) => {
@@ -126,22 +129,14 @@ class NodeFile implements DiskFile {
   }
 
   async truncate(sizeBytes: number): Promise<void> {
+    this.durable?.forget();
     await this.handle.truncate(sizeBytes);
   }
 
   async close(): Promise<void> {
-    if (this.durableFd !== undefined) await closeDescriptor(this.durableFd);
+    await this.durable?.close();
     await this.handle.close();
   }
-}
-
-/** Writes all bytes, also when a call writes only some of them, as happens on a disk that is nearly full. */
-function writeAll(fd: number, bytes: Uint8Array, position: number, done: Done): void {
-  writeFile(fd, bytes, 0, bytes.length, position, (error, written) => {
-    if (error !== null) done(error);
-    else if (written === bytes.length) done(undefined);
-    else writeAll(fd, bytes.subarray(written), position + written, done);
-  });
 }
 
 /**
@@ -160,4 +155,3 @@ export async function readAll(handle: FileHandle, bytes: Uint8Array, position: n
 
 const DSYNC: number | undefined = constants.O_DSYNC;
 const openDescriptor = promisify<string, number, number>(openFile);
-const closeDescriptor = promisify(close);
