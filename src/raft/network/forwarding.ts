@@ -32,15 +32,18 @@ export async function forwardCommand(
 ): Promise<Uint8Array> {
   const { clusterId, clock } = host;
   const isUrgent = priority === 'urgent';
-  const carried = priority === 'urgent' ? ({ priority: 'control' } as const) : callOptionsFor(priority ?? 'normal');
-  const options = { timeoutMs, compress: host.options.compressAboveBytes, ...carried };
-  const head = { clusterId, group, isUrgent };
-  const whole = () => sendWhole(channel, encodeProposal({ ...head, command }), options);
+  const options = callOptionsOf(priority, timeoutMs, host.options.compressAboveBytes);
+  const whole = () => sendWhole(channel, encodeProposal({ clusterId, group, isUrgent, command }), options);
   const watch = watchAnswer(channel, clock);
   try {
     const isLong = command.length > PART_BYTES_MAX;
     const reply = await (isLong
-      ? sendParts(host, channel, [encodeProposal({ ...head, command: EMPTY }), command], options).catch((error) => {
+      ? sendParts(
+          host,
+          channel,
+          [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command],
+          options,
+        ).catch((error) => {
           // Earlier versions take a command only as a whole.
           if (RpcError.from(error).reason === 'METHOD_UNKNOWN') return whole();
           throw error;
@@ -51,6 +54,17 @@ export async function forwardCommand(
     watch.cancel();
   }
   throw RpcError.of('PEER_VIOLATION', `${to} answered a proposal with something other than bytes`);
+}
+
+/** Most commands have no priority. Their options are made without a spread, which V8 makes slowly. */
+function callOptionsOf(
+  priority: ProposeOptions['priority'],
+  timeoutMs: number | undefined,
+  compress: PeerNetworkOptions['compressAboveBytes'],
+): CallOptions {
+  if (priority === undefined) return { timeoutMs, compress };
+  if (priority === 'urgent') return { timeoutMs, compress, priority: 'control' };
+  return { timeoutMs, compress, ...callOptionsFor(priority) };
 }
 
 function sendWhole(channel: NodeChannel, input: Uint8Array, options: CallOptions): Promise<unknown> {

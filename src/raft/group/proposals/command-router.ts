@@ -106,7 +106,8 @@ export class CommandRouter {
     const { id, node, tracker, clock, counters, network } = this.parts;
     const ended = this.parts.ended();
     if (ended !== undefined) throw ended;
-    const left: ProposeOptions = { ...options, timeoutMs: Math.max(1, deadlineMs - clock.nowMs()) };
+    const timeoutMs = Math.max(1, deadlineMs - clock.nowMs());
+    const left: ProposeOptions = options === undefined ? { timeoutMs } : { ...options, timeoutMs };
     if (tracker.isLeader) return this.proposeHere(command, left);
     const { leader } = tracker.view;
     if (leader === undefined || leader === node) throw RpcError.of('NO_LEADER', 'no leader is known');
