@@ -39,6 +39,7 @@ const CASES: Readonly<Record<string, Measure>> = {
   'payload-10MB': (options) => workers(1, 10_000_000, options),
   'clients-100': (options) => clients(100, options),
   'clients-1000': (options) => clients(1_000, options),
+  'watchers-1': (options) => watchers(1, options),
   'watchers-100': (options) => watchers(100, options),
   'watchers-10000': (options) => watchers(10_000, options),
   'group-alone': (options) => groupBeside(false, options),
@@ -104,6 +105,7 @@ async function groupsIn(start: GroupsStart, options: BenchOptions): Promise<Figu
       return [
         { metric: 'idleCpuPercent', value: idle.cpuPercent, unit: '%' },
         { metric: 'idleDatagrams', value: idle.datagramsPerSecond, unit: '1/s' },
+        { metric: 'idleBytes', value: idle.bytesPerSecond, unit: 'B/s' },
         ...figuresOf(load, load.cpuUs, 'writes/s').filter(({ metric }) => GROUP_METRICS.includes(metric)),
         { metric: 'messagesPerWrite', value: load.messagesPerWrite, unit: '' },
       ];

@@ -8,13 +8,15 @@ import { cpuUs, serveRequests } from '../../harness/child.js';
 import { closedLoop, type LoadOptions, type LoadResult } from '../../harness/load.js';
 import type { TlsMaterial } from '../types.js';
 import { countingMachine } from './counting-machine.js';
-import { startOnDisk } from './disk-directors.js';
 import { Echo } from './echo-service.js';
+import { startDirectors } from './three-directors.js';
+import { benchTransport } from './transport.js';
 
 /** Figures of a cluster in which nobody does anything. */
 export interface IdleCost {
   readonly cpuPercent: number;
   readonly datagramsPerSecond: number;
+  readonly bytesPerSecond: number;
 }
 
 export interface GroupsStart {
@@ -45,15 +47,13 @@ serveRequests({
   startGroups: async ({ count, dir, journal = false }: GroupsStart) => {
     groups = count;
     const own = () => Array.from({ length: count }, (_, i) => ({ id: i + 1, machine: countingMachine() }));
-    if (dir === undefined) {
-      ({ directors } = await Cluster.local({ directors: 3, workers: 0, services: [], groups: own }));
-    } else directors = await startOnDisk(dir, journal, own);
+    directors = await startDirectors(dir, journal, own);
     for (let id = 1; id <= count; id += 1) await propose(id);
   },
   idle: async (ms: number): Promise<IdleCost> => {
     // Groups are quiet only after a while without work.
     await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
-    const sentBefore = sumOf('datagramsSent');
+    const [sentBefore, bytesBefore] = [sumOf('datagramsSent'), sumOf('bytesSent')];
     const [cpuBefore, startMs] = [cpuUs(), performance.now()];
     await new Promise((resolve) => setTimeout(resolve, ms));
     const seconds = (performance.now() - startMs) / 1_000;
@@ -61,6 +61,7 @@ serveRequests({
     return {
       cpuPercent,
       datagramsPerSecond: (sumOf('datagramsSent') - sentBefore) / seconds,
+      bytesPerSecond: (sumOf('bytesSent') - bytesBefore) / seconds,
     };
   },
   /** Writes to all groups in turn. */
@@ -74,7 +75,8 @@ serveRequests({
     return { ...load, messagesPerWrite: (sumOf('messagesSent') - messagesBefore) / writes };
   },
   connectClients: async ({ count, director, tls }: ClientsStart) => {
-    for (let i = 0; i < count; i += 1) clients.push(await ClusterClient.connect({ directors: [director], tls }));
+    for (let i = 0; i < count; i += 1)
+      clients.push(await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() }));
   },
   /** All clients call at the same time. */
   callAll: (job: LoadOptions): Promise<LoadResult> => {

@@ -2,15 +2,16 @@ import { join } from 'node:path';
 import { deferred } from '../../../src/base/index.js';
 import { Director, type UserGroup } from '../../../src/index.js';
 import { BenchCertificates } from '../../harness/certificates.js';
+import { benchTransport } from './transport.js';
 
 /**
- * Starts three directors in this process that store their data in `dir`. `Cluster.local` keeps it in memory.
+ * Starts three directors in this process that store their data in `dir`, or in memory without it.
  *
  * @param journal the option `raft.persistence.journal`
  * @param groups returns the state machines of one director
  */
-export async function startOnDisk(
-  dir: string,
+export async function startDirectors(
+  dir: string | undefined,
   journal: boolean,
   groups: () => readonly UserGroup[],
 ): Promise<readonly Director[]> {
@@ -25,8 +26,9 @@ export async function startOnDisk(
   const raft = { persistence: { journal } };
   const starting = IDS.map(async (id) => {
     const tls = await certificates.issue('director', id);
-    const options = { id, tls, listen: '127.0.0.1:0', dataDir: join(dir, id), groups: groups(), raft };
-    return await Director.start({ ...options, peers: withOthers(id) });
+    const options = { id, tls, listen: '127.0.0.1:0', groups: groups(), raft, transport: benchTransport() };
+    const storage = dir === undefined ? {} : { dataDir: join(dir, id) };
+    return await Director.start({ ...options, ...storage, peers: withOthers(id) });
   });
   return await Promise.all(starting);
 }
