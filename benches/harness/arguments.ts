@@ -8,6 +8,8 @@ export interface BenchOptions {
   readonly seconds: number;
   readonly warmupSeconds: number;
   readonly rounds: number;
+  /** How often the suite `raft` runs, each time with new processes and files. */
+  readonly starts: number;
   readonly jsonFile: string | undefined;
   /** Where to draw the results as an SVG image. */
   readonly plotFile: string | undefined;
@@ -32,6 +34,8 @@ export interface BenchOptions {
   /** End with exit code 1 when a goal of the suite is missed. */
   readonly check: boolean;
 }
+
+export const STARTS_MAX = 100;
 
 /** The command line is wrong. The message names the flag, its value and the allowed values. */
 export class UsageError extends Error {
@@ -69,6 +73,7 @@ export function parseBenchArguments(
     seconds,
     warmupSeconds: Math.min(1, seconds / 2),
     rounds: integerFlag('rounds', values.rounds, smoke ? 1 : 3, 1, 100),
+    starts: integerFlag('starts', values.starts, 1, 1, STARTS_MAX),
     jsonFile: values.json,
     plotFile: values.plot,
     profileDir: values.profile,
@@ -97,6 +102,7 @@ ${lines.join('\n')}
 options
   --seconds N    length of each measurement (default 2)
   --rounds N     number of rounds; the result is the median (default 3)
+  --starts N     run the suite raft N times with new processes, and show each start beside the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
@@ -120,6 +126,7 @@ function parse(argv: readonly string[]) {
       options: {
         seconds: { type: 'string' },
         rounds: { type: 'string' },
+        starts: { type: 'string' },
         json: { type: 'string' },
         plot: { type: 'string' },
         profile: { type: 'string' },

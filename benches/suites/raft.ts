@@ -1,7 +1,9 @@
 import { rm } from 'node:fs/promises';
-import type { BenchOptions } from '../harness/arguments.js';
+import { type BenchOptions, STARTS_MAX } from '../harness/arguments.js';
+import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, median, medianRows, type Row } from '../harness/row.js';
+import { caseOfStart, rowsOfStarts } from '../harness/starts.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { makeDataDirectory } from '../systems/raft/data-directory.js';
@@ -11,7 +13,8 @@ import { TestedSystem } from '../systems/raft/tested-system.js';
 import type { RaftJob } from '../systems/raft/types.js';
 
 /**
- * Compares durable, replicated key-value stores: Flotilla, and etcd with its default options. Each has three members
+ * Compares durable, replicated key-value stores: Flotilla, and etcd with its default options, as it is installed (`etcd`) and
+ * in its current release (`etcd-current`). Each has three members
  * and three client processes. Keys have 8 bytes, values 256. All systems run during the whole suite, and every round
  * measures each in turn.
  *
@@ -34,8 +37,8 @@ export const raftSuite: Suite = {
   ],
   systems: [...Object.keys(RAFT_SYSTEMS), 'disk'],
   goals: [
-    { case: 'write-c512', metric: 'opsPerS', system: 'flotilla', against: { system: 'etcd' }, atLeast: 5 },
-    { case: 'write-c512', metric: 'p99Ms', system: 'flotilla', against: { system: 'etcd' }, atMost: 1 },
+    ...goalsAgainst('etcd'),
+    ...goalsAgainst('etcd-current'),
     { case: 'write-c1', metric: 'p50Ms', system: 'flotilla', atMost: 1.5 },
     { case: 'linearizableRead-c256', metric: 'opsPerS', system: 'flotilla', atLeast: 40_000 },
     { case: 'leaderKill', metric: 'p99Ms', system: 'flotilla', atMost: 1_300 },
@@ -60,7 +63,29 @@ const OPERATIONS: Readonly<
   'embeddedWrite-c512': { operation: 'write', concurrency: 512, systems: ['flotilla'] },
 };
 
+/** Five times as many writes are a goal for each start, too. */
+function goalsAgainst(system: string): Goal[] {
+  const ofStarts = Array.from({ length: STARTS_MAX }, (_, i) => caseOfStart('write-c512', i + 1));
+  const against = { system };
+  return [
+    ...['write-c512', ...ofStarts].map((name) => ({
+      case: name,
+      metric: 'opsPerS',
+      system: 'flotilla',
+      against,
+      atLeast: 5,
+    })),
+    { case: 'write-c512', metric: 'p99Ms', system: 'flotilla', against, atMost: 1 },
+  ];
+}
+
 async function runRaft(options: BenchOptions, progress: Progress): Promise<Row[]> {
+  const starts: Row[][] = [];
+  for (let start = 1; start <= options.starts; start++) starts.push(await runStart(options, progress));
+  return rowsOfStarts(starts, 'opsPerS');
+}
+
+async function runStart(options: BenchOptions, progress: Progress): Promise<Row[]> {
   const dir = await makeDataDirectory();
   const testedSystems: TestedSystem[] = [];
   const rows: Row[] = [];
@@ -95,7 +120,7 @@ function systemsToRun(options: BenchOptions, progress: Progress): string[] {
       ([name]) => isRequested(name, options) && (!options.smoke || name === 'flotilla' || options.systems.length > 0),
     )
     .filter(([name, system]) => {
-      const missing = system.missing();
+      const missing = system.missing((text) => progress.show(text));
       if (missing !== undefined) progress.show(`${name} is skipped: ${missing}`);
       return missing === undefined;
     })

@@ -1,32 +1,54 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { freeTcpPorts } from '../raft/free-port.js';
 import type { RaftCluster, RaftSystem } from '../raft/types.js';
 import { type EtcdTarget, findLeader } from './client.js';
 import { GrpcConnection } from './grpc-connection.js';
+import { currentEtcd, type EtcdProgram, firstLine, installedEtcd } from './programs.js';
 
-/** Runs three local members of the `etcd` on PATH with default options, which sync every write to disk. */
-export const etcdSystem: RaftSystem = {
-  missing: () => (isOnPath() ? undefined : 'etcd is not on PATH; on Debian or Ubuntu: apt-get install etcd-server'),
-  start: (dir) => EtcdCluster.start(dir),
-};
+export const etcdSystem = systemOf(installedEtcd);
+export const currentEtcdSystem = systemOf(currentEtcd);
+
+/** Runs three local members of etcd with default options, which sync every write to disk. */
+function systemOf(find: EtcdProgram): RaftSystem {
+  return {
+    missing: (report = () => undefined) => {
+      try {
+        const program = find(report);
+        const version = firstLine(program, '--version');
+        if (version === undefined) return `${program} does not run`;
+        report(`${program} is ${version}`);
+        return undefined;
+      } catch (error) {
+        return error instanceof Error ? error.message : String(error);
+      }
+    },
+    start: (dir) =>
+      EtcdCluster.start(
+        find(() => undefined),
+        dir,
+      ),
+  };
+}
 
 class EtcdCluster implements RaftCluster {
   readonly electionTimeoutMs = 1_000;
+  private readonly program: string;
   private readonly dir: string;
   private readonly clientPorts: readonly number[];
   private readonly peerPorts: readonly number[];
   private readonly members: (ChildProcess | undefined)[] = [];
 
-  private constructor(dir: string, ports: readonly number[]) {
+  private constructor(program: string, dir: string, ports: readonly number[]) {
+    this.program = program;
     this.dir = dir;
     this.clientPorts = ports.slice(0, MEMBERS);
     this.peerPorts = ports.slice(MEMBERS);
   }
 
-  static async start(dir: string): Promise<EtcdCluster> {
-    const cluster = new EtcdCluster(dir, await freeTcpPorts(2 * MEMBERS));
+  static async start(program: string, dir: string): Promise<EtcdCluster> {
+    const cluster = new EtcdCluster(program, dir, await freeTcpPorts(2 * MEMBERS));
     for (let member = 0; member < MEMBERS; member++) cluster.spawnMember(member);
     try {
       await cluster.settled();
@@ -100,7 +122,7 @@ class EtcdCluster implements RaftCluster {
       'log-level': 'error',
     };
     const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-    const started = spawn('etcd', args, { stdio: 'ignore' });
+    const started = spawn(this.program, args, { stdio: 'ignore' });
     this.members[member] = started;
     running.add(started);
     started.once('exit', () => running.delete(started));
@@ -115,15 +137,6 @@ process.once('exit', () => {
 
 function hasEnded(member: ChildProcess): boolean {
   return member.exitCode !== null || member.signalCode !== null;
-}
-
-function isOnPath(): boolean {
-  try {
-    execFileSync('etcd', ['--version'], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 const MEMBERS = 3;

@@ -6,6 +6,7 @@ export async function connectRaftClient(system: string, target: unknown, id: num
     case 'flotilla':
       return await (await import('../flotilla/raft-client.js')).connect(target, id);
     case 'etcd':
+    case 'etcd-current':
     case 'gateway':
       return await (await import('../etcd/client.js')).connect(target);
     default:

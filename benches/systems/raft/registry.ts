@@ -1,4 +1,4 @@
-import { etcdSystem } from '../etcd/cluster.js';
+import { currentEtcdSystem, etcdSystem } from '../etcd/cluster.js';
 import { flotillaRaftSystem } from '../flotilla/raft-cluster.js';
 import type { RaftSystem } from './types.js';
 
@@ -6,4 +6,5 @@ import type { RaftSystem } from './types.js';
 export const RAFT_SYSTEMS: Readonly<Record<string, RaftSystem>> = {
   flotilla: flotillaRaftSystem,
   etcd: etcdSystem,
+  'etcd-current': currentEtcdSystem,
 };

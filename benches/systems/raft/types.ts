@@ -43,8 +43,8 @@ export interface RaftJob extends Omit<LoadOptions, 'onMeasuring'> {
 }
 
 export interface RaftSystem {
-  /** Says why the system cannot run on this machine, and what to do; `undefined` when it can. */
-  missing(): string | undefined;
+  /** Says why the system cannot run on this machine, and what to do; `undefined` when it can. `report` hears of its version. */
+  missing(report?: (text: string) => void): string | undefined;
   /** @param dir an empty directory on the disk under test */
   start(dir: string): Promise<RaftCluster>;
 }

@@ -10,6 +10,7 @@ describe('the command line of the benches', () => {
       seconds: 2,
       warmupSeconds: 1,
       rounds: 3,
+      starts: 1,
       jsonFile: undefined,
       plotFile: undefined,
       profileDir: undefined,

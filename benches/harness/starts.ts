@@ -1,0 +1,19 @@
+import { findValue, median, type Row } from './row.js';
+
+/** Joins the rows of several runs of a suite: first their medians, then `metric` of each run as a case of its own. */
+export function rowsOfStarts(starts: readonly (readonly Row[])[], metric: string): Row[] {
+  const [first = []] = starts;
+  if (starts.length === 1) return [...first];
+  const medians = first.map((row) => {
+    const values = starts.flatMap((rows) => findValue(rows, row.case, row.system, row.metric) ?? []);
+    return { ...row, value: median(values) };
+  });
+  const each = starts.flatMap((rows, i) =>
+    rows.filter((row) => row.metric === metric).map((row) => ({ ...row, case: caseOfStart(row.case, i + 1) })),
+  );
+  return [...medians, ...each];
+}
+
+export function caseOfStart(name: string, start: number): string {
+  return `${name}#${start}`;
+}
