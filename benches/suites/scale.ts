@@ -69,7 +69,7 @@ export const scaleSuite: Suite = {
   describe: ({ rounds, seconds }) =>
     `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; workers: each a process, ` +
     'one client with 256 calls; payload: 64 calls, or as many as make 64 MB; clients: connections of two processes to ten workers; ' +
-    'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
+    'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, 1,000 for each client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
   run: runScale,
 };
 
@@ -128,9 +128,12 @@ async function groupBeside(isBesideLong: boolean, options: BenchOptions): Promis
 }
 
 async function workers(count: number, payloadBytes: number, options: BenchOptions): Promise<Figure[][]> {
-  const cluster = new BenchCluster(count);
+  const cluster = new BenchCluster(count, payloadBytes > 4_000_000 ? { messageBytesMax: 2 * payloadBytes } : {});
   try {
     await cluster.start();
+    // A connection learns with its first call how long a message may be. This one opens the connection for bulk.
+    if (payloadBytes > 4_000_000)
+      await cluster.client.request('makeCalls', { payloadBytes: 100_000, concurrency: 1, calls: 1 });
     const concurrency = payloadBytes === 64 ? 256 : Math.max(2, Math.min(64, Math.floor(64_000_000 / payloadBytes)));
     const job = { ...loadOf(options, concurrency), payloadBytes, ratePerSecond: options.ratePerSecond };
     return await inRounds(options, async () => {

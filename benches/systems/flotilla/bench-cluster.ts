@@ -8,8 +8,10 @@ export class BenchCluster {
   readonly workers: readonly Child[];
   readonly client: Child;
   readonly certificates = new BenchCertificates();
+  private readonly rpc: NonNullable<StartArguments['rpc']>;
 
-  constructor(workerCount: number) {
+  constructor(workerCount: number, rpc: BenchCluster['rpc'] = {}) {
+    this.rpc = rpc;
     this.director = clusterChild('director');
     this.workers = Array.from({ length: workerCount }, (_, i) => clusterChild(`worker ${i + 1}`));
     this.client = clusterChild('client');
@@ -19,7 +21,7 @@ export class BenchCluster {
   async start(strategies?: StartArguments['strategies']): Promise<void> {
     const director = await this.startNodes();
     await this.client.request('startClient', {
-      ...{ id: 'c1', tls: await this.certificates.issue('client', 'c1'), director },
+      ...{ id: 'c1', tls: await this.certificates.issue('client', 'c1'), director, rpc: this.rpc },
       ...(strategies === undefined ? {} : { strategies }),
     } satisfies StartArguments);
   }
@@ -31,7 +33,7 @@ export class BenchCluster {
     const director = await this.director.request<string>('startDirector', { id: 'd1', tls });
     for (const [i, worker] of this.workers.entries()) {
       const id = `w${i + 1}`;
-      await worker.request('startWorker', { id, tls: await certificates.issue('worker', id), director });
+      await worker.request('startWorker', { id, tls: await certificates.issue('worker', id), director, rpc: this.rpc });
     }
     return director;
   }

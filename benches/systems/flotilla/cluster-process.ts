@@ -17,6 +17,8 @@ export interface StartArguments {
   readonly director?: string;
   /** For the client process: one client is connected for each strategy. Default: `leastConnections` alone. */
   readonly strategies?: readonly StrategyName[];
+  /** Options of workers and clients. */
+  readonly rpc?: { readonly messageBytesMax?: number };
 }
 
 /** Describes a measurement for the client process. */
@@ -44,7 +46,7 @@ serveRequests({
     const director = await Director.start({ id, listen: '127.0.0.1:0', tls, transport: benchTransport() });
     return formatAddress(director.address);
   },
-  startWorker: async ({ id, tls, director }: StartArguments) => {
+  startWorker: async ({ id, tls, director, rpc = {} }: StartArguments) => {
     const echo = implement(Echo, {
       ...echoHandlers,
       echo: (payload) => {
@@ -54,11 +56,11 @@ serveRequests({
       },
     });
     const transport = benchTransport();
-    await Worker.start({ id, listen: '127.0.0.1:0', join: [director ?? ''], tls, transport, services: [echo] });
+    await Worker.start({ id, listen: '127.0.0.1:0', join: [director ?? ''], tls, transport, rpc, services: [echo] });
   },
-  startClient: async ({ tls, director, strategies = ['leastConnections'] }: StartArguments) => {
+  startClient: async ({ tls, director, rpc = {}, strategies = ['leastConnections'] }: StartArguments) => {
     for (const strategy of strategies) {
-      const options = { directors: [director ?? ''], tls, strategy, transport: benchTransport() };
+      const options = { directors: [director ?? ''], tls, strategy, rpc, transport: benchTransport() };
       clients.set(strategy, await ClusterClient.connect(options));
     }
   },

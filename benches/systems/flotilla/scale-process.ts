@@ -89,18 +89,19 @@ serveRequests({
   },
   /** Opens `count` watches, and returns how long it takes until all of them have seen one change, in milliseconds. */
   watch: async (count: number): Promise<number> => {
-    const cluster = await Cluster.local({ workers: 0, services: [] });
+    const rpc = { concurrentCallsMax: Math.max(8_192, 2 * count) };
+    const cluster = await Cluster.local({ workers: 0, services: [], rpc, transport: benchTransport() });
     ({ directors } = cluster);
+    const watches: AsyncIterable<unknown>[] = [];
+    while (watches.length < count) {
+      const { metadata } = await cluster.client();
+      const own = Array.from({ length: Math.min(count - watches.length, CLIENT_WATCHES) }, () => metadata.watch('key'));
+      await Promise.all(own.map((watch) => watch.ready()));
+      watches.push(...own);
+    }
     const { metadata } = await cluster.client();
-    const ready = Array.from({ length: count }, async () => {
-      const watch = metadata.watch('key');
-      await watch.ready();
-      return watch;
-    });
-    const watches = await Promise.all(ready);
-    const seen = watches.map(async (watch) => {
-      for await (const _ of watch) return;
-    });
+    // The watches stay open, so that neither this time nor the idle cost after it is that of their end.
+    const seen = watches.map((watch) => watch[Symbol.asyncIterator]().next());
     const startMs = performance.now();
     await metadata.put('key', 'value');
     await Promise.all(seen);
@@ -213,6 +214,8 @@ function sumOf(counter: string): number {
   return directors.reduce((sum, director) => sum + (director.status().counters[counter] ?? 0), 0);
 }
 
+/** Each watch is a stream, of which a connection has `transport.streamsMax`. */
+const CLIENT_WATCHES = 1_000;
 const COMPACTED_KEYS = 100_000;
 /** Longer than `raft.quietAfterMs`. */
 const SETTLE_MS = 2_000;
