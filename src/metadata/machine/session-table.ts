@@ -121,10 +121,8 @@ export class SessionTable {
   private own(id: number): ClientSession {
     const found = this.get(id);
     if (found?.epoch === this.epoch) return found;
-    const own: ClientSession =
-      found === undefined
-        ? { id, epoch: this.epoch, bytes: 0, replies: new ReplyWindow() }
-        : { ...found, epoch: this.epoch, replies: found.replies.copy() };
+    const replies = found?.replies.copy() ?? new ReplyWindow();
+    const own: ClientSession = { id, epoch: this.epoch, bytes: found?.bytes ?? 0, replies };
     this.byId.set(id, own);
     this.cache.set(own);
     this.ordered.set(id, own);

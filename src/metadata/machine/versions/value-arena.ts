@@ -32,6 +32,8 @@ export class ValueArena {
   private readonly spare: Block[] = [];
   private readonly sparse: number[] = [];
   private isEmptying = false;
+  /** The array that `add` has last copied from. The puts of an entry share one, and its two getters cost as much as the copy. */
+  private source: { readonly bytes: Uint8Array; readonly buffer: ArrayBufferLike; readonly offset: number } | undefined;
   /** Memory is short when the blocks have more bytes. */
   ampleBytes = Number.POSITIVE_INFINITY;
   /** Size of the blocks with values. Those that wait to be used again are not counted. */
@@ -44,9 +46,10 @@ export class ValueArena {
   /** Copies the value that lies in `bytes` from `from` up to `to` and belongs to `row`. Returns its place. */
   add(row: number, bytes: Uint8Array, from: number, to: number): number {
     const size = to - from;
+    if (size > SHARED_BYTES_MAX) return this.addLarge(bytes.subarray(from, to));
+    if (this.source?.bytes !== bytes) this.source = { bytes, buffer: bytes.buffer, offset: bytes.byteOffset };
     // `subarray` of a buffer would cost as much as the copy.
-    const value = new Uint8Array(bytes.buffer, bytes.byteOffset + from, size);
-    if (size > SHARED_BYTES_MAX) return this.addLarge(value);
+    const value = new Uint8Array(this.source.buffer, this.source.offset + from, size);
     let start = (this.open.used + HEAD_BYTES + 7) & ~7;
     // An empty value has to begin inside the block, too.
     if (start + size >= this.open.bytes.length) {
@@ -77,7 +80,9 @@ export class ValueArena {
     block.held -= weightOf(size);
     const isSparse = this.hasLittle(block) && block !== this.open && !block.isSparse;
     if (isSparse) this.markSparse(index, block);
-    if (this.sparse.length > 0) this.emptySparse();
+    // A compaction frees values in the order in which they were written, so the rest of this block probably follows at once.
+    const isDraining = this.sparse.length === 1 && this.sparse[0] === index && block.held > 0;
+    if (this.sparse.length > 0 && !isDraining) this.emptySparse();
   }
 
   /** The value as a view, which is valid until the arena changes. */

@@ -92,3 +92,18 @@ describe('metadata/machine: values in the arena', () => {
     }
   });
 });
+
+describe('metadata/machine: values that are freed in the order in which they were written', () => {
+  it('are not moved, and their blocks are freed', () => {
+    const rows = new Rows();
+    let moved = 0;
+    rows.onMoved = () => {
+      moved += 1;
+    };
+    for (let row = 0; row < 2_000; row += 1) rows.add(row, new Uint8Array(256).fill(row), 0);
+    for (let row = 0; row < 1_990; row += 1) rows.release(row);
+    expect(moved).to.equal(0);
+    expect(rows.arena.heldBytes).to.be.at.most(128 * 1024);
+    rows.check();
+  });
+});
