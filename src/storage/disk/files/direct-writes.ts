@@ -25,6 +25,7 @@ export class DirectWrites {
   private readonly write: typeof writeAll;
   /** It is opened with the first write that needs it. */
   private directFd: number | undefined;
+  private isClosed = false;
   private isRefused = DIRECT === undefined;
   /** What the file has at `pageAt`. That is `NO_PAGE` while it is not known. */
   private page: Buffer | undefined;
@@ -42,6 +43,11 @@ export class DirectWrites {
   }
 
   writeDurably(bytes: Uint8Array, position: number, done: Done): void {
+    if (this.isClosed) {
+      // Another file may have the number of the descriptor by now.
+      process.nextTick(done, Object.assign(new Error('EBADF: the file is closed'), { code: 'EBADF' }));
+      return;
+    }
     const end = position + bytes.length;
     const headBytes = position % PAGE_BYTES;
     const start = position - headBytes;
@@ -72,7 +78,7 @@ export class DirectWrites {
       }
       // The disk has larger blocks, or has taken a part of a page because it is full.
       this.isRefused = true;
-      this.write(this.cachedFd, bytes, position, done);
+      this.writeDurably(bytes, position, done);
     });
   }
 
@@ -84,7 +90,7 @@ export class DirectWrites {
   }
 
   async close(): Promise<void> {
-    this.isRefused = true;
+    this.isClosed = true;
     if (this.directFd !== undefined) await closeDescriptor(this.directFd);
     await closeDescriptor(this.cachedFd);
   }

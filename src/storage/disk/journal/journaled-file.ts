@@ -29,6 +29,8 @@ export class JournaledFile implements ChunkFile {
   private missingFrom = 0;
   /** The file is being written. Other writes wait. */
   private isWriting = false;
+  /** The last write, before the file is closed. */
+  private completing: Promise<void> | undefined;
   private readonly waiting: (() => void)[] = [];
 
   constructor(file: DiskFile, place: SegmentPlace, host: JournalHost) {
@@ -67,6 +69,8 @@ export class JournaledFile implements ChunkFile {
   }
 
   flush(): Promise<void> {
+    // The descriptor of a closed file may be that of another one by now. The journal knows if records are missing for good.
+    if (this.completing !== undefined) return this.completing;
     return toPromise((done) =>
       this.whenFree(() => {
         if (this.missing.length === 0) done(undefined);
@@ -77,7 +81,8 @@ export class JournaledFile implements ChunkFile {
 
   /** Does not reject when the file cannot be completed: the journal has the missing records, and the next process adds them. */
   async close(): Promise<void> {
-    await this.flush().catch(() => this.host.abandon(this));
+    this.completing ??= this.flush().catch(() => this.host.abandon(this));
+    await this.completing;
     await this.file.close();
   }
 

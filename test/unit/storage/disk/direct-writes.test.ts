@@ -66,6 +66,16 @@ describe('storage/disk: writes that bypass the cache of the kernel', () => {
     expect(positions).to.deep.equal([100, 2 * MiB + 100, 2 * MiB + (isDirect ? PAGE : 5_100)]);
   });
 
+  it('never go to the file that has got the descriptor of a closed one', async () => {
+    const closed = open();
+    await closed.close();
+    const next = open();
+    const failure = await toPromise((done) => closed.writeDurably(Buffer.alloc(10), 0, done)).catch((error) => error);
+    await next.close();
+    expect(failure).to.have.property('code', 'EBADF');
+    expect(readFileSync(path).equals(expected)).to.equal(true);
+  });
+
   for (const code of ['EINVAL', 'EIO']) {
     it(code === 'EIO' ? 'report an error of the disk' : 'go through the cache when the disk refuses them', async () => {
       let calls = 0;
