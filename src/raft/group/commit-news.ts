@@ -8,12 +8,14 @@ import type { MemberId } from '../log-entry.js';
  * The news leaves at once after an entry that came alone, and when the follower waits for it to answer a read.
  */
 export class CommitNews {
-  /** The time at which `release` is to be called. */
+  /** The time at which `expire` is to be called. */
   dueMs = Number.POSITIVE_INFINITY;
   private readonly followers = new Map<MemberId, Follower>();
   private readonly transmit: (message: RaftMessage) => void;
   private readonly holdMsMax: number;
   private heldCount = 0;
+  /** How many messages leave at once, because the last one has waited in vain. */
+  private unheld = 0;
 
   constructor(transmit: (message: RaftMessage) => void, holdMsMax: number) {
     this.transmit = transmit;
@@ -34,10 +36,16 @@ export class CommitNews {
     } else if (message.type === 'readIndexReply') {
       const follower = this.followerOf(message.to);
       // The core may make the append with the news after this answer.
-      follower.isWaiting = (message.index ?? 0) > follower.commit;
+      follower.isWaiting ||= (message.index ?? 0) > follower.commit;
       this.releaseTo(follower);
     }
     this.transmit(message);
+  }
+
+  /** No entry has come in time. Perhaps its writer has waited for the news, as that of a contended lock does. */
+  expire(): void {
+    this.unheld = UNHELD * this.heldCount;
+    this.release();
   }
 
   /** Sends all messages that are held. */
@@ -55,7 +63,9 @@ export class CommitNews {
     const { entries, previous, commit } = message;
     const follower = this.followerOf(message.to);
     const isNews = entries.length === 0 && previous.index === follower.index && commit > follower.commit;
-    const mayWait = isNews && !follower.isWaiting && follower.pauseMs < PAUSE_MS_MAX * busyGroups;
+    const isUnheld = isNews && this.unheld > 0 && busyGroups <= 1;
+    if (isUnheld) this.unheld -= 1;
+    const mayWait = isNews && !isUnheld && !follower.isWaiting && follower.pauseMs < PAUSE_MS_MAX * busyGroups;
     follower.index = previous.index + entries.length;
     follower.commit = commit;
     follower.isWaiting = false;
@@ -114,3 +124,5 @@ interface Follower {
 const HOLD_MS = 4;
 /** After a longer pause between two entries, a third one is not expected soon. */
 const PAUSE_MS_MAX = 10;
+/** For so many commits nothing is held after a wait in vain. Among busy groups that is normal, and changes nothing. */
+const UNHELD = 32;

@@ -193,6 +193,7 @@ export class GroupEngine implements GroupHost {
   /** Ends the group: it handles, sends and acknowledges nothing any more, and all waiting callers get an error. */
   stop(reason: RpcError): void {
     if (this.ended !== undefined) return;
+    this.commitNews.release();
     this.ended = reason;
     this.timer.stop();
     if (this.tracker.isLeader) this.liveness?.beginEpoch();
@@ -219,7 +220,7 @@ export class GroupEngine implements GroupHost {
       isMore = this.writes.acknowledge(nowMs) || isMore;
     }
     if (this.ended !== undefined) return;
-    if (nowMs >= this.commitNews.dueMs) this.commitNews.release();
+    if (nowMs >= this.commitNews.dueMs) this.commitNews.expire();
     this.reads.applied(this.applier.appliedIndex);
     this.announce();
     this.snapshotter.run(nowMs);

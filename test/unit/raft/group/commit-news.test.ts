@@ -64,6 +64,27 @@ describe('raft/group: the news of a commit', () => {
     }
   });
 
+  it('leaves at once for a read, also if the answer to an older read follows', () => {
+    const { sent, send, append } = afterTwoEntries();
+    for (const index of [2, 1]) send({ type: 'readIndexReply', id: index, index });
+    append(2, 0, 2);
+    expect(sent).to.include('appendRequest 2');
+  });
+
+  it('seldom waits when each entry comes only after the news of the one before', () => {
+    const { news, append } = afterTwoEntries();
+    let waits = 0;
+    for (let index = 2; index < 101; index += 1) {
+      append(index, 0, index);
+      if (news.dueMs < Number.POSITIVE_INFINITY) {
+        waits += 1;
+        news.expire();
+      }
+      append(index, 1, index);
+    }
+    expect(waits).to.equal(3);
+  });
+
   it('leaves at once when the members change, and so does the next one', () => {
     const { news, sent, append } = afterTwoEntries();
     append(2, 1, 1);
