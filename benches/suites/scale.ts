@@ -131,9 +131,6 @@ async function workers(count: number, payloadBytes: number, options: BenchOption
   const cluster = new BenchCluster(count, payloadBytes > 4_000_000 ? { messageBytesMax: 2 * payloadBytes } : {});
   try {
     await cluster.start();
-    // A connection learns with its first call how long a message may be. This one opens the connection for bulk.
-    if (payloadBytes > 4_000_000)
-      await cluster.client.request('makeCalls', { payloadBytes: 100_000, concurrency: 1, calls: 1 });
     const concurrency = payloadBytes === 64 ? 256 : Math.max(2, Math.min(64, Math.floor(64_000_000 / payloadBytes)));
     const job = { ...loadOf(options, concurrency), payloadBytes, ratePerSecond: options.ratePerSecond };
     return await inRounds(options, async () => {

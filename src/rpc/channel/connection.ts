@@ -102,8 +102,9 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     return this.ack?.bulkPort;
   }
 
+  /** Until the server has told its limit, it refuses what is too long itself. */
   get messageBytesMax(): number {
-    return this.ack?.messageBytesMax ?? LIMITS.messageBytesDefault;
+    return this.ack?.messageBytesMax ?? LIMITS.messageBytesMax;
   }
 
   /**

@@ -245,6 +245,14 @@ onBothTransports('unary calls', (world) => {
     expect((await world().run(small.size(500))).length).to.equal(500);
   });
 
+  it('leave it to the server whether the first message of a connection is too large', async () => {
+    setUp({ limits: { messageBytesMax: 6_000_000 } });
+    const first = (bytes: number) =>
+      serviceClient(Demo, world().channel({ messageBytesMax: 8_000_000 })).echo(Buffer.alloc(bytes), { timeoutMs: 0 });
+    expect(await world().run(first(5_000_000))).to.have.length(5_000_000);
+    expect(await errorOf(first(7_000_000))).to.include({ reason: 'MESSAGE_TOO_LARGE', maybeExecuted: false });
+  });
+
   it('end with their deadline, at the client and at the handler', async () => {
     const { client, channel } = setUp();
     const error = await onceBegun(server.started, () => errorOf(client.wait('a', { timeoutMs: 50 })));
