@@ -74,7 +74,7 @@ export class GroupEngine implements GroupHost {
   readonly leadershipLog: LeadershipLog;
   private readonly violationLog: ViolationLog;
   private readonly repeatedAccepts = new RepeatedAccepts();
-  private readonly commitNews: CommitNews;
+  readonly commitNews: CommitNews;
   private isAwake = false;
   /** When the last turn began. */
   private turnMs = 0;
