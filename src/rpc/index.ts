@@ -59,4 +59,5 @@ export {
   unary,
 } from './service.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
+export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';

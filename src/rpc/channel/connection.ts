@@ -19,7 +19,7 @@ import { RequestCompression } from '../messages/request-compression.js';
 import { UnreadStreams } from '../messages/unread-streams.js';
 import { encodeMethodName, wireTimeout, writeCallHead } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
-import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, FRAME_HEADER_BYTES, writeEmptyFrame } from '../wire/frame.js';
+import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writeEmptyFrame } from '../wire/frame.js';
 import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
 import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
@@ -379,10 +379,6 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.deadlines.fireBy(this.calls.earliestMs);
   }
 }
-
-/** The room for the payload in a lane's frame, with the longest method name and headers. */
-export const LANE_PAYLOAD_MAX =
-  LIMITS.laneFrameBytesMax - (FRAME_HEADER_BYTES + 4 + 1 + LIMITS.methodNameBytesMax + 2 + LIMITS.headersBytesMax);
 
 /** More than the way to the peer usually takes. */
 const LAST_WORDS_MS = 50;

@@ -121,6 +121,10 @@ export function writePreamble(out: SendBuffer, kind: number, trafficClass: numbe
 /** Largest `length` of a frame on a lane. */
 export const LANE_LENGTH_MAX = LIMITS.laneFrameBytesMax - LENGTH_FIELD_BYTES;
 
+/** The room for the payload in a lane's frame, with the longest method name and headers. */
+export const LANE_PAYLOAD_MAX =
+  LIMITS.laneFrameBytesMax - (FRAME_HEADER_BYTES + 4 + 1 + LIMITS.methodNameBytesMax + 2 + LIMITS.headersBytesMax);
+
 /** Returns the largest `length` of a frame on a call stream whose messages may have `messageBytesMax` bytes. */
 export function streamLengthMax(messageBytesMax: number): number {
   return messageBytesMax + LIMITS.headersBytesMax + LIMITS.methodNameBytesMax + 64;

@@ -8,6 +8,7 @@ import {
   RpcError,
 } from '../../../base/index.js';
 import type { CommandSettle } from '../../../raft/index.js';
+import { LANE_PAYLOAD_MAX } from '../../../rpc/index.js';
 import type { SharedPut } from '../../backend.js';
 
 /** Sends the gathered puts: one as a request, several as a list of requests, which is answered with a list. */
@@ -49,7 +50,7 @@ export class CommandBatcher {
   private fits({ bytesMax }: SharedPut, timeoutMs: number): boolean {
     const { puts, list } = this;
     if (puts.length === 0) return true;
-    if (puts.length === COMMANDS_MAX || list.length + bytesMax > BYTES_MAX) return false;
+    if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
     // The call has the shortest timeout. A put with a much longer one would be repeated too early in the same call.
     return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.timeoutMs);
   }
@@ -128,10 +129,7 @@ class ListSettle implements CommandSettle {
   }
 }
 
-/**
- * A longer list would need a stream of its own, as a transfer. A frame of a lane keeps room for the longest headers and name of a
- * method, and some bytes for its own head.
- */
-const BYTES_MAX = LIMITS.laneFrameBytesMax - LIMITS.headersBytesMax - LIMITS.methodNameBytesMax - 64;
+/** A longer list would need a stream of its own, as a transfer. Its encoding as a message adds up to 5 bytes. */
+const BYTES_MAX = LANE_PAYLOAD_MAX - 5;
 const COMMANDS_MAX = 256;
 const TIMEOUT_RATIO_MAX = 2;

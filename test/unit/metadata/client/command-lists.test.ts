@@ -6,7 +6,7 @@ import { encodeRequest, type KvCommand, prefixRange } from '../../../../src/meta
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
 import { BatchedReplies } from '../../../../src/metadata/store/batched-replies.js';
 import type { CommandSettle } from '../../../../src/raft/index.js';
-import { LANE_PAYLOAD_MAX } from '../../../../src/rpc/channel/connection.js';
+import { LANE_PAYLOAD_MAX } from '../../../../src/rpc/wire/frame.js';
 import { encodedBytes, encodeMessage } from '../../../../src/rpc/wire/message.js';
 import { MetadataCluster } from '../../../support/metadata-cluster.js';
 
