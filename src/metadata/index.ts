@@ -67,4 +67,4 @@ export { LocalBackend } from './store/local-backend.js';
 export { MetadataStore } from './store/metadata-store.js';
 export type { ReplyReader } from './store/reply-room.js';
 export { type MetadataUser, RequestGuard } from './store/request-guard.js';
-export { WatchedRecords } from './store/watched-records.js';
+export { WatchedRecords, writeRecord } from './store/watched-records.js';

@@ -11,12 +11,12 @@ import {
   type KeyValue,
   type MetadataStore,
   RESERVED_PREFIX,
-  singleKey,
   WatchedRecords,
+  writeRecord,
 } from '../../metadata/index.js';
 
 export interface AccessRecordsDependencies {
-  readonly metadata: Pick<MetadataStore, 'execute' | 'machine' | 'watch'>;
+  readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
   /** What this director's connections ask. It gets the rules and the deny list after each change. */
   readonly control: AccessControl;
   /** Ids of the clients that administer the cluster unless a rule says otherwise. `undefined` for the usual one. */
@@ -63,32 +63,23 @@ export class AccessRecords {
 
   /** @throws RpcError as `MetadataStore.execute` */
   async setRule(who: string, rights: readonly string[] | undefined): Promise<void> {
-    await this.write(RULES_PREFIX + who, rights);
+    await writeRecord(this.metadata, RULES_PREFIX + who, rights);
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
   async deny({ fingerprint, note }: DeniedCertificate): Promise<void> {
-    await this.write(DENIED_PREFIX + fingerprint, { note });
+    await writeRecord(this.metadata, DENIED_PREFIX + fingerprint, { note });
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
   async readmit(fingerprint: string): Promise<void> {
-    await this.write(DENIED_PREFIX + fingerprint, undefined);
+    await writeRecord(this.metadata, DENIED_PREFIX + fingerprint, undefined);
   }
 
   close(): void {
     this.rules.close();
     this.denied.close();
     this.limits.close();
-  }
-
-  private async write(key: string, content: unknown): Promise<void> {
-    if (content === undefined) {
-      await this.metadata.execute({ type: 'delete', range: singleKey(key), returnPrevious: false });
-      return;
-    }
-    const value = Buffer.from(JSON.stringify(content));
-    await this.metadata.execute({ type: 'put', key, value, lease: 0, returnPrevious: false });
   }
 
   private apply(): void {

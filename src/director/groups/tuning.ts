@@ -1,6 +1,6 @@
 import { FlotillaError, type Logger, RpcError } from '../../base/index.js';
 import { parseOptions, type RaftSettings } from '../../config/index.js';
-import { type MetadataStore, RESERVED_PREFIX, singleKey, WatchedRecords } from '../../metadata/index.js';
+import { type MetadataStore, RESERVED_PREFIX, WatchedRecords, writeRecord } from '../../metadata/index.js';
 import type { RaftGroupOptions } from '../../raft/index.js';
 import { groupOptions } from './options.js';
 
@@ -17,7 +17,7 @@ export const TUNABLE = [
   'raft.persistence.flushIntervalMs',
 ] as const;
 
-type Store = Pick<MetadataStore, 'execute' | 'machine' | 'watch'>;
+type Store = Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
 
 /**
  * The options of this director's Raft groups, of which some can change at run time. What an operator sets is a record in the
@@ -57,14 +57,10 @@ export class GroupTuning {
    */
   async change(changes: Readonly<Record<string, unknown>>): Promise<void> {
     for (const [option, value] of Object.entries(changes)) check(option, value);
-    for (const [option, value] of Object.entries(changes)) {
-      const key = TUNING_PREFIX + option;
-      await this.store?.execute(
-        value === null
-          ? { type: 'delete', range: singleKey(key), returnPrevious: false }
-          : { type: 'put', key, value: Buffer.from(JSON.stringify(value)), lease: 0, returnPrevious: false },
-      );
-    }
+    const { store } = this;
+    if (store === undefined) return;
+    for (const [option, value] of Object.entries(changes))
+      await writeRecord(store, TUNING_PREFIX + option, value ?? undefined);
   }
 
   close(): void {

@@ -8,11 +8,10 @@ import {
   type KeyValue,
   prefixRange,
   RESERVED_PREFIX,
-  singleKey,
 } from '../protocol/key-value.js';
 import { KeyUsage } from './key-usage.js';
 import type { MetadataStore } from './metadata-store.js';
-import { WatchedRecords } from './watched-records.js';
+import { type RecordWriter, WatchedRecords, writeRecord } from './watched-records.js';
 
 /** What the keys with a prefix may have together. */
 export interface KeyLimit {
@@ -35,12 +34,12 @@ export interface LimitedKeys extends KeyLimit {
  * directors of earlier versions do not observe them. Writes that other directors accept at the same moment may exceed a limit.
  */
 export class KeyLimits {
-  private readonly metadata: Pick<MetadataStore, 'machine' | 'watch' | 'execute'>;
+  private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'> & RecordWriter;
   private readonly clock: Clock;
   private readonly records: WatchedRecords<LimitedRange>;
   private inForce: readonly LimitedRange[] = [];
 
-  constructor(metadata: Pick<MetadataStore, 'machine' | 'watch' | 'execute'>, clock: Clock) {
+  constructor(metadata: Pick<MetadataStore, 'machine' | 'watch'> & RecordWriter, clock: Clock) {
     this.metadata = metadata;
     this.clock = clock;
     this.records = new WatchedRecords(
@@ -85,15 +84,11 @@ export class KeyLimits {
     if (prefix.startsWith(RESERVED_PREFIX) || key.length > LIMITS.kvKeyBytesMax) {
       throw RpcError.of('INPUT_INVALID', 'no key of a user can begin with this prefix');
     }
-    if (limit === undefined) {
-      await this.metadata.execute({ type: 'delete', range: singleKey(key), returnPrevious: false });
-      return;
-    }
-    if (this.records.records.size >= LIMITS_MAX && !this.records.records.has(keyOfText(prefix))) {
+    const { records } = this.records;
+    if (limit !== undefined && records.size >= LIMITS_MAX && !records.has(keyOfText(prefix))) {
       throw RpcError.of('INPUT_INVALID', `there are ${LIMITS_MAX} limits, and no more are allowed`);
     }
-    const value = Buffer.from(JSON.stringify(limit));
-    await this.metadata.execute({ type: 'put', key, value, lease: 0, returnPrevious: false });
+    await writeRecord(this.metadata, key, limit);
   }
 
   close(): void {

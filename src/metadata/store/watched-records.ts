@@ -1,5 +1,5 @@
 import type { KvWatch } from '../machine/watch.js';
-import { type KeyValue, prefixRange } from '../protocol/key-value.js';
+import { type KeyValue, prefixRange, singleKey } from '../protocol/key-value.js';
 
 import type { MetadataStore } from './metadata-store.js';
 
@@ -91,6 +91,26 @@ export class WatchedRecords<T> {
     this.read();
     this.onChange();
   }
+}
+
+/** What {@link writeRecord} needs of the metadata. */
+export interface RecordWriter extends Pick<MetadataStore, 'execute'> {
+  readonly group: Pick<MetadataStore['group'], 'readBarrier'>;
+}
+
+/**
+ * Writes a record as JSON, or deletes it without `content`. Resolves when this director's own copy has the change, which a follower
+ * gets later than the leader's answer.
+ *
+ * @throws RpcError as `MetadataStore.execute` and `ReplicatedGroup.readBarrier`
+ */
+export async function writeRecord(metadata: RecordWriter, key: string, content: unknown): Promise<void> {
+  await metadata.execute(
+    content === undefined
+      ? { type: 'delete', range: singleKey(key), returnPrevious: false }
+      : { type: 'put', key, value: Buffer.from(JSON.stringify(content)), lease: 0, returnPrevious: false },
+  );
+  await metadata.group.readBarrier('linearizable');
 }
 
 const EVENTS_PER_POLL = 100;

@@ -14,7 +14,7 @@ export class CommitNews {
   private readonly transmit: (message: RaftMessage) => void;
   private readonly holdMsMax: number;
   private heldCount = 0;
-  /** How many messages leave at once, because the last one has waited in vain or a command was forwarded. */
+  /** How many messages leave at once, because the last one has waited in vain. */
   private unheld = 0;
 
   constructor(transmit: (message: RaftMessage) => void, holdMsMax: number) {
@@ -40,11 +40,6 @@ export class CommitNews {
       this.releaseTo(follower);
     }
     this.transmit(message);
-  }
-
-  /** A follower has forwarded a command. It may look at its own state as soon as it has the answer. */
-  onForwarded(): void {
-    this.unheld = UNHELD;
   }
 
   /** No entry has come in time. Perhaps its writer has waited for the news, as that of a contended lock does. */

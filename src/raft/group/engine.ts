@@ -74,7 +74,7 @@ export class GroupEngine implements GroupHost {
   readonly leadershipLog: LeadershipLog;
   private readonly violationLog: ViolationLog;
   private readonly repeatedAccepts = new RepeatedAccepts();
-  readonly commitNews: CommitNews;
+  private readonly commitNews: CommitNews;
   private isAwake = false;
   /** When the last turn began. */
   private turnMs = 0;

@@ -96,7 +96,6 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   /** A group that has ended answers `NOT_LEADER` too, so that the sender looks for the next leader. */
   proposeHere(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array> {
     if (this.whyEnded() !== undefined) return Promise.reject(notLeader());
-    this.engine?.commitNews.onForwarded();
     return this.router.proposeHere(command, options);
   }
 

@@ -62,6 +62,35 @@ describe('options of batches', () => {
   });
 });
 
+describe('what an operator sets through a director that does not lead', () => {
+  it('is listed there at once, also while the news of commits waits for further writes', async () => {
+    const { cluster, directors, client } = await running('tuning');
+    const { admin } = client;
+    const forwarded = () =>
+      directors.reduce(
+        (sum, director) =>
+          sum + (director.metrics().find(({ name }) => name === 'raft_forwarded_total')?.samples[0]?.value ?? 0),
+        0,
+      );
+    const before = forwarded();
+    const changes = [
+      [
+        (n: number) => admin.tune({ 'raft.batch.commandsMax': n }),
+        async () => (await admin.tuned())['raft.batch.commandsMax'],
+      ],
+      [
+        (n: number) => admin.setAccess(`client:c${n}`, []),
+        async () => (await admin.accessRules()).all.filter(({ who }) => who.startsWith('client:c')).length,
+      ],
+      [(n: number) => admin.setKeyLimit(`p${n}/`, { keysMax: 1 }), async () => (await admin.keyLimits()).length],
+    ] as const;
+    for (const [change, list] of changes) {
+      for (let n = 1; n <= 40; n += 1) expect(await cluster.run(change(n).then(list)), String(change)).to.equal(n);
+    }
+    expect(forwarded() - before, 'commands that went through a follower').to.be.at.least(120);
+  });
+});
+
 async function running(seed: string) {
   const cluster = new SimulatedCluster(seed, {}, 2 ** 24);
   const directors = await cluster.directors(3);

@@ -28,7 +28,12 @@ describe('a limit for the keys of the metadata with a prefix', () => {
       return decodeReply(machine.apply(logIndex(1), [request])[0] as Uint8Array);
     };
     return new KeyLimits(
-      { machine, execute, watch: (options, wake, origin = 'cluster') => machine.watch(options, wake, origin) },
+      {
+        machine,
+        execute,
+        group: { readBarrier: () => Promise.resolve() },
+        watch: (options, wake, origin = 'cluster') => machine.watch(options, wake, origin),
+      },
       clock,
     );
   };

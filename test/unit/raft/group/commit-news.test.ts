@@ -85,13 +85,6 @@ describe('raft/group: the news of a commit', () => {
     expect(waits).to.equal(3);
   });
 
-  it('leaves at once after a command that a follower has forwarded', () => {
-    const { news, sent, append } = afterTwoEntries();
-    news.onForwarded();
-    append(2, 0, 2);
-    expect(sent).to.deep.equal(['appendRequest 2']);
-  });
-
   it('leaves at once when the members change, and so does the next one', () => {
     const { news, sent, append } = afterTwoEntries();
     append(2, 1, 1);
