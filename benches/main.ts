@@ -8,7 +8,7 @@ import { Progress } from './harness/progress.js';
 import type { Suite } from './harness/suite.js';
 import { renderTable } from './harness/table.js';
 import { SUITES } from './suites/registry.js';
-import { useDatagrams, useTransport } from './systems/flotilla/transport.js';
+import { useTransport } from './systems/flotilla/transport.js';
 
 process.exitCode = await main(process.argv.slice(2));
 
@@ -36,8 +36,8 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
   // An unusable file is reported before the run.
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, '[]\n');
   if (options.plotFile !== undefined) await writeFile(options.plotFile, '');
-  useDatagrams(options.datagramBytes);
-  useTransport({ longPackets: options.longPackets, socketBufferBytes: options.socketBufferBytes });
+  const { datagramBytes = 'auto', longPackets, socketBufferBytes } = options;
+  useTransport({ datagramBytesMax: datagramBytes, longPackets, socketBufferBytes });
   if (options.profileDir !== undefined) await profileChildren(options.profileDir);
   const progress = new Progress();
   const rows = await suite.run(options, progress).finally(() => progress.clear());

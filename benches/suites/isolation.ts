@@ -6,7 +6,7 @@ import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { Isolation } from '../systems/flotilla/endpoint.js';
-import { useDatagrams } from '../systems/flotilla/transport.js';
+import { useTransport } from '../systems/flotilla/transport.js';
 import type { IsolationJob } from '../systems/isolation/client-process.js';
 import { type DirectorJob, measureDirectors } from '../systems/isolation/mixed-directors.js';
 import { ISOLATION_SYSTEMS } from '../systems/isolation/registry.js';
@@ -115,7 +115,7 @@ async function runClients(
   const rows: Row[] = [];
   const proxy = isLossy ? new Child('UDP proxy', '../systems/proxy-process.js', import.meta.url) : undefined;
   try {
-    if (isLossy) useDatagrams(options.datagramBytes ?? LIMITS.datagramBytesWan);
+    if (isLossy) useTransport({ datagramBytesMax: options.datagramBytes ?? LIMITS.datagramBytesWan });
     for (const system of selected(isolationSuite.systems, options.systems)) {
       const { server: serverName = '', isolation = 'sockets' } = ISOLATION_SYSTEMS[system] ?? {};
       if (isLossy && serverName !== 'flotilla') continue;
@@ -147,7 +147,7 @@ async function runClients(
   } finally {
     await Promise.all(pairs.flatMap(({ server, client }) => [server.stop(), client.stop()]));
     await proxy?.stop();
-    useDatagrams(options.datagramBytes);
+    useTransport({ datagramBytesMax: options.datagramBytes ?? 'auto' });
   }
   return rows;
 }

@@ -29,7 +29,7 @@ export interface SimulatedGossipOptions {
   readonly latencyMs?: readonly [min: number, max: number];
   /** Datagrams go through the codec. Default: up to 100 nodes. */
   readonly encoded?: boolean;
-  /** ... and are sealed. Default false. */
+  /** Encoded datagrams are also sealed. Default false. */
   readonly sealed?: boolean;
   /** Nodes know each other from the start. Default true. */
   readonly acquainted?: boolean;

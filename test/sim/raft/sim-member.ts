@@ -19,7 +19,7 @@ export class SimMember {
   readonly node: string;
   readonly process: SimProcess;
   readonly storage: SimStorage;
-  /** Of the present life, or the last one. */
+  /** The core of the member's present life, or of its last one. */
   core: RaftCore | undefined;
   private engine: SimEngine | undefined;
   /** Its disk cannot be used any more: it will not come back under this id. */

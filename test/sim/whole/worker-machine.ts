@@ -14,7 +14,7 @@ export interface Job {
 
 /** A message of a stream to a worker. */
 export interface Part {
-  /** Of the call. */
+  /** The id of the call. */
   readonly id: number;
   readonly value: number;
 }

@@ -19,8 +19,6 @@ import { writeAll } from './write-all.js';
  * Every other write goes through the cache, and so do all of them where the file system refuses `O_DIRECT`.
  */
 export class DirectWrites {
-  /** The number of writes that have bypassed the cache. */
-  count = 0;
   private readonly cachedFd: number;
   private readonly write: typeof writeAll;
   /** It is opened with the first write that needs it. */
@@ -72,7 +70,6 @@ export class DirectWrites {
     this.write(fd, memory.subarray(0, end - start), start, (error) => {
       MEMORY.giveBack(memory);
       if ((error as NodeJS.ErrnoException | undefined)?.code !== 'EINVAL') {
-        this.count += 1;
         written(error);
         return;
       }

@@ -1,4 +1,4 @@
-import { constants, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -14,6 +14,8 @@ describe('storage/disk: writes that bypass the cache of the kernel', () => {
   let dir: string;
   let path: string;
   let expected: Buffer;
+  /** Some file systems refuse it. */
+  let isDirect: boolean;
 
   beforeEach(function () {
     if (process.platform !== 'linux') this.skip();
@@ -21,6 +23,12 @@ describe('storage/disk: writes that bypass the cache of the kernel', () => {
     path = join(dir, 'file');
     expected = Buffer.alloc(4 * MiB, 0xee);
     writeFileSync(path, expected);
+    try {
+      closeSync(openSync(path, constants.O_WRONLY | constants.O_DIRECT));
+      isDirect = true;
+    } catch {
+      isDirect = false;
+    }
   });
   afterEach(() => {
     if (process.platform === 'linux') rmSync(dir, { recursive: true });
@@ -61,7 +69,6 @@ describe('storage/disk: writes that bypass the cache of the kernel', () => {
     await append(file, 100, 10_000, 1);
     await append(file, 2 * MiB + 100, 5_000, 2);
     await append(file, 2 * MiB + 5_100, 10, 3);
-    const isDirect = file.count > 0; // Some file systems refuse it.
     await file.close();
     expect(positions).to.deep.equal([100, 2 * MiB + 100, 2 * MiB + (isDirect ? PAGE : 5_100)]);
   });
@@ -85,7 +92,6 @@ describe('storage/disk: writes that bypass the cache of the kernel', () => {
         else writeAll(fd, bytes, position, done);
       });
       await append(file, 2 * MiB, 100, 1);
-      const isDirect = file.count > 0;
       const failure = await append(file, 2 * MiB + 100, 100, 2).catch((error: Error) => error.message);
       expect(failure).to.equal(code === 'EINVAL' && isDirect ? undefined : code);
       await append(file, 2 * MiB + 100, 100, 2);
