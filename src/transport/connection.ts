@@ -102,6 +102,11 @@ export interface Stream {
    * of the stream frees the rest. Returns false, and counts nothing, when the connection may not use so much.
    */
   keep(bytes: number): boolean;
+  /**
+   * Called within `onData` when the data has completed a message of some kilobytes and ends with a whole message. The sender then
+   * does not wait for room, so the acknowledgement may leave with the answer.
+   */
+  longMessageEnded?(): void;
   /** Stops calls of `onData`. Unread bytes stay in the transport, whose flow control then stops the peer. */
   pause(): void;
   resume(): void;

@@ -23,6 +23,8 @@ export interface FrameSource {
   putBack(rest: Buffer, fin: boolean): void;
   /** Returns false when there is no memory for so many bytes more. With a negative number it frees them. */
   keep(bytes: number): boolean;
+  /** The data has completed a long frame, and no further one has begun. */
+  longMessageEnded?(): void;
 }
 
 /**
@@ -43,6 +45,8 @@ export class FrameReader {
   private unasked = 0;
   /** After a turn that was used up, the source is asked after each of so many frames: their handlers may be slow. */
   private watchedFrames = 0;
+  /** Whether the present data has completed a long frame. */
+  private hasLongFrame = false;
 
   constructor(source: FrameSource, sink: FrameSink, lengthMax: number) {
     this.source = source;
@@ -77,6 +81,7 @@ export class FrameReader {
   push(data: Buffer, fin: boolean): FrameFault | 'later' | undefined {
     let at = 0;
     const end = data.length;
+    this.hasLongFrame = false;
     if (this.partialBytes > 0) {
       const used = this.complete(data);
       if (typeof used === 'string') return used;
@@ -100,6 +105,7 @@ export class FrameReader {
   /** Keeps the beginning of a frame until the rest arrives. */
   private keepRest(data: Buffer, at: number, fin: boolean): FrameFault | undefined {
     if (at < data.length && !this.append(data, at, data.length)) return 'overBudget';
+    if (this.hasLongFrame && this.partialBytes === 0) this.source.longMessageEnded?.();
     return fin && this.partialBytes > 0 ? 'truncated' : undefined;
   }
 
@@ -121,6 +127,7 @@ export class FrameReader {
 
   private emit(data: Buffer, at: number, next: number): boolean {
     this.unasked += (data[at + 5] ?? 0) & FLAG.COMPRESSED ? ASK_AFTER_BYTES : next - at + HANDLER_BYTES;
+    if (next - at >= LONG_FRAME_BYTES) this.hasLongFrame = true;
     return this.sink.onFrame(
       data[at + 4] ?? 0,
       data[at + 5] ?? 0,
@@ -196,6 +203,8 @@ const ASK_AFTER_BYTES = 16 * 1024;
 /** What a frame counts in addition to its bytes, for its handler. */
 const HANDLER_BYTES = 1024;
 const WATCHED_FRAMES = 16;
+/** A window hardly ever ends exactly where such a frame does. */
+const LONG_FRAME_BYTES = 4_096;
 const SMALL_BYTES = 1024;
 /** Blocks up to this size are used for frames of any length. */
 const ANY_FRAME_BLOCK_BYTES_MAX = 256 * 1024 + FRAME_ROOM_BYTES;

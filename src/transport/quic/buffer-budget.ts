@@ -79,7 +79,8 @@ export interface BufferOwner {
 /** What one connection holds. */
 export class BufferAccount {
   bytes = 0;
-  private keptBytes = 0;
+  /** The part of `bytes` for messages that have arrived in part. */
+  keptBytes = 0;
   private hiddenBytes = 0;
   private isOpen = true;
   private readonly budget: BufferBudget;

@@ -10,6 +10,9 @@
  * Long packets are the exception, because a receiver that is busy with them has several turns in a millisecond. As long as each
  * turn brings more, one acknowledgement for 256 KiB is enough. It leaves in the first turn that brings none.
  *
+ * A long message that has arrived whole is no part of a transfer either: a sender that waits for room stops in the middle of a message.
+ * So the acknowledgement of a log entry or a long request leaves with the answer.
+ *
  * If there is nothing to send for several times, the connection stops waiting, and tries again now and then.
  */
 export class AckDelay {
@@ -24,16 +27,20 @@ export class AckDelay {
   private shortInARow = SHORT_MIN;
   /** Whether the acknowledgement has already waited for a whole interval of `LateAcks`. */
   private isOld = false;
+  /** Whether the turn has to send for another reason than the number and the length of the datagrams. */
+  private isRequested = true;
 
   /** Something other than an acknowledgement may have to leave, so the turn sends. */
   requestSend(): void {
     if (this.state === WAITING) this.waitsInVain = 0;
     this.state = SEND;
+    this.isRequested = true;
   }
 
   /** @param mayWait whether the handshake is complete and streams may be used */
   onDatagram(bytes: number, mayWait: boolean): void {
     this.unacknowledged += 1;
+    this.isRequested ||= !mayWait;
     this.shortInARow = bytes < LONG_BYTES ? this.shortInARow + 1 : 0;
     const isTalk = this.shortInARow > SHORT_MIN && this.unacknowledged < UNACKNOWLEDGED_MAX;
     this.unacknowledgedBytes += bytes;
@@ -48,15 +55,32 @@ export class AckDelay {
    * and so have made room for what waits.
    */
   onNothingDelivered(): void {
-    if (this.state !== NOTHING) this.state = SEND;
+    if (this.state === NOTHING) return;
+    this.state = SEND;
+    this.isRequested = true;
   }
 
-  /** Everything that could leave has left. */
-  onSent(): void {
+  /** The datagrams have completed a long message, and no other message has arrived in part. */
+  onWholeMessage(): void {
+    this.shortInARow = SHORT_MIN;
+    if (this.state === NOTHING || this.isRequested || this.unacknowledgedBytes >= UNACKNOWLEDGED_BYTES_MAX) return;
+    this.unacknowledged = 1;
+    this.state = DELIVERED;
+  }
+
+  /**
+   * Everything that could leave has left.
+   *
+   * @param isInMessage whether a message has arrived in part. Its sender may have waited for the window of the stream, so the rest is
+   * acknowledged at once, too: quiche begins with a window of 32 KiB, and doubles it only after two updates within two round trips.
+   */
+  onSent(isInMessage = false): void {
     if (this.state === WAITING) this.waitsInVain = 0;
     this.state = NOTHING;
     this.unacknowledged = 0;
     this.unacknowledgedBytes = 0;
+    this.isRequested = isInMessage;
+    this.isOld = false;
   }
 
   /**
@@ -66,14 +90,14 @@ export class AckDelay {
    * @param hasUnsent whether bytes wait, for which the datagrams may have made room
    */
   next(hasUnsent = false): 'nothing' | 'wait' | 'again' | 'send' {
-    if (this.state === NOTHING || this.state === WAITING) return 'nothing';
+    if (this.state === NOTHING) return 'nothing';
+    if (this.state === WAITING) return hasUnsent ? 'send' : 'nothing';
     if (this.state === STREAMING && !hasUnsent) {
       this.state = STREAMED;
       return 'again';
     }
-    if (this.state !== DELIVERED || !this.isWorthWaiting()) return 'send';
+    if (this.state !== DELIVERED || hasUnsent || !this.isWorthWaiting()) return 'send';
     this.state = WAITING;
-    this.isOld = false;
     return 'wait';
   }
 

@@ -213,7 +213,7 @@ export class QuicConnection implements Connection {
     if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
     if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
-    const next = this.ackDelay.next(this.unsentBytes > 0);
+    const next = this.ackDelay.next(this.writer.needsRoom);
     if (next === 'send') this.transmit();
     else if (next === 'again') this.endpoint.schedule(this);
     else if (next === 'wait') this.endpoint.lateAcks.add(this);
@@ -316,7 +316,7 @@ export class QuicConnection implements Connection {
   private transmit(): void {
     const { native } = this;
     if (native === undefined) return;
-    this.ackDelay.onSent();
+    this.ackDelay.onSent(this.buffers.keptBytes > 0);
     const outcome = this.send(native);
     if (this.initiator && this.state === 'connecting' && this.handshake.offerEarlyData(native)) this.send(native);
     if (this.native === undefined) return;

@@ -108,6 +108,11 @@ export class QuicStream implements Stream {
     return true;
   }
 
+  longMessageEnded(): void {
+    const { buffers, ackDelay } = this.connection;
+    if (this.trafficClass !== 'bulk' && buffers.keptBytes === 0) ackDelay.onWholeMessage();
+  }
+
   pause(): void {
     if (this.paused || this.remoteDone) return;
     this.paused = true;

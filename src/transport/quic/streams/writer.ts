@@ -20,10 +20,17 @@ export class StreamWriter {
    */
   private capacityStream: QuicStream | undefined;
   private windowAskedMs = 0;
+  /** The last bytes took nearly all capacity. That does not count the headers of packets, so quiche may still hold some of them. */
+  private isTight = false;
 
   constructor(connection: QuicConnection, scheduler: SendScheduler) {
     this.connection = connection;
     this.scheduler = scheduler;
+  }
+
+  /** Whether bytes may wait for room in a window, here or in quiche. */
+  get needsRoom(): boolean {
+    return this.unsentBytes > 0 || this.isTight;
   }
 
   add(native: NativeConnection, stream: QuicStream): void {
@@ -101,6 +108,7 @@ export class StreamWriter {
     const { scheduler, connection } = this;
     scheduler.beginTurn();
     let capacity = this.capacity(native);
+    const { unsentBytes } = this;
     if (hasBacklog) capacity = Math.min(capacity, BACKLOG_CAPACITY_BYTES);
     for (;;) {
       const pick = scheduler.pick(capacity);
@@ -114,6 +122,7 @@ export class StreamWriter {
       if (!connection.usable) return false;
       if (accepted >= 0) capacity = capacity === Number.POSITIVE_INFINITY ? capacity : capacity - accepted;
     }
+    this.isTight = hasBacklog || capacity < (unsentBytes - this.unsentBytes) * HEADER_SHARE + HEADER_BYTES;
     if (this.unsentBytes > 0 && capacity > 0 && !hasBacklog && !scheduler.turnLimited) this.measureWindow(native);
     return scheduler.turnLimited;
   }
@@ -218,5 +227,8 @@ const URGENCY: Readonly<Record<TrafficClass, number>> = { control: 0, data: 3, b
 const NOTHING = Buffer.alloc(0);
 /** The capacity while quiche has a backlog. It is about the reserve for control, so data and bulk get hardly any. */
 const BACKLOG_CAPACITY_BYTES = 8_192;
+/** More than the headers of a packet take, in bytes and as a share of a full one. */
+const HEADER_BYTES = 128;
+const HEADER_SHARE = 1 / 16;
 /** `pathStats` builds an object of fifteen fields, which is too much for each turn. */
 const WINDOW_INTERVAL_MS = 5;

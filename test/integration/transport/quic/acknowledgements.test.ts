@@ -31,6 +31,31 @@ describe('acknowledgements', () => {
     expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, 1.5 * ROUNDS);
   });
 
+  it('of a long message travel in its answer, too', async () => {
+    const options = { transport: { datagramBytesMax: 1_350 } };
+    const server = await endpoint('worker', 'w1', options);
+    const client = await endpoint('client', 'c1', options);
+    const message = Buffer.alloc(5_000);
+    listen(server, (watched) => {
+      watched.react = (own) => {
+        if (own.size % message.length !== 0) return;
+        own.stream?.longMessageEnded?.();
+        setImmediate(() => setImmediate(() => write(own, 'done')));
+      };
+    });
+    const asked = openStream(await connect(client, server).open(), 'data');
+    let before = 0;
+    for (let i = 0; i <= ROUNDS; i += 1) {
+      write(asked, message);
+      await until('an answer', () => asked.size === 4 * (i + 1));
+      await pause(i === 0 ? 50 : 20);
+      if (i === 0) before = server.counters.datagramsSent;
+    }
+    // Without segmentation, each datagram arrives by itself and may be acknowledged before the message is whole.
+    const most = server.segmentation === 'on' ? 1.5 : 5;
+    expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, most * ROUNDS);
+  });
+
   it('are sent by themselves when no answer comes', async () => {
     const server = await endpoint('worker', 'w1');
     const client = await endpoint('client', 'c1');

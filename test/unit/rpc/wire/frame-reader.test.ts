@@ -246,3 +246,29 @@ describe('frames in a SendBuffer', () => {
     expect(Buffer.from(out.view(out.length))).to.deep.equal(before);
   });
 });
+
+describe('FrameReader and long messages', () => {
+  const frameOf = (size: number): Frame => ({ type: 1, flags: 0, callId: 1, body: Buffer.alloc(size) });
+
+  /** Whether the source is told of the end of a long message, for each piece. */
+  function toldAfter(sizes: readonly number[], cuts: readonly number[]): boolean[] {
+    let isTold = false;
+    const longMessageEnded = () => {
+      isTold = true;
+    };
+    const reader = new FrameReader({ ...EAGER, longMessageEnded }, { onFrame: () => true }, 100_000);
+    const bytes = bytesOf(sizes.map(frameOf));
+    return [0, ...cuts].map((from, at) => {
+      isTold = false;
+      reader.push(bytes.subarray(from, cuts[at]), false);
+      return isTold;
+    });
+  }
+
+  it('tells its source when a long frame is complete and no other one has begun', () => {
+    expect(toldAfter([10_000], [])).to.deep.equal([true]);
+    expect(toldAfter([10_000, 10], [5_000])).to.deep.equal([false, true]);
+    expect(toldAfter([10_000, 100], [10_050])).to.deep.equal([false, false]);
+    expect(toldAfter([1_000, 1_000, 1_000, 1_000, 1_000], [])).to.deep.equal([false]);
+  });
+});

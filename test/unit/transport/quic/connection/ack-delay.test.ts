@@ -93,6 +93,52 @@ describe('AckDelay', () => {
     expect(ackDelay.next()).to.equal('nothing');
   });
 
+  it('sends if bytes wait, also while an acknowledgement does', () => {
+    ackDelay.onDatagram(SHORT, true);
+    expect(ackDelay.next(true)).to.equal('send');
+    ackDelay.onSent();
+    ackDelay.onDatagram(SHORT, true);
+    ackDelay.next();
+    ackDelay.onDatagram(SHORT, true);
+    expect(ackDelay.next(true)).to.equal('send');
+  });
+
+  describe('after a long message that has arrived whole', () => {
+    function receiveMessage(datagrams = 40) {
+      for (let i = 0; i < datagrams; i += 1) ackDelay.onDatagram(LONG, true);
+      ackDelay.onWholeMessage();
+      return ackDelay.next();
+    }
+
+    it('waits for the answer, also with a short message behind it', () => {
+      expect(receiveMessage()).to.equal('wait');
+      ackDelay.onDatagram(SHORT, true);
+      expect([ackDelay.next(), ackDelay.isWaiting]).to.deep.equal(['nothing', true]);
+    });
+
+    it('waits no longer because further ones arrive', () => {
+      receiveMessage();
+      ackDelay.isOverdue();
+      receiveMessage();
+      expect(ackDelay.isOverdue()).to.equal(true);
+    });
+
+    it('does not wait with more than 256 KiB', () => {
+      expect([100, 100, 100].map(receiveMessage)).to.deep.equal(['wait', 'wait', 'send']);
+    });
+
+    it('does not wait if an earlier datagram has delivered nothing, as after a loss', () => {
+      ackDelay.onDatagram(LONG, true);
+      ackDelay.onNothingDelivered();
+      expect(receiveMessage()).to.equal('send');
+    });
+
+    it('does not wait if its first part was acknowledged, so that the window of the stream grows', () => {
+      ackDelay.onSent(true);
+      expect(receiveMessage()).to.equal('send');
+    });
+  });
+
   /** Receives a datagram `count` times. Returns for each whether its acknowledgement waited. */
   function receive(count: number, hasAnswer: boolean): boolean[] {
     return Array.from({ length: count }, () => {
