@@ -108,7 +108,7 @@ options
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --calls N      number of calls of the suite memory (default 10000000)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default 65507, as on loopback)
-  --long-packets off|bulk|all   transport.longPackets (default bulk); off is what public addresses get
+  --long-packets off|bulk|directors|all   transport.longPackets (default directors); off is what public addresses get
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a processor profile of each process, and print where the time went
@@ -163,7 +163,7 @@ function integerFlag(name: string, text: string | undefined, defaultValue: numbe
   return value;
 }
 
-function longPacketsFlag(text = 'bulk'): LongPackets {
+function longPacketsFlag(text = 'directors'): LongPackets {
   const value = LONG_PACKETS.find((allowed) => allowed === text);
   if (value !== undefined) return value;
   throw new UsageError(`--long-packets ${JSON.stringify(text)} is not one of ${LONG_PACKETS.join(', ')}`);

@@ -52,6 +52,7 @@ export const PRESETS: Readonly<Record<PresetName, Options>> = {
   wan: {
     transport: {
       congestionControl: 'bbr',
+      longPackets: 'bulk',
       idleTimeoutMs: '2m',
       keepAliveMs: '20s',
       handshakeTimeoutMs: '15s',

@@ -14,7 +14,7 @@ interface BenchTransport {
   readonly socketBufferBytes?: number | undefined;
 }
 
-export const LONG_PACKETS = ['off', 'bulk', 'all'] as const;
+export const LONG_PACKETS = ['off', 'bulk', 'directors', 'all'] as const;
 export type LongPackets = (typeof LONG_PACKETS)[number];
 
 const VARIABLE = 'FLOTILLA_BENCH_TRANSPORT';

@@ -111,13 +111,13 @@ export const transportSchema = v.strictObject({
     true,
   ),
   longPackets: v.optional(
-    choice(['off', 'bulk', 'all'], {
-      what: 'Which connections send QUIC packets of up to 16 KB, each in several datagrams. It needs `segmentation` and this option on both sides, and applies only to private addresses. A path that loses datagrams gets ordinary packets.',
+    choice(['off', 'bulk', 'directors', 'all'], {
+      what: 'Which connections send QUIC packets of up to 16 KB, each in several datagrams: `bulk` those for transfers, `directors` also those between directors. It needs `segmentation` and this option on both sides, and applies only to private addresses. A path that loses datagrams gets ordinary packets.',
       larger:
         'less processor time for each byte, but a connection takes more than its share of a narrow link, and with `all` a lost datagram also delays more calls',
       smaller: 'with `off`, every datagram is standard QUIC, and transfers reach about a third of the speed',
     }),
-    'bulk',
+    'directors',
   ),
   collectAfterBytes: v.optional(
     size(

@@ -76,7 +76,7 @@ export class ChaosCluster {
           ? { ...DIRECTOR, peers, dataDir: join(dir, 'data', id), etcd: etcd.get(id) }
           : { join: Object.values(peers) };
       const executedFile = join(dir, 'executed', id);
-      const plan: NodePlan = { role, id, bulkProxyPort, executedFile, hasLyingDisk, options: { ...common, ...own } };
+      const plan: NodePlan = { role, id, bulkProxyPort, executedFile, hasLyingDisk, options: { ...common, ...own, transport: TRANSPORT } };
       nodes.push(new ChaosNode(plan, join(dir, 'logs', `${id}.log`), onWrong));
     }
     const addresses = { own: Object.values(peers), etcd: [...etcd.values()] };
@@ -125,3 +125,6 @@ function idsOf(prefix: string, count: number): string[] {
 const DIRECTOR: Options = {
   raft: { persistence: { segmentBytes: 2 ** 20 }, snapshot: { logEntries: 2_000, keepEntries: 500 } },
 };
+
+/** The datagrams of a network, with which directors and transfers use long packets. */
+const TRANSPORT = { datagramBytesMax: 1_350 };

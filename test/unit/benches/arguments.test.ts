@@ -15,7 +15,7 @@ describe('the command line of the benches', () => {
       plotFile: undefined,
       profileDir: undefined,
       datagramBytes: undefined,
-      longPackets: 'bulk',
+      longPackets: 'directors',
       socketBufferBytes: undefined,
       cases: [],
       systems: [],

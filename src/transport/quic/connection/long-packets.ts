@@ -17,6 +17,8 @@ export class LongPackets {
   /** The losses that were paid; `undefined` until the first long packet after a pause. */
   private lostBefore: number | undefined;
   private countedMs = 0;
+  /** Long packets since the losses were last paid. */
+  private uncounted = 0;
 
   /**
    * @param lostPackets how many packets the connection has lost so far; it takes 10 us
@@ -31,6 +33,7 @@ export class LongPackets {
   /** A timer of quiche has fired. The next packets may be probes for lost ones, which have to get through. */
   onTimeout(): void {
     this.isProbing = true;
+    if (this.uncounted > 0) this.uncounted += COUNT_PACKETS;
   }
 
   /** Call it once for each burst. @param heardMs when the last datagram of the peer arrived */
@@ -38,18 +41,22 @@ export class LongPackets {
     const { isProbing } = this;
     this.isProbing = false;
     if (isProbing || nowMs < this.pausedUntilMs || heardMs <= this.startedMs) return false;
-    return this.lostBefore === undefined || nowMs - this.countedMs < COUNT_MS || this.payLosses(nowMs, this.lostBefore);
+    if (this.lostBefore === undefined || this.uncounted === 0) return true;
+    const isDue = nowMs - this.countedMs >= (this.uncounted >= COUNT_PACKETS ? COUNT_MS : COUNT_FEW_MS);
+    return !isDue || this.payLosses(nowMs, this.lostBefore);
   }
 
   /** A long packet has left. */
   onSent(): void {
     this.lostBefore ??= this.lostPackets();
+    this.uncounted += 1;
     this.tokens += LOST_SHARE_MAX;
   }
 
   /** Returns whether long packets may go on. */
   private payLosses(nowMs: number, lostBefore: number): boolean {
     this.countedMs = nowMs;
+    this.uncounted = 0;
     this.lostBefore = this.lostPackets();
     this.tokens = Math.min(TOKENS_MAX, this.tokens - (this.lostBefore - lostBefore));
     if (this.tokens === TOKENS_MAX) this.pauseMs = PAUSE_MS_MIN;
@@ -62,7 +69,10 @@ export class LongPackets {
   }
 }
 
+/** Losses are counted at this interval if so many long packets have left or a timer has fired, and at the longer one otherwise. */
 const COUNT_MS = 5;
+const COUNT_PACKETS = 32;
+const COUNT_FEW_MS = 100;
 const LOST_SHARE_MAX = 0.07;
 const TOKENS_FIRST = 8;
 const TOKENS_MAX = 128;

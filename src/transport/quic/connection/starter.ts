@@ -1,4 +1,4 @@
-import { isPrivateAddress, type SocketAddress, serverNameOf } from '../../../base/index.js';
+import { isPrivateAddress, type NodeRole, type SocketAddress, serverNameOf } from '../../../base/index.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointParts } from '../endpoint-parts.js';
 import { datagramBytesFor } from '../quic-configs.js';
@@ -22,8 +22,9 @@ export class ConnectionStarter {
     this.local = withoutZone(parts.socket.address);
   }
 
-  /** Makes an id for a connection with `host`. */
-  readonly newId = (host: string): Buffer => newConnectionId(this.parts.random, this.hasLongPackets(host));
+  /** Makes an id for a connection with `host`. The role of a peer that connects is not known yet, so that peer decides. */
+  readonly newId = (host: string, role: NodeRole = 'director'): Buffer =>
+    newConnectionId(this.parts.random, this.hasLongPackets(host, role));
 
   /** Starts a connection that a client has begun with the id `clientId` for itself. Returns the id of this side. */
   accept(connection: QuicConnection, { originalId, assignedId }: Admission, clientId: Buffer): Buffer {
@@ -42,7 +43,7 @@ export class ConnectionStarter {
   connect(connection: QuicConnection, target: ConnectTarget, host: string): Buffer {
     const remote = { host, port: target.address.port };
     const nativeRemote = withoutZone(remote);
-    const ownId = this.newId(host);
+    const ownId = this.newId(host, target.role);
     const config = this.prepare(connection, host, takesFragments(ownId));
     const name = serverNameOf(target.role);
     connection.start(
@@ -57,9 +58,12 @@ export class ConnectionStarter {
    * quiche counts its congestion window in packets, so a connection with long ones takes more than its share of a narrow link. That is
    * for networks that their owner controls (RFC 8085, section 3.6), not for the internet.
    */
-  private hasLongPackets(host: string): boolean {
-    const { options, socket } = this.parts;
-    return options.longPackets === 'all' && socket.segmentation === 'on' && isPrivateAddress(host);
+  private hasLongPackets(host: string, role: NodeRole): boolean {
+    const { options, socket, tls } = this.parts;
+    if (socket.segmentation !== 'on' || !isPrivateAddress(host)) return false;
+    if (options.longPackets !== 'directors') return options.longPackets === 'all';
+    const isNarrow = datagramBytesFor(host, options.datagramBytesMax) < PACKET_BYTES_MAX;
+    return isNarrow && role === 'director' && tls.identity.role === 'director';
   }
 
   /** Returns the configuration for the connection. */

@@ -1,11 +1,11 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import { Prng } from '../../../../src/base/index.js';
+import { type NodeRole, Prng } from '../../../../src/base/index.js';
 import type { TransportOptions } from '../../../../src/node/standalone.js';
 import type { Connection } from '../../../../src/transport/index.js';
 import { FRAGMENT, HEADER_BYTES, INDEX_AT } from '../../../../src/transport/quic/socket/fragments.js';
 import { RawProxy } from './raw-peer.js';
-import { closeEndpoints, endpoint, listen, openStream, until, Watched, write } from './support.js';
+import { closeEndpoints, connect, endpoint, listen, openStream, until, Watched, write } from './support.js';
 
 const LONG = { datagramBytesMax: 1_350, longPackets: 'all' } as const;
 type Path = (datagram: Buffer) => readonly Buffer[];
@@ -58,6 +58,24 @@ describe('Long packets', () => {
       }
     });
   }
+
+  it('are by default for two directors whose path has short datagrams, and for no other pair', async () => {
+    const hasLong = async (from: NodeRole, to: NodeRole, datagramBytesMax: 1_350 | 'auto') => {
+      const client = await endpoint(from, 'a', { transport: { datagramBytesMax } });
+      const server = await endpoint(to, 'b', { transport: { datagramBytesMax } });
+      listen(server, (stream) => {
+        stream.react = (own, chunk) => write(own, chunk);
+      });
+      const stream = openStream(await connect(client, server).open(), 'data');
+      write(stream, data.subarray(0, 200_000));
+      await until('everything to come back', () => stream.size === 200_000);
+      return client.counters.fragmentsSent + server.counters.fragmentsSent > 0;
+    };
+    expect(await hasLong('director', 'director', 1_350)).to.equal(true);
+    expect(await hasLong('director', 'director', 'auto')).to.equal(false);
+    expect(await hasLong('client', 'director', 1_350)).to.equal(false);
+    expect(await hasLong('director', 'worker', 1_350)).to.equal(false);
+  });
 
   it('give way to ordinary ones behind a firewall that lets only QUIC through', async () => {
     const { fragments, server } = await exchange(

@@ -38,6 +38,16 @@ describe('LongPackets', () => {
     expect(pausesOf(10_000, (nowMs) => (isBad(nowMs) ? 0.5 : 0))).to.deep.equal([250, 500, 1_000, 250]);
   });
 
+  it('ask for the losses seldom while few are sent, and not at all while none are', () => {
+    let asked = 0;
+    const packets = new LongPackets(() => 0 * ++asked, -1);
+    for (let nowMs = 0; nowMs < 2_000; nowMs += 10) {
+      packets.areAllowed(nowMs, nowMs);
+      if (nowMs < 1_000) packets.onSent();
+    }
+    expect(asked).to.equal(11);
+  });
+
   it('wait until the peer has answered the end of the handshake', () => {
     const packets = new LongPackets(() => 0, 1_000);
     expect([packets.areAllowed(1_001, 999), packets.areAllowed(1_002, 1_002)]).to.deep.equal([false, true]);
