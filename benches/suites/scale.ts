@@ -9,6 +9,7 @@ import { type Suite, selected } from '../harness/suite.js';
 import { BenchCluster } from '../systems/flotilla/bench-cluster.js';
 import { DirectorCluster } from '../systems/flotilla/raft-cluster.js';
 import type {
+  BusyLoad,
   ClientsStart,
   GroupsLoad,
   GroupsStart,
@@ -25,6 +26,10 @@ const CASES: Readonly<Record<string, Measure>> = {
   'groups-10': (options) => groups(10, options),
   'groups-100': (options) => groups(100, options),
   'groups-1000': (options) => groups(1_000, options),
+  'busy-groups-1': (options) => busyGroups(1, options),
+  'busy-groups-10': (options) => busyGroups(10, options),
+  'busy-groups-100': (options) => busyGroups(100, options),
+  'busy-groups-1000': (options) => busyGroups(1_000, options),
   'disk-groups-1': (options) => groupsOnDisk(1, options),
   'disk-groups-100': (options) => groupsOnDisk(100, options),
   'journal-groups-1': (options) => groupsOnDisk(1, options, true),
@@ -63,11 +68,15 @@ export const scaleSuite: Suite = {
       ...{ case: 'groups-100', metric: 'idleCpuPercent', system: 'flotilla' },
       ...{ against: { case: 'groups-1' }, atMost: 2 },
     },
+    ...[10, 100, 1_000].map((count) => ({
+      ...{ case: `busy-groups-${count}`, metric: 'rps', system: 'flotilla' },
+      ...{ against: { case: 'busy-groups-1' }, atLeast: 1 },
+    })),
     { case: 'log-1000000', metric: 'startCpuMs', system: 'flotilla', atMost: 5_000 },
     { case: 'clients-1000', metric: 'rps', system: 'flotilla', against: { case: 'clients-100' }, atLeast: 0.7 },
   ],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; workers: each a process, ` +
+    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; busy-groups: each has 64 writers at its leader; workers: each a process, ` +
     'one client with 256 calls; payload: 64 calls, or as many as make 64 MB; clients: connections of two processes to ten workers; ' +
     'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, 1,000 for each client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
   run: runScale,
@@ -108,6 +117,19 @@ async function groupsIn(start: GroupsStart, options: BenchOptions): Promise<Figu
         { metric: 'idleBytes', value: idle.bytesPerSecond, unit: 'B/s' },
         ...figuresOf(load, load.cpuUs, 'writes/s').filter(({ metric }) => GROUP_METRICS.includes(metric)),
         { metric: 'messagesPerWrite', value: load.messagesPerWrite, unit: '' },
+      ];
+    });
+  });
+}
+
+async function busyGroups(count: number, options: BenchOptions): Promise<Figure[][]> {
+  return await inProcess(async (child) => {
+    await child.request('startGroups', { count });
+    return await inRounds(options, async () => {
+      const load = await child.request<BusyLoad>('writeAtLeaders', loadOf(options, GROUP_WRITERS * count));
+      return [
+        ...figuresOf(load, load.cpuUs, 'writes/s').filter(({ metric }) => GROUP_METRICS.includes(metric)),
+        { metric: 'leaderChanges', value: load.leaderChanges, unit: '' },
       ];
     });
   });
@@ -245,4 +267,6 @@ function loadOf({ seconds, warmupSeconds }: BenchOptions, concurrency: number): 
   return { concurrency, warmupMs: warmupSeconds * 1_000, measureMs: seconds * 1_000 };
 }
 
+/** Writes in progress for each busy group. */
+const GROUP_WRITERS = 64;
 const GROUP_METRICS = ['rps', 'p99Ms', 'serverCpuUsPerCall'];

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
 import { Cluster, ClusterClient, Director, type DirectorOptions, RpcError } from '../../../src/index.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
-import { closedLoop, type LoadOptions, type LoadResult } from '../../harness/load.js';
+import { closedLoop, type LoadOptions, type LoadResult, MeasureWindow } from '../../harness/load.js';
 import type { TlsMaterial } from '../types.js';
 import { countingMachine } from './counting-machine.js';
 import { Echo } from './echo-service.js';
@@ -29,6 +29,10 @@ export interface GroupsStart {
 export interface GroupsLoad extends LoadResult {
   /** Raft messages between the directors, also during the warm-up. */
   readonly messagesPerWrite: number;
+}
+
+export interface BusyLoad extends LoadResult {
+  readonly leaderChanges: number;
 }
 
 export interface ClientsStart {
@@ -73,6 +77,29 @@ serveRequests({
       return propose(1 + (writes % groups));
     }, job);
     return { ...load, messagesPerWrite: (sumOf('messagesSent') - messagesBefore) / writes };
+  },
+  /** The same number of writers for each group, at the director that leads it. */
+  writeAtLeaders: async (job: LoadOptions): Promise<BusyLoad> => {
+    const termsBefore = sumOfTerms();
+    const writers = job.concurrency / groups;
+    const window = new MeasureWindow();
+    const write = async (id: number) => {
+      let group = leaderOf(id);
+      while (!window.stopped) {
+        const startMs = performance.now();
+        try {
+          await group.propose(COMMAND);
+          window.record(performance.now() - startMs);
+        } catch (error) {
+          if (!/^(PROPOSAL|NO_LEADER)/.test(RpcError.from(error).reason)) throw error;
+          await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+          group = leaderOf(id);
+        }
+      }
+    };
+    const all = Array.from({ length: job.concurrency }, (_, i) => write(1 + Math.floor(i / writers)));
+    const load = await window.measure(Promise.all(all), job);
+    return { ...load, leaderChanges: sumOfTerms() - termsBefore };
   },
   connectClients: async ({ count, director, tls }: ClientsStart) => {
     for (let i = 0; i < count; i += 1)
@@ -209,6 +236,16 @@ async function propose(id: number): Promise<unknown> {
   }
 }
 
+/** A group at the director that leads it, or at the first one while none does. */
+function leaderOf(id: number): ReturnType<Director['group']> {
+  const leader = directors.find((director) => director.group(id).leadership.isLeading) ?? directors[0];
+  return (leader as Director).group(id);
+}
+
+function sumOfTerms(): number {
+  return Array.from({ length: groups }, (_, i) => leaderOf(i + 1).leadership.term as number).reduce((a, b) => a + b);
+}
+
 /** The sum of a counter over all directors. */
 function sumOf(counter: string): number {
   return directors.reduce((sum, director) => sum + (director.status().counters[counter] ?? 0), 0);
@@ -219,4 +256,5 @@ const CLIENT_WATCHES = 1_000;
 const COMPACTED_KEYS = 100_000;
 /** Longer than `raft.quietAfterMs`. */
 const SETTLE_MS = 2_000;
+const RETRY_MS = 100;
 const COMMAND = Buffer.alloc(64, 0x61);

@@ -3,30 +3,50 @@ import type { Apply, Effects } from './effects.js';
 import { logIndex, minIndex } from './ids.js';
 import { wake } from './leadership/wake.js';
 import { decodeConfig } from './membership/config-codec.js';
+import type { MessageNow } from './message.js';
 import type { RaftNode } from './node.js';
-import { Outbox } from './outbox.js';
-import { sendAppends } from './replication/send-appends.js';
+import type { Outbox } from './outbox.js';
+import { mayNeedAppend, sendAppends } from './replication/send-appends.js';
 
 /** Returns all effects since the last call, and starts with an empty outbox. */
 export function collectEffects(node: RaftNode): Effects {
   const { log, outbox, persistence, leadership } = node;
   if (leadership !== undefined) {
-    const before = outbox.sendNow.length;
+    const before = outbox.sendNow?.length;
     sendAppends(node, leadership);
-    if (outbox.sendNow.length > before) wake(node);
+    if (outbox.sendNow?.length !== before) wake(node);
   }
   const entries = log.slice(persistence.next, log.lastIndex, Number.POSITIVE_INFINITY);
   const persist = persistence.issue(entries, node.hardState, node.nowMs);
   const apply = nextApply(node, outbox);
-  node.outbox = new Outbox();
-  return {
+  const effects = {
     persist,
-    sendNow: outbox.sendNow,
-    sendAfterPersist: { sequence: persistence.lastSequence, messages: outbox.sendAfterPersist },
+    sendNow: outbox.sendNow ?? NONE,
+    sendAfterPersist: { sequence: persistence.lastSequence, messages: outbox.sendAfterPersist ?? NONE },
     apply,
-    readStates: outbox.readStates,
-    events: outbox.events,
+    readStates: outbox.readStates ?? NONE,
+    events: outbox.events ?? NONE,
   };
+  outbox.clear();
+  return effects;
+}
+
+/** Returns the messages that need not wait for the disk, unless there is an event, which comes before them. */
+export function collectMessages({ outbox }: RaftNode): readonly MessageNow[] {
+  const { sendNow } = outbox;
+  if (sendNow === undefined || outbox.events !== undefined) return NONE;
+  outbox.sendNow = undefined;
+  return sendNow;
+}
+
+/** Returns false only if {@link collectEffects} has nothing to return. */
+export function mayHaveEffects(node: RaftNode): boolean {
+  const { log, outbox, persistence, leadership } = node;
+  if (!outbox.isEmpty || minIndex(log.commit, log.durable) > log.applied) return true;
+  if (persistence.next <= log.lastIndex || persistence.isDue(node.hardState)) return true;
+  if (leadership === undefined) return false;
+  for (const progress of leadership.peers.values()) if (mayNeedAppend(node, progress)) return true;
+  return false;
 }
 
 /**
@@ -53,4 +73,5 @@ function reportCommittedConfig(outbox: Outbox, { index, data }: LogEntry): void 
   if (config !== undefined) outbox.event({ type: 'configCommitted', index, config });
 }
 
+const NONE: readonly never[] = [];
 const NOTHING: Apply = { snapshot: undefined, entries: [] };

@@ -38,7 +38,7 @@ export class RaftNode {
   readonly log: RaftLog;
   readonly configs: ConfigHistory;
   readonly persistence: Persistence;
-  outbox = new Outbox();
+  readonly outbox = new Outbox();
   /** The time of the last input. It never decreases. */
   nowMs: number;
   term: Term;

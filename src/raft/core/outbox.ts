@@ -2,34 +2,55 @@ import type { LogIndex, SnapshotMeta } from '../log-entry.js';
 import type { RaftEvent, ReadRefusal, ReadState } from './effects.js';
 import type { MessageAfterPersist, MessageNow, ReadId } from './message.js';
 
-/** The effects since the last `drain()`. */
+/**
+ * The effects since the last `drain()`. A list is made with its first item. With many groups an empty one would live until the
+ * next turn of its group, and so reach the old generation of the heap.
+ */
 export class Outbox {
-  sendNow: MessageNow[] = [];
-  sendAfterPersist: MessageAfterPersist[] = [];
-  readStates: ReadState[] = [];
-  events: RaftEvent[] = [];
+  sendNow: MessageNow[] | undefined;
+  sendAfterPersist: MessageAfterPersist[] | undefined;
+  readStates: ReadState[] | undefined;
+  events: RaftEvent[] | undefined;
   /** A snapshot of the leader that has become durable. The state machine has to be restored from it. */
   restore: SnapshotMeta | undefined;
 
+  get isEmpty(): boolean {
+    return (this.sendNow ?? this.sendAfterPersist ?? this.readStates ?? this.events ?? this.restore) === undefined;
+  }
+
   /** Sends a message without waiting for the disk. */
   now(message: MessageNow): void {
-    this.sendNow.push(message);
+    this.sendNow = added(this.sendNow, message);
   }
 
   /** Sends a message when everything that has changed so far is durable. */
   afterPersist(message: MessageAfterPersist): void {
-    this.sendAfterPersist.push(message);
+    this.sendAfterPersist = added(this.sendAfterPersist, message);
   }
 
   event(event: RaftEvent): void {
-    this.events.push(event);
+    this.events = added(this.events, event);
   }
 
   readReady(id: ReadId, index: LogIndex): void {
-    this.readStates.push({ id, index });
+    this.readStates = added(this.readStates, { id, index });
   }
 
   readRefused(id: ReadId, refused: ReadRefusal): void {
-    this.readStates.push({ id, index: undefined, refused });
+    this.readStates = added(this.readStates, { id, index: undefined, refused });
   }
+
+  clear(): void {
+    this.sendNow = undefined;
+    this.sendAfterPersist = undefined;
+    this.readStates = undefined;
+    this.events = undefined;
+    this.restore = undefined;
+  }
+}
+
+function added<T>(list: T[] | undefined, item: T): T[] {
+  if (list === undefined) return [item];
+  list.push(item);
+  return list;
 }

@@ -2,7 +2,7 @@ import { assert, type Prng } from '../../base/index.js';
 import type { DiskRoom } from '../disk-room.js';
 import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
 import { dispatch } from './dispatch.js';
-import { collectEffects } from './drain.js';
+import { collectEffects, collectMessages, mayHaveEffects } from './drain.js';
 import type { Effects, Restored } from './effects.js';
 import { maxIndex, minIndex } from './ids.js';
 import { groupRoom, leaveFullDisk, updateQuorumRoom } from './leadership/disk-room.js';
@@ -16,7 +16,7 @@ import { restoreLog } from './log/restore.js';
 import type { ConfigRefusal, MemberChange } from './membership/conf-change.js';
 import { encodeConfig } from './membership/config-codec.js';
 import { proposeChange } from './membership/membership.js';
-import type { RaftMessage, ReadId, ReadMode } from './message.js';
+import type { MessageNow, RaftMessage, ReadId, ReadMode } from './message.js';
 import { traitsOf } from './message-traits.js';
 import { RaftNode } from './node.js';
 import type { RaftOptions } from './options.js';
@@ -269,7 +269,17 @@ export class RaftCore {
     return collectEffects(this.node);
   }
 
+  /** Returns only the messages that may leave at once. That saves a `drain` after a heartbeat, unless {@link mayHaveEffects}. */
+  drainMessages(): readonly MessageNow[] {
+    return collectMessages(this.node);
+  }
+
   // D. Queries
+
+  /** Returns false only if `drain` has nothing to return. */
+  mayHaveEffects(): boolean {
+    return mayHaveEffects(this.node);
+  }
 
   /** The time at which `tick` is to be called next. It may change with every call; `Infinity` when nothing is due. */
   nextDeadlineMs(): number {

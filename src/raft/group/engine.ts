@@ -5,9 +5,7 @@ import {
   type Logger,
   type NodeId,
   Prng,
-  READ_MS,
   RpcError,
-  STALL_MS,
   unreachable,
 } from '../../base/index.js';
 import type { Effects, RaftEvent, Restored } from '../core/effects.js';
@@ -34,6 +32,7 @@ import { BatchProposer } from './proposals/batch-proposer.js';
 import { ReadBarriers } from './read-barriers.js';
 import { RepeatedAccepts } from './repeated-accepts.js';
 import { Snapshotter } from './snapshots/snapshotter.js';
+import { Lateness } from './turns/lateness.js';
 import { ViolationLog } from './violation-log.js';
 
 /** What an engine needs in addition to the parts of its group. */
@@ -78,8 +77,7 @@ export class GroupEngine implements GroupHost {
   private isAwake = false;
   /** When the last turn began. */
   private turnMs = 0;
-  /** When a deadline last passed unread messages by, and how long ago the deadline was. */
-  private late = { atMs: Number.NEGATIVE_INFINITY, byMs: 0 };
+  private readonly lateness = new Lateness();
   /** The newest term that this member knows. */
   private term: Term;
 
@@ -129,7 +127,7 @@ export class GroupEngine implements GroupHost {
   wake(): void {
     if (this.isAwake || this.ended !== undefined) return;
     this.isAwake = true;
-    this.parts.network.defer(this.turn);
+    this.parts.network.defer(this.turn, this.parts.id === 0);
   }
 
   receive(fromNode: NodeId, from: MemberId, message: RaftMessage): void {
@@ -143,8 +141,18 @@ export class GroupEngine implements GroupHost {
       this.leadershipLog.onRequest(fromNode, message);
     // The leader's node may have begun another epoch since.
     const isOutdated = message.type === 'quietRequest' && this.liveness?.isHeard(fromNode, message.epoch) !== true;
-    this.core.step(from, isOutdated ? heartbeatOf(message) : message, this.clock.nowMs());
-    this.wake();
+    const nowMs = this.clock.nowMs();
+    this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
+    if (isOfRound(message)) this.answerRound(nowMs);
+    else this.wake();
+  }
+
+  /** Most heartbeats and replies to them change nothing, so they need no turn and do not wait for those of other groups. */
+  private answerRound(nowMs: number): void {
+    this.turnMs = nowMs;
+    for (const message of this.core.drainMessages()) this.send(message);
+    if (this.core.mayHaveEffects()) this.wake();
+    else this.timer.fireBy(this.dueMs(), nowMs);
   }
 
   unreachable(node: NodeId): void {
@@ -234,23 +242,11 @@ export class GroupEngine implements GroupHost {
     if (nowMs >= this.writes.dueMs) this.writes.flush();
     const accept = this.repeatedAccepts.takeDue(nowMs);
     if (accept !== undefined) this.transmit(accept);
-    this.noticeLateness(nowMs);
-    if (nowMs >= this.dueMs()) this.tick(nowMs);
+    const coreMs = this.core.nextDeadlineMs();
+    if (this.lateness.notices(nowMs, coreMs, this.tracker.isLeader)) this.core.resumed(nowMs);
+    if (nowMs >= this.dueMs(coreMs)) this.tick(nowMs);
     this.proposer.fill(nowMs);
     this.reads.ask(nowMs);
-  }
-
-  /**
-   * When this process has stood still, the heartbeats and answers that came meanwhile are not read yet. So a moment passes
-   * before this member gives up its leader or its own leadership. A leader notices it by its late heartbeats. A follower
-   * has no such sign, and always waits for that moment before an election.
-   */
-  private noticeLateness(nowMs: number): void {
-    const byMs = nowMs - this.core.nextDeadlineMs();
-    const isLate = this.tracker.isLeader ? byMs > STALL_MS : byMs >= 0;
-    if (!isLate || nowMs <= this.late.atMs + STALL_MS) return;
-    this.late = { atMs: nowMs, byMs };
-    this.core.resumed(nowMs);
   }
 
   private tick(nowMs: number): void {
@@ -357,11 +353,8 @@ export class GroupEngine implements GroupHost {
     this.parts.onEvent?.(event);
   }
 
-  /** For how long this process has stood still, if it went on just now; 0 otherwise. */
   private stalledMs(): number {
-    const { atMs, byMs } = this.late;
-    const isRecent = this.clock.nowMs() - atMs < this.options.raft.electionTimeoutMs;
-    return isRecent && byMs > STALL_MS ? byMs : 0;
+    return this.lateness.stalledMs(this.clock.nowMs(), this.options.raft.electionTimeoutMs);
   }
 
   private noteTerm(term: Term): void {
@@ -382,12 +375,16 @@ export class GroupEngine implements GroupHost {
     return leaderId === undefined ? undefined : this.members.nodeOf(leaderId);
   }
 
-  private dueMs(): number {
-    const { core, proposer, reads, membership, writes } = this;
-    const dueMs = Math.min(core.nextDeadlineMs(), proposer.dueMs, reads.dueMs, membership.dueMs);
+  private dueMs(coreMs = this.core.nextDeadlineMs()): number {
+    const { proposer, reads, membership, writes } = this;
+    const dueMs = Math.min(coreMs, proposer.dueMs, reads.dueMs, membership.dueMs);
     const heldMs = Math.min(this.repeatedAccepts.dueMs, this.commitNews.dueMs);
-    return Math.min(Math.max(dueMs, this.late.atMs + READ_MS), writes.dueMs, heldMs);
+    return Math.min(Math.max(dueMs, this.lateness.readUntilMs), writes.dueMs, heldMs);
   }
+}
+
+function isOfRound({ type }: RaftMessage): boolean {
+  return type === 'heartbeat' || type === 'heartbeatReply' || type === 'quietRequest' || type === 'quietReply';
 }
 
 /** Commands wait for others for so many time thresholds at most. */

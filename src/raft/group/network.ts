@@ -18,10 +18,12 @@ export interface RaftNetwork {
   explainHandover?(to: NodeId, note: HandoverNote): void;
   /**
    * Calls `turn` once the event loop has handled its present events, together with the turns of the other groups. The
-   * messages that they send leave together.
+   * messages that they send leave together. If the turns take long, the event loop runs in between.
+   *
+   * @param isUrgent for the metadata, whose turn does not wait for those of other groups
    */
-  defer(turn: () => void): void;
-  /** How many turns have run together lately, on average. Default 1. */
+  defer(turn: () => void, isUrgent?: boolean): void;
+  /** How many turns were due together lately, on average. Default 1. */
   readonly turnsTogether?: number;
   /** Without it, no group is ever quiet. */
   readonly liveness?: Liveness | undefined;

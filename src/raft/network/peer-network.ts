@@ -9,8 +9,8 @@ import {
 } from '../../base/index.js';
 import { type CallContext, type ChannelPool, type Implementation, implement } from '../../rpc/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
-import { deferringWith } from '../group/defer.js';
 import type { GroupInbox, HandoverNote, RaftNetwork } from '../group/network.js';
+import { GroupTurns } from '../group/turns/group-turns.js';
 import type { MemberId } from '../log-entry.js';
 import { priorityIn } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
@@ -84,10 +84,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
   private readonly parts: PeerNetworkParts;
   private readonly peers = new Map<NodeId, Peer>();
   private readonly groups = new Map<GroupId, GroupInbox>();
-  /** The groups that have something to do in this turn of the event loop. */
-  private turns: (() => void)[] = [];
-  turnsTogether = 1;
-  private readonly deferTurns: (run: () => void) => void;
+  private readonly turns: GroupTurns;
   /** Peers with messages that wait for `flush`. */
   private dirty: Peer[] = [];
   /** Heartbeats are waiting for those of other groups, until a timer fires. */
@@ -111,7 +108,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     this.logger = parts.logger;
     this.options = parts.options;
     this.pace = new LongPace(parts.clock);
-    this.deferTurns = deferringWith(parts.clock);
+    this.turns = new GroupTurns(parts.clock, () => this.flush());
     this.instance = Buffer.from(parts.random.bytes(INSTANCE_BYTES)).toString('hex');
     this.transfers = this.transferHost();
     this.receiver = new SnapshotReceiver(this.transfers);
@@ -166,6 +163,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     if (this.isClosed) return;
     const peer = this.peer(to);
     peer.send(group, from, message);
+    this.turns.wake();
     this.mark(peer);
   }
 
@@ -173,8 +171,12 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     if (!this.isClosed) this.peer(to).tell(encodeHandover(note));
   }
 
-  defer(turn: () => void): void {
-    if (this.turns.push(turn) === 1) this.deferTurns(this.runTurns);
+  defer(turn: () => void, isUrgent = false): void {
+    this.turns.add(turn, isUrgent);
+  }
+
+  get turnsTogether(): number {
+    return this.turns.together;
   }
 
   /** Sends the waiting messages, except heartbeats, which may wait `windowMs` for those of other groups. */
@@ -290,14 +292,6 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
 
   // Private
 
-  private readonly runTurns = (): void => {
-    const { turns } = this;
-    this.turns = [];
-    this.turnsTogether += (turns.length - this.turnsTogether) / TURNS_MEMORY;
-    for (const turn of turns) turn();
-    this.flush();
-  };
-
   private transferHost(): SnapshotSenderHost & SnapshotReceiverHost {
     const { clusterId, clock, random, logger, counters } = this;
     const { snapshot: transfer } = this.options;
@@ -383,8 +377,6 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
   }
 }
 const INSTANCE_BYTES = 8;
-/** `turnsTogether` follows about so many of the last times that groups had something to do. */
-const TURNS_MEMORY = 8;
 
 /**
  * Messages other than appends may exceed the limits by this much, so that elections work while appends reach the

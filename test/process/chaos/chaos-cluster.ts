@@ -76,7 +76,14 @@ export class ChaosCluster {
           ? { ...DIRECTOR, peers, dataDir: join(dir, 'data', id), etcd: etcd.get(id) }
           : { join: Object.values(peers) };
       const executedFile = join(dir, 'executed', id);
-      const plan: NodePlan = { role, id, bulkProxyPort, executedFile, hasLyingDisk, options: { ...common, ...own, transport: TRANSPORT } };
+      const plan: NodePlan = {
+        role,
+        id,
+        bulkProxyPort,
+        executedFile,
+        hasLyingDisk,
+        options: { ...common, ...own, transport: TRANSPORT },
+      };
       nodes.push(new ChaosNode(plan, join(dir, 'logs', `${id}.log`), onWrong));
     }
     const addresses = { own: Object.values(peers), etcd: [...etcd.values()] };

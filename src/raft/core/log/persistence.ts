@@ -40,14 +40,19 @@ export class Persistence {
     return this.underWay[0]?.issuedMs ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Whether a snapshot, a term or a vote has to be written. */
+  isDue({ term, vote }: HardState): boolean {
+    return this.snapshot !== undefined || term !== this.issuedState.term || vote !== this.issuedState.vote;
+  }
+
   /**
    * Returns the next write, or `undefined` when nothing has to be written. A new commit index alone causes no write: it
    * is stored with the next one.
    */
   issue(entries: readonly LogEntry[], hardState: HardState, nowMs: number): Persist | undefined {
     const { snapshot, issuedState } = this;
+    if (entries.length === 0 && !this.isDue(hardState)) return undefined;
     const isVoteNew = hardState.term !== issuedState.term || hardState.vote !== issuedState.vote;
-    if (entries.length === 0 && snapshot === undefined && !isVoteNew) return undefined;
     const written = isVoteNew || hardState.commit !== issuedState.commit ? hardState : undefined;
     this.sequence += 1;
     this.issuedState = hardState;

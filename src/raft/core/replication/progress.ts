@@ -142,6 +142,7 @@ export class Progress {
       this.match = index;
       this.next = maxIndex(this.next, logIndex(index + 1));
       this.isPaused = false;
+      this.isPingDue = false; // the answer to a heartbeat has only overtaken this one
     }
     return isNews;
   }

@@ -16,6 +16,11 @@ export function sendAppends(node: RaftNode, leadership: Leadership): void {
   }
 }
 
+/** Returns false only if {@link sendAppends} has nothing for the member. */
+export function mayNeedAppend(node: RaftNode, progress: Progress): boolean {
+  return progress.state !== 'replicate' || progress.next <= node.log.lastIndex || isEmptyDue(node, progress);
+}
+
 /** Sends one message, if one is due. Returns whether another one may follow at once. */
 function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progress: Progress): boolean {
   if (progress.state === 'snapshot' || (progress.state === 'probe' && progress.isPaused)) return false;

@@ -32,7 +32,7 @@ export class CoreHarness {
 
   /** Drains without finishing the write. */
   drain(): Effects {
-    const effects = this.core.drain();
+    const effects = checkedDrain(this.core);
     this.sequence = effects.persist?.sequence ?? this.sequence;
     return effects;
   }
@@ -89,4 +89,23 @@ export function ofType<T extends RaftMessage['type']>(
   type: T,
 ): Extract<RaftMessage, { type: T }>[] {
   return messages.filter((message): message is Extract<RaftMessage, { type: T }> => message.type === type);
+}
+
+/** Drains, and fails if there is something although the core has said that there is nothing. */
+export function checkedDrain(core: RaftCore): Effects {
+  const mayHaveEffects = core.mayHaveEffects();
+  const effects = core.drain();
+  const { persist, sendNow, sendAfterPersist, apply, readStates, events } = effects;
+  const items = [
+    persist,
+    apply.snapshot,
+    ...sendNow,
+    ...sendAfterPersist.messages,
+    ...apply.entries,
+    ...readStates,
+    ...events,
+  ];
+  if (!mayHaveEffects && items.some((item) => item !== undefined))
+    throw new Error('effects that `mayHaveEffects` has denied');
+  return effects;
 }

@@ -122,6 +122,17 @@ describe('raft progress', () => {
     expect([progress.state, progress.next, progress.inFlights.count]).to.deep.equal(['probe', 1, 0]);
   });
 
+  it('needs no ping when the answer to a heartbeat has only overtaken an acknowledgement', () => {
+    const progress = new Progress(logIndex(0), 0, testRaftOptions());
+    progress.becomeReplicate();
+    progress.sent([entry(1, 1), entry(2, 1)], 0, logIndex(0), 7, 0);
+    progress.answered(8, logIndex(2));
+    progress.accepted(logIndex(1));
+    expect(progress.isPingDue).to.equal(false);
+    progress.answered(9, logIndex(2));
+    expect(progress.isPingDue, 'the second entry may be lost').to.equal(true);
+  });
+
   it('a refusal of what is acknowledged already is out of date', () => {
     const progress = new Progress(logIndex(4), 0, testRaftOptions());
     progress.accepted(logIndex(4));

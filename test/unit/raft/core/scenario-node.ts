@@ -5,6 +5,7 @@ import type { RaftOptions } from '../../../../src/raft/core/options.js';
 import { RaftCore } from '../../../../src/raft/core/raft-core.js';
 import type { HardState, LogEntry, MemberId, SnapshotMeta } from '../../../../src/raft/index.js';
 import { testRaftOptions } from '../../../support/options.js';
+import { checkedDrain } from './core-harness.js';
 import { describeEvent, describePersist } from './scenario-format.js';
 
 /** One member of a scenario: the core, a disk whose writes can be held back, and a state machine that is a list. */
@@ -67,7 +68,7 @@ export class ScenarioNode {
   /** Carries out what the core asks for until it asks for nothing more. */
   pump(nowMs: number): void {
     for (;;) {
-      const effects = this.core.drain();
+      const effects = checkedDrain(this.core);
       this.carryOut(effects);
       if (effects.persist === undefined || this.isDiskManual) return;
       this.sync(nowMs, 1);

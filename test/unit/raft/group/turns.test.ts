@@ -1,4 +1,6 @@
 import { expect } from 'chai';
+import { GroupTurns } from '../../../../src/raft/group/turns/group-turns.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
 import { bytes, GroupCluster } from '../../../support/group-cluster.js';
 
 describe('raft/group: turns of the engine', () => {
@@ -22,6 +24,20 @@ describe('raft/group: turns of the engine', () => {
     await cluster.run(Promise.all(commands));
     expect(clock.nowMs()).to.be.above(1_000);
     expect(waitingMax).to.equal(1);
+  });
+
+  it('heartbeats that change nothing are answered without one, and keep the leader', async () => {
+    const cluster = await GroupCluster.start({ size: 3 });
+    const leader = await cluster.leader();
+    await cluster.clock.advance(1_000);
+    const before = cluster.nodes.map(({ group }) => ({ ...group.counters }));
+    await cluster.clock.advance(10_000);
+    for (const [at, { group }] of cluster.nodes.entries()) {
+      const turns = group.counters.turns - (before[at]?.turns ?? 0);
+      const messages = group.counters.messagesIn - (before[at]?.messagesIn ?? 0);
+      expect(turns).to.be.within(1, 0.55 * messages);
+    }
+    expect(await cluster.leader()).to.equal(leader);
   });
 
   it('a lost connection costs one only where a leader has to send something again', async () => {
@@ -50,5 +66,41 @@ describe('raft/group: turns of the engine', () => {
     for (const { machine } of cluster.nodes) expect(machine.items).to.have.length(100);
     await cluster.clock.advance(50);
     expect(count('appendAccept')).to.equal(answered + 2);
+  });
+});
+
+describe('raft/group: turns of many groups', () => {
+  it('run in slices of time, in their order, and urgent ones before each slice', async () => {
+    const clock = new SimulatedClock();
+    const done: string[] = [];
+    const turns = new GroupTurns(clock, () => done.push('|'));
+    const turn = (name: string) => () => {
+      done.push(name);
+      clock.standStill(2);
+      if (name === 'b') turns.add(turn('M'), true);
+      if (name === 'a') turns.add(turn('z'), false);
+    };
+    for (const name of 'abcdefg') turns.add(turn(name), false);
+    await clock.advance(100);
+    expect(done.join('')).to.equal('abc|Mdef|gz|');
+  });
+
+  it('go on with one in each slice while the urgent one is always due', async () => {
+    const clock = new SimulatedClock();
+    const turns = new GroupTurns(clock, () => undefined);
+    let others = 0;
+    const urgent = () => {
+      clock.standStill(10);
+      if (others < 3) turns.add(urgent, true);
+    };
+    turns.add(urgent, true);
+    for (let i = 0; i < 3; i += 1) {
+      turns.add(() => {
+        others += 1;
+        clock.standStill(10);
+      }, false);
+    }
+    await clock.advance(1_000);
+    expect(others).to.equal(3);
   });
 });

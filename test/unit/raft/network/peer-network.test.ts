@@ -129,15 +129,13 @@ describe('the network between directors', () => {
     expect([...wires.batches.keys()].sort()).to.deep.equal(['d1 over d1', 'd2 over d1']);
   });
 
-  it('hands over in the turn in which it is told to, and not before', async () => {
+  it('sends a message from outside the turns of the groups at the end of the turn of the event loop', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.say(a, b, 1);
     await wires.clock.advance(0);
     a.send(b.node, GROUP, 1 as MemberId, heartbeat(2));
-    await wires.clock.advance(1_000);
     expect(wires.got.get(b.node)).to.deep.equal([1]);
-    a.flush();
     await wires.clock.advance(0);
     expect(wires.got.get(b.node)).to.deep.equal([1, 2]);
   });

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/index.js';
+import type { Clock } from '../../../base/index.js';
 
 /**
  * Returns a function that runs a callback when the event loop has handled its present events. A simulated clock has a

@@ -1,0 +1,71 @@
+import { type Clock, FixedQueue } from '../../../base/index.js';
+import { deferringWith } from './defer.js';
+
+/**
+ * The turns of all groups of a director. Those that are due run together, in the order in which they were asked for. A thousand busy
+ * groups would stop the process for most of a second that way, so the rest of them waits after a slice of time. Urgent turns run
+ * before each slice.
+ */
+export class GroupTurns {
+  /** How many turns were due together lately, on average. */
+  together = 1;
+  private readonly clock: Clock;
+  private readonly defer: (run: () => void) => void;
+  private readonly afterSlice: () => void;
+  private readonly urgent = new FixedQueue<() => void>();
+  private readonly others = new FixedQueue<() => void>();
+  private isDeferred = false;
+  private isRunning = false;
+
+  /** @param afterSlice sends what the turns have produced */
+  constructor(clock: Clock, afterSlice: () => void) {
+    this.clock = clock;
+    this.defer = deferringWith(clock);
+    this.afterSlice = afterSlice;
+  }
+
+  add(turn: () => void, isUrgent: boolean): void {
+    (isUrgent ? this.urgent : this.others).push(turn);
+    this.deferSlice();
+  }
+
+  /** Makes sure that `afterSlice` is called soon, for a message that was sent outside of a turn. */
+  wake(): void {
+    if (!this.isRunning) this.deferSlice();
+  }
+
+  private deferSlice(): void {
+    if (this.isDeferred) return;
+    this.isDeferred = true;
+    this.defer(this.runSlice);
+  }
+
+  /** A turn that is asked for meanwhile belongs to a later slice. */
+  private readonly runSlice = (): void => {
+    this.isDeferred = false;
+    this.isRunning = true;
+    try {
+      this.runTurns();
+    } finally {
+      this.isRunning = false;
+      if (this.urgent.length + this.others.length > 0) this.deferSlice();
+    }
+    this.afterSlice();
+  };
+
+  private runTurns(): void {
+    const { clock, urgent, others } = this;
+    let left = others.length;
+    if (urgent.length + left > 0) this.together += (urgent.length + left - this.together) / MEMORY;
+    for (let count = urgent.length; count > 0; count -= 1) urgent.shift()?.();
+    const endMs = left > 1 ? clock.nowMs() + SLICE_MS : 0;
+    for (; left > 0; left -= 1) {
+      others.shift()?.();
+      if (left > 1 && clock.nowMs() >= endMs) return;
+    }
+  }
+}
+
+const SLICE_MS = 5;
+/** `together` follows about so many of the last slices. */
+const MEMORY = 8;
