@@ -5,8 +5,8 @@ import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { ClientConnection } from './connection.js';
 import { DoubtedConnection } from './doubted-connection.js';
-import { LongReplies } from './long-replies.js';
 import type { ChannelOptions } from './options.js';
+import { LongReplies } from './replies/long-replies.js';
 
 /**
  * - `idle`: there is no connection, and the channel does not connect until a call is made.

@@ -7,17 +7,16 @@ import {
   type NodeId,
   READ_MS,
   RpcError,
-  type SendBuffer,
   type Settle,
   type SocketAddress,
   STALL_MS,
 } from '../../base/index.js';
 import type { CloseReason, Connection, ConnectionHandler, Stream, StreamHandler } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import { appendMessage, type CompressionPolicy, compressMessage } from '../messages/payload.js';
+import { appendMessage, type CompressionPolicy } from '../messages/payload.js';
 import { RequestCompression } from '../messages/request-compression.js';
 import { UnreadStreams } from '../messages/unread-streams.js';
-import { encodeMethodName, wireTimeout, writeCallHead } from '../wire/call-head.js';
+import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writeEmptyFrame } from '../wire/frame.js';
 import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
@@ -29,7 +28,8 @@ import { lostCallError } from './close-error.js';
 import type { ConnectionManager } from './connection-manager.js';
 import type { ClientLane } from './lane.js';
 import { ClientLanes } from './lanes.js';
-import { ReplyStream } from './reply-stream.js';
+import { ReplyStream } from './replies/reply-stream.js';
+import { RequestWriter } from './request-writer.js';
 import { WithdrawnIds } from './withdrawn-ids.js';
 
 export interface ClientConnectionOptions {
@@ -56,6 +56,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   readonly calls = new CallTable<PendingCall>();
   readonly options: ClientConnectionOptions;
   readonly compression: RequestCompression;
+  readonly requests: RequestWriter;
   /** The streams whose replies nobody reads at the moment. */
   readonly unread: UnreadStreams;
   /** Set by the owner right after `endpoint.connect`. */
@@ -70,7 +71,6 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   private postponedMs = Number.NEGATIVE_INFINITY;
   private readonly owner: ConnectionManager;
   private readonly deadlines: DeadlineTimer;
-  private readonly methodNumbers = new Map<string, number>();
   private readonly withdrawn = new WithdrawnIds();
   private readonly freeId = (id: number): void => void this.calls.remove(id);
   private lanes: ClientLanes | undefined;
@@ -81,6 +81,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.owner = owner;
     this.options = options;
     this.compression = new RequestCompression(options.compression, () => this.ack?.features ?? []);
+    this.requests = new RequestWriter(this.compression);
     this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, () => owner.onWornOut(this));
     this.readMs = options.clock.nowMs();
     this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
@@ -137,7 +138,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     const lane = options?.priority === 'control' ? lanes.control : lanes.next();
     const mark = lane.out.length;
     try {
-      this.writeRequest(lane.out, id, method, encoded, options, deadlineMs, nowMs);
+      this.requests.writeRequest(lane.out, id, method, encoded, options, wireTimeout(deadlineMs, nowMs));
     } catch (error) {
       abandonFrame(lane.out, mark);
       this.calls.remove(id);
@@ -163,13 +164,6 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   /** Removes a call that has ended. */
   removeCall(id: number): void {
     if (this.calls.remove(id) !== undefined && this.calls.size === 0) this.owner.onIdle(this);
-  }
-
-  flagsAndMethod(method: MethodRef, options: CallOptions | undefined): { flags: number; method: number | Buffer } {
-    const number = this.methodNumbers.get(method.name);
-    let flags = number === undefined ? FLAG.NAMED : 0;
-    if (options?.headers !== undefined) flags |= FLAG.HEADERS;
-    return { flags, method: number ?? nameBytes(method.name) };
   }
 
   close(code: number, reason: string): void {
@@ -287,7 +281,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       return false;
     }
     this.ack = ack;
-    for (const [number, name] of ack.methods.entries()) this.methodNumbers.set(name, number);
+    this.requests.learn(ack.methods);
     this.owner.onHello(this, ack);
     return true;
   }
@@ -305,30 +299,6 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     appendMessage(lane.out, encodeMessage(hello));
     endFrame(lane.out, mark);
     lane.written(mark, true);
-  }
-
-  private writeRequest(
-    out: SendBuffer,
-    id: number,
-    ref: MethodRef,
-    encoded: EncodedMessage,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    nowMs: number,
-  ): void {
-    const number = this.methodNumbers.get(ref.name);
-    let flags = number === undefined ? FLAG.NAMED : 0;
-    if (options?.headers !== undefined) flags |= FLAG.HEADERS;
-    let packed: Buffer | undefined;
-    if (this.compression.applies(options, encodedBytes(encoded))) {
-      packed = compressMessage(encoded, this.compression.algorithm);
-      if (packed !== undefined) flags |= FLAG.COMPRESSED;
-    }
-    const mark = beginFrame(out, FRAME.REQUEST, flags, id);
-    writeCallHead(out, wireTimeout(deadlineMs, nowMs), number ?? nameBytes(ref.name), options?.headers);
-    if (packed === undefined) appendMessage(out, encoded);
-    else out.append(packed);
-    endFrame(out, mark);
   }
 
   private observe(call: ClientCall, id: number, options: CallOptions): void {
@@ -382,14 +352,3 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
 
 /** More than the way to the peer usually takes. */
 const LAST_WORDS_MS = 50;
-
-const methodNames = new Map<string, Buffer>();
-
-function nameBytes(name: string): Buffer {
-  let encoded = methodNames.get(name);
-  if (encoded === undefined) {
-    encoded = encodeMethodName(name);
-    if (methodNames.size < 4_096) methodNames.set(name, encoded);
-  }
-  return encoded;
-}

@@ -11,17 +11,9 @@ import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { Headers } from '../service.js';
-import { wireTimeout, writeCallHead } from '../wire/call-head.js';
+import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
-import {
-  beginFrame,
-  endFrame,
-  FRAME,
-  STREAM_KIND,
-  streamLengthMax,
-  UNDECIDED_CLASS,
-  writePreamble,
-} from '../wire/frame.js';
+import { FRAME, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
 import { FrameReader, type FrameSink } from '../wire/frame-reader.js';
 import { readHeaders } from '../wire/headers.js';
 import { abortError, type PendingCall, watchSignals } from './call.js';
@@ -224,15 +216,8 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   private open(method: MethodRef, options: CallOptions | undefined, classNumber: number): void {
     const out = this.stream.out;
     writePreamble(out, STREAM_KIND.CALL, classNumber);
-    const { flags, method: wireMethod } = this.connection.flagsAndMethod(method, options);
-    const mark = beginFrame(out, FRAME.OPEN, flags, this.id);
-    writeCallHead(
-      out,
-      wireTimeout(this.deadlineMs, this.connection.options.clock.nowMs()),
-      wireMethod,
-      options?.headers,
-    );
-    endFrame(out, mark);
+    const timeoutMs = wireTimeout(this.deadlineMs, this.connection.options.clock.nowMs());
+    this.connection.requests.writeOpen(out, this.id, method, options, timeoutMs);
     this.stream.flush();
   }
 

@@ -1,8 +1,8 @@
-import { CLOSE_CODES } from '../../base/index.js';
-import type { Stream, StreamHandler } from '../../transport/index.js';
-import { PREAMBLE_BYTES, STREAM_KIND, streamLengthMax } from '../wire/frame.js';
-import { FrameReader } from '../wire/frame-reader.js';
-import type { ClientConnection } from './connection.js';
+import { CLOSE_CODES } from '../../../base/index.js';
+import type { Stream, StreamHandler } from '../../../transport/index.js';
+import { PREAMBLE_BYTES, STREAM_KIND, streamLengthMax } from '../../wire/frame.js';
+import { FrameReader } from '../../wire/frame-reader.js';
+import type { ClientConnection } from '../connection.js';
 
 /** A unidirectional stream from the server. It carries one reply that is too long for a lane. */
 export class ReplyStream implements StreamHandler {

@@ -1,4 +1,4 @@
-import { LIMITS } from '../../base/index.js';
+import { LIMITS } from '../../../base/index.js';
 
 /**
  * Remembers the methods whose last reply was too long for a lane. Their next calls are expected to be transfers as well, and use
