@@ -65,7 +65,7 @@ export interface ConnectionListener {
  * random part. When it gets old, a new one replaces it, and the old one is closed after its last call.
  */
 export class ConnectionManager {
-  readonly longReplies = new LongReplies();
+  readonly longReplies = new LongReplies((main) => (this.state === 'closed' ? main : this.bulkConnection(main)));
   readonly counters: ChannelCounters = {
     connects: 0,
     connectFailures: 0,
@@ -279,6 +279,7 @@ export class ConnectionManager {
     const { clock, identity, messageBytesMax, lanes, compression } = this.options;
     const connection = new ClientConnection(this, {
       ...{ clock, identity, messageBytesMax, lanes, compression, peerId: target.id },
+      fetchesReplies: this.options.bulkEndpoint !== undefined,
       streamsMax: this.options.connectionStreamsMax,
       unreadStreamsMax: this.options.unreadStreamsMax[endpoint === this.options.endpoint ? 'main' : 'bulk'],
       target: `${target.id ?? target.role} (${formatAddress(target.address)})`,

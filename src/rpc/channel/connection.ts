@@ -1,10 +1,8 @@
 import {
   CLOSE_CODES,
-  type Clock,
   certifies,
   DeadlineTimer,
   LIMITS,
-  type NodeId,
   READ_MS,
   RpcError,
   type Settle,
@@ -13,14 +11,23 @@ import {
 } from '../../base/index.js';
 import type { CloseReason, Connection, ConnectionHandler, Stream, StreamHandler } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import { appendMessage, type CompressionPolicy } from '../messages/payload.js';
+import { appendMessage } from '../messages/payload.js';
 import { RequestCompression } from '../messages/request-compression.js';
 import { UnreadStreams } from '../messages/unread-streams.js';
 import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
-import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writeEmptyFrame } from '../wire/frame.js';
+import {
+  abandonFrame,
+  beginFrame,
+  endFrame,
+  FLAG,
+  FRAME,
+  HELD_TOKEN_BYTES,
+  LANE_PAYLOAD_MAX,
+  writeEmptyFrame,
+} from '../wire/frame.js';
 import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
-import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
+import { FEATURES, FETCH_FEATURE, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { abortError, ClientCall, type PendingCall, watchSignals } from './call.js';
 import { CallTable } from './call-table.js';
@@ -28,25 +35,11 @@ import { lostCallError } from './close-error.js';
 import type { ConnectionManager } from './connection-manager.js';
 import type { ClientLane } from './lane.js';
 import { ClientLanes } from './lanes.js';
+import type { ClientConnectionOptions } from './options.js';
+import { ReplyFetch } from './replies/reply-fetch.js';
 import { ReplyStream } from './replies/reply-stream.js';
 import { RequestWriter } from './request-writer.js';
 import { WithdrawnIds } from './withdrawn-ids.js';
-
-export interface ClientConnectionOptions {
-  readonly clock: Clock;
-  readonly identity: { readonly id: string; readonly role: string };
-  readonly messageBytesMax: number;
-  readonly lanes: number;
-  readonly compression: CompressionPolicy;
-  /** After this number of calls with their own stream, the connection should be replaced. */
-  readonly streamsMax: number;
-  /** When so many streams are not read, the connection should be replaced too. */
-  readonly unreadStreamsMax: number;
-  /** The node that has to answer; `undefined` accepts any. */
-  readonly peerId: NodeId | undefined;
-  /** Names the peer in error messages. */
-  readonly target: string;
-}
 
 /**
  * The client's side of one connection: the hello, the lanes and the calls in progress. It does not reconnect; that is
@@ -64,9 +57,9 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   ack: HelloAck | undefined;
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** When the frames arrived that are being read. */
-  private readMs: number;
-  /** When this process last went on after it had stood still. */
-  private wokeMs = Number.NEGATIVE_INFINITY;
+  readMs: number;
+  /** When this process last went on after it had stood still, or a part of a reply came over the bulk connection. */
+  private excusedMs = Number.NEGATIVE_INFINITY;
   /** The deadline that was postponed then. */
   private postponedMs = Number.NEGATIVE_INFINITY;
   private readonly owner: ConnectionManager;
@@ -92,7 +85,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
    * the packets that came meanwhile are not read yet, so the time at which it went on counts.
    */
   get heardMs(): number {
-    return Math.max(this.connection?.heardMs ?? this.readMs, this.wokeMs);
+    return Math.max(this.connection?.heardMs ?? this.readMs, this.excusedMs);
   }
 
   get remote(): SocketAddress | undefined {
@@ -218,6 +211,8 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
         return this.onReply(flags, callId, bytes, start, end);
       case FRAME.ERROR:
         return this.onError(callId, bytes, start, end);
+      case FRAME.HELD:
+        return this.onHeld(callId, bytes, start, end);
       case FRAME.HELLO_ACK:
         return this.onHelloAck(bytes, start, end);
       case FRAME.GOING_AWAY:
@@ -233,7 +228,41 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.close(CLOSE_CODES.PROTOCOL_VIOLATION, `a lane is ${fault}`);
   }
 
+  // Called by fetches
+
+  /** A held reply has arrived over the bulk connection. The CANCEL frame releases it, and its answer frees the id. */
+  onFetched(flags: number, callId: number, bytes: Buffer, start: number, end: number): void {
+    if (end - start < 2) return void this.violation('a reply that ends early');
+    const call = this.calls.get(callId);
+    if (!(call instanceof ClientCall)) return;
+    this.calls.abandon(callId);
+    this.onBatch();
+    this.deliver(call, flags, bytes, start, end);
+    this.cancel(call, callId, false);
+  }
+
+  /** Asks for a held reply on this connection. */
+  askForHeld(callId: number): void {
+    this.sendEmpty(this.lanes?.control, FRAME.SEND_HERE, 0, callId);
+  }
+
+  /** A peer that is sending a reply is not silent, although nothing may arrive on this connection meanwhile. */
+  onHeardElsewhere(): void {
+    this.excusedMs = this.options.clock.nowMs();
+  }
+
   // Private
+
+  private onHeld(callId: number, bytes: Buffer, start: number, end: number): boolean {
+    if (end - start < HELD_TOKEN_BYTES) return this.violation('a token that ends early');
+    const call = this.calls.get(callId);
+    if (!(call instanceof ClientCall) || call.fetch !== undefined) return true;
+    const { fetches } = this.owner.longReplies;
+    const fetch = new ReplyFetch(fetches, this, callId, Buffer.from(bytes.subarray(start, start + HELD_TOKEN_BYTES)));
+    call.fetch = fetch;
+    fetches.add(fetch);
+    return true;
+  }
 
   private onReply(flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (end - start < 2) return this.violation('a reply that ends early');
@@ -243,12 +272,16 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       call.fail(RpcError.of('PEER_VIOLATION', 'a reply came on a lane to a call with its own stream'));
       return this.violation('a reply on a lane to a call with its own stream');
     }
+    this.deliver(call, flags, bytes, start, end);
+    return true;
+  }
+
+  private deliver(call: ClientCall, flags: number, bytes: Buffer, start: number, end: number): void {
     if (end - start > LANE_PAYLOAD_MAX) this.owner.longReplies.onReply(call.method, end - start);
     const load = bytes.readUInt16BE(start);
     this.owner.onAnswer(load, this.readMs - call.startedMs, call.trafficClass);
     call.onReply(flags, bytes, start + 2, end, this.options.messageBytesMax);
     if (this.calls.size === 0) this.owner.onIdle(this);
-    return true;
   }
 
   private onError(callId: number, bytes: Buffer, start: number, end: number): boolean {
@@ -294,8 +327,9 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   private sayHello(lane: ClientLane): void {
     const mark = beginFrame(lane.out, FRAME.HELLO, 0, 0);
     const { id, role } = this.options.identity;
-    const { messageBytesMax } = this.options;
-    const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax };
+    const { messageBytesMax, fetchesReplies } = this.options;
+    const features = FEATURES.filter((feature) => fetchesReplies || feature !== FETCH_FEATURE);
+    const hello = { versions: PROTOCOL_VERSIONS, features, id, role, messageBytesMax };
     appendMessage(lane.out, encodeMessage(hello));
     endFrame(lane.out, mark);
     lane.written(mark, true);
@@ -319,19 +353,21 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   /** Tells the peer that the call was cancelled. `isLate`: because the time of a call that it serves was over. */
   private cancel(call: ClientCall, id: number, isLate: boolean): void {
     // The control lane is faster. If a part of the request still waits, the CANCEL frame must not overtake it.
-    const lane = call.waitsOn() ?? this.lanes?.control;
-    if (lane !== undefined && this.state !== 'closed') {
-      const mark = lane.out.length;
-      writeEmptyFrame(lane.out, FRAME.CANCEL, isLate ? FLAG.LATE : 0, id);
-      lane.written(mark, false);
-    }
+    this.sendEmpty(call.waitsOn() ?? this.lanes?.control, FRAME.CANCEL, isLate ? FLAG.LATE : 0, id);
+  }
+
+  private sendEmpty(lane: ClientLane | undefined, type: number, flags: number, id: number): void {
+    if (lane === undefined || this.state === 'closed') return;
+    const mark = lane.out.length;
+    writeEmptyFrame(lane.out, type, flags, id);
+    lane.written(mark, false);
   }
 
   private expire(nowMs: number): void {
     const { earliestMs } = this.calls;
     if (nowMs - earliestMs > STALL_MS && earliestMs !== this.postponedMs) {
       // This process has stood still. Answers that came in time may wait in the socket, so they are read first.
-      this.wokeMs = nowMs;
+      this.excusedMs = nowMs;
       this.postponedMs = earliestMs;
       this.deadlines.fireAt(nowMs + READ_MS, nowMs);
       return;

@@ -61,3 +61,22 @@ export interface ChannelOptions {
   readonly connectionStreamsMax: number;
   readonly interceptors?: readonly ClientInterceptor[] | undefined;
 }
+
+/** The options of one connection of a channel. */
+export interface ClientConnectionOptions {
+  readonly clock: Clock;
+  readonly identity: { readonly id: string; readonly role: string };
+  readonly messageBytesMax: number;
+  readonly lanes: number;
+  readonly compression: CompressionPolicy;
+  /** Whether the node has a bulk endpoint, over which it can fetch long replies. */
+  readonly fetchesReplies: boolean;
+  /** After this number of calls with their own stream, the connection should be replaced. */
+  readonly streamsMax: number;
+  /** When so many streams are not read, the connection should be replaced too. */
+  readonly unreadStreamsMax: number;
+  /** The node that has to answer; `undefined` accepts any. */
+  readonly peerId: NodeId | undefined;
+  /** Names the peer in error messages. */
+  readonly target: string;
+}

@@ -229,7 +229,10 @@ export class RpcChannel implements Caller {
       onChange: (state) => this.listeners.emit(state),
       onUsable: (early) => this.waiting.release(early),
       onUnavailable: (reason: CloseReason) => this.waiting.failAll(connectError(reason, this.target), true),
-      onBulkSettled: () => this.waiting.release(false),
+      onBulkSettled: () => {
+        this.connections.longReplies.fetches.proceed();
+        this.waiting.release(false);
+      },
       onReplaced: () => this.replacedListeners.emit(),
       onIdle: () => this.wakeWhenIdle(),
       onAnswer: (load, latencyMs, trafficClass) => {

@@ -47,6 +47,7 @@ export class ServerConnection implements ConnectionHandler, CallHost {
   private helloTimer: Timer | undefined;
   private control: ServerLane | undefined;
   inProgress = 0;
+  heldBytes = 0;
   closed = false;
 
   constructor(server: ServerHost, connection: Connection, onClosed: (connection: ServerConnection) => void) {
@@ -128,6 +129,7 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     if (type === FRAME.REQUEST && this.isTaken(callId)) this.violation(ID_TAKEN);
     else if (type === FRAME.REQUEST) this.unary.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) this.calls.get(callId)?.stop(endedByCaller((flags & FLAG.LATE) !== 0));
+    else if (type === FRAME.SEND_HERE) this.calls.get(callId)?.sendHere?.();
     else if (type === FRAME.HELLO) this.violation('a second hello');
     // Frames of unknown types are skipped, because later versions may send them.
     return !this.closed;

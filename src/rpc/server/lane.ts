@@ -5,7 +5,7 @@ import { writeErrorBody } from '../wire/error-body.js';
 import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_LENGTH_MAX } from '../wire/frame.js';
 import { FrameReader } from '../wire/frame-reader.js';
 import { writeHeaders } from '../wire/headers.js';
-import type { EncodedMessage } from '../wire/message.js';
+import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { ServerConnection } from './connection.js';
 
 /** When this many bytes of replies are waiting, they are sent at the end of the turn, together with others. */
@@ -78,6 +78,7 @@ export class ServerLane implements StreamHandler {
     headers: Readonly<Record<string, string>> | undefined,
     now: boolean,
   ): boolean {
+    if (bodyBytes(encoded) > LIMITS.laneFrameBytesMax) return false;
     const out = this.out;
     const mark = out.length;
     writeReplyFrame(out, callId, load, encoded, compressed, headers);
@@ -106,6 +107,11 @@ export class ServerLane implements StreamHandler {
     if (now && this.isReading) this.flushAfterReading = true;
     else this.stream.flush(now);
   }
+}
+
+/** The length of a reply's payload, which is a buffer if it is compressed or joined. */
+export function bodyBytes(body: EncodedMessage | Buffer): number {
+  return body instanceof Uint8Array ? body.length : encodedBytes(body);
 }
 
 /**

@@ -10,6 +10,7 @@ import { ServerConnection } from './connection.js';
 import type { ServerHost } from './host.js';
 import { MethodTable } from './method-table.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
+import { HeldReplies } from './replies/held-replies.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
 export class RpcServer implements ServerHost {
@@ -52,6 +53,7 @@ export class RpcServer implements ServerHost {
   readonly handlerLatency = new ClassLatency();
   readonly places: CallPlaces;
   readonly stopper: CallStopper;
+  readonly heldReplies: HeldReplies;
   draining = false;
   private unmeasured = 0;
   private readonly open = new Set<ServerConnection>();
@@ -65,6 +67,7 @@ export class RpcServer implements ServerHost {
     this.limits = options.limits;
     this.places = new CallPlaces(options.limits);
     this.stopper = new CallStopper(options.clock);
+    this.heldReplies = new HeldReplies(options.random);
     this.access = options.access ?? ALL_RIGHTS;
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();
@@ -101,6 +104,7 @@ export class RpcServer implements ServerHost {
   startDraining(): void {
     if (this.draining) return;
     this.draining = true;
+    this.heldReplies.sendUnclaimed();
     for (const connection of this.open) connection.sayGoingAway();
   }
 
@@ -121,7 +125,7 @@ export class RpcServer implements ServerHost {
     await pollUntil(this.clock, LINGER_POLL_MS, () => {
       const nowMs = this.clock.nowMs();
       let unsentBytes = 0;
-      for (const { connection } of this.open) unsentBytes += connection.unsentBytes;
+      for (const { connection, heldBytes } of this.open) unsentBytes += connection.unsentBytes + heldBytes;
       if (unsentBytes > 0) quietMs = nowMs;
       if (unsentBytes > 0) return nowMs >= endMs;
       return this.open.size === 0 || nowMs >= quietMs + lingerMs;

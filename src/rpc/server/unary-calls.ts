@@ -1,5 +1,4 @@
 import { LIMITS, RpcError, type Settle } from '../../base/index.js';
-import { SILENT_STREAM_HANDLER } from '../../transport/index.js';
 import {
   type CompressionAlgorithm,
   compressMessage,
@@ -9,13 +8,13 @@ import {
 } from '../messages/payload.js';
 import { PendingAnswer } from '../pending-answer.js';
 import { readCallHead } from '../wire/call-head.js';
-import { STREAM_KIND, writePreamble } from '../wire/frame.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
 import { ServerCall } from './call.js';
 import { handlerError, outputError } from './handler-error.js';
 import type { CallHost, StoppableCall } from './host.js';
-import { type ServerLane, writeReplyFrame } from './lane.js';
+import type { ServerLane } from './lane.js';
 import { type ServedMethod, validated } from './method-table.js';
+import { sendLongReply } from './replies/send-long-reply.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -181,7 +180,7 @@ export class UnaryCalls {
     try {
       const isLast = host.inProgress === 0;
       const sent = lane.reply(call.callId, host.server.load, body, isCompressed, call.replyHeaders, isLast);
-      if (!sent) this.replyOnStream(call, body, isCompressed);
+      if (!sent) sendLongReply(host, lane, call, body, isCompressed);
     } catch (thrown) {
       this.answerError(lane, call, outputError(thrown));
       return;
@@ -196,16 +195,6 @@ export class UnaryCalls {
     if (call.messageBytes > 0) this.host.hold(call, -call.messageBytes);
     this.host.countPlace(-1, call.served, lane.trafficClass);
     this.host.countHandler(-1, lane.trafficClass);
-  }
-
-  private replyOnStream(call: ServerCall, body: EncodedMessage | Buffer, compressed: boolean): void {
-    const stream = this.host.connection.openStream('bulk', SILENT_STREAM_HANDLER, { unidirectional: true });
-    if (stream === undefined) {
-      throw RpcError.of('STREAM_LIMIT', 'the reply needs a stream of its own and the caller allows no further one');
-    }
-    writePreamble(stream.out, STREAM_KIND.REPLY, 2);
-    writeReplyFrame(stream.out, call.callId, this.host.server.load, body, compressed, call.replyHeaders);
-    stream.end();
   }
 
   private fail(lane: ServerLane, call: ServerCall, thrown: unknown): void {

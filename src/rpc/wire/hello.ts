@@ -13,8 +13,11 @@ export const ALPN = 'flotilla/1';
 /** A client with this feature takes anything that arrives on a connection for a sign of life of all its streams. */
 export const HEARTBEAT_FEATURE = 'heartbeat';
 
+/** A client with this feature fetches long replies over its bulk connection. */
+export const FETCH_FEATURE = 'fetch';
+
 /** The optional features of the protocol that this code supports. */
-export const FEATURES: readonly string[] = ['deflate-raw', 'gzip', HEARTBEAT_FEATURE];
+export const FEATURES: readonly string[] = ['deflate-raw', 'gzip', HEARTBEAT_FEATURE, FETCH_FEATURE];
 
 export interface Hello {
   readonly versions: readonly number[];

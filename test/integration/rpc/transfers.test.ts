@@ -43,8 +43,8 @@ describe('a unary call', () => {
         expect(await world.run(client.readAll(bytes))).to.have.length(bytes);
       }
     });
-    // The second reply is long, so the third and fourth call have streams of their own there. The fourth reply is short.
-    expect(classes).to.deep.equal({ main: [], bulk: ['bulk', 'bulk'] });
+    // The second reply is long and is fetched. So the third and fourth call have streams of their own. The fourth reply is short.
+    expect(classes).to.deep.equal({ main: [], bulk: ['bulk', 'bulk', 'bulk'] });
   });
 });
 
