@@ -70,7 +70,7 @@ export {
   type WorkerResult,
   type WorkerStats,
 } from './client/index.js';
-export { type AuditEntry, type HttpOption, type NodeStats, VERSION } from './node/index.js';
+export { type AuditEntry, type HttpOption, type LongPacketsStatus, type NodeStats, VERSION } from './node/index.js';
 // Metrics of nodes and clients for Prometheus.
 export { formatMetrics, type MeasuredNode, type Metric, type Sample as MetricSample } from './observability/index.js';
 

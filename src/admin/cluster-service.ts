@@ -1,4 +1,5 @@
 import type { NodeRole } from '../base/index.js';
+import type { LongPacketsStatus } from '../node/index.js';
 import type { WorkerState } from '../registry/index.js';
 import { defineService, unary } from '../rpc/index.js';
 
@@ -40,6 +41,8 @@ export interface ClusterStatus {
    * otherwise the reason why not.
    */
   readonly segmentation?: string | undefined;
+  /** Whether this director uses long packets, which make transfers faster. Earlier versions do not say. */
+  readonly longPackets?: LongPacketsStatus | undefined;
   /** Methods that clients call although no worker serves them, as they told this director in the last minute. */
   readonly missing?: readonly { readonly method: string; readonly calls: number }[] | undefined;
   /** Workers to which clients of this director send no calls for a while, because several in a row have failed there. */

@@ -6,6 +6,7 @@ import {
   type GroupStatus,
 } from '../admin/index.js';
 import { type Clock, formatAddress, type NodeId, type PeerIdentity, type SocketAddress } from '../base/index.js';
+import { datagramStatus } from '../node/index.js';
 import type { ClusterConfig, Member, RaftGroup } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import { type Implementation, implement } from '../rpc/index.js';
@@ -24,7 +25,7 @@ export interface ClusterHandlersDependencies {
   readonly watchers: { readonly count: number };
   readonly inFlight: () => number;
   readonly counters: () => Readonly<Record<string, number>>;
-  readonly segmentation: () => string | undefined;
+  readonly sockets: Parameters<typeof datagramStatus>[0];
   readonly disk: () => DiskSpace | undefined;
   /** The cluster, or `undefined` while the director founds or joins it. */
   readonly cluster: () => ClusterRuntime | undefined;
@@ -41,7 +42,6 @@ export function implementCluster(deps: ClusterHandlersDependencies): Implementat
 export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   const { identity, address, version, clock, leaseMs, startedAtMs, watchers } = deps;
   const cluster = deps.cluster();
-  const segmentation = deps.segmentation();
   const disk = deps.disk();
   const workers = cluster?.registry.snapshot().workers ?? [];
   const draining = workers.filter((worker) => worker.state === 'draining').length;
@@ -67,7 +67,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     ...metadataOf(cluster),
     ...backupsOf(cluster),
     inFlight: deps.inFlight(),
-    ...(segmentation === undefined ? {} : { segmentation }),
+    ...datagramStatus(deps.sockets),
     counters: { ...deps.counters(), ...cluster?.network.counters },
   };
 }

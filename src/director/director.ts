@@ -81,7 +81,7 @@ export class Director implements AsyncDisposable {
       watchers: this.watchers,
       inFlight: () => this.server.inFlight,
       counters: () => ({ ...this.server.counters, ...endpoint.counters }),
-      segmentation: () => endpoint.segmentation,
+      sockets: runtime,
       disk: () => deps.storage.room?.(),
       cluster: () => this.cluster,
     };

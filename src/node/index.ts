@@ -2,6 +2,7 @@ export { decodeNodeActivity, type NodeActivity, type NodeHistory, type NodePath 
 export type { GroupWork } from './activity-log.js';
 export { type AskNode, askForDirectors, directorToAsk, workerToAsk } from './ask-for-directors.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
+export { datagramStatus, type LongPacketsStatus } from './datagram-status.js';
 export { forgottenClients } from './forgotten-clients.js';
 export { type HttpOption, serveHttp } from './http.js';
 export { callDurations, commonMetrics, serverMetrics } from './metrics.js';

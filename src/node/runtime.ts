@@ -52,6 +52,8 @@ export interface NodeRuntime {
   readonly endpoint: Endpoint;
   /** The socket for bulk traffic. `undefined` when `network.isolation` is `streams`. */
   readonly bulkEndpoint: StreamEndpoint | undefined;
+  /** The option `transport.longPackets`. Simulated nodes have none. */
+  readonly longPackets?: Settings['transport']['longPackets'];
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -127,7 +129,14 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   try {
     const identity = ownIdentity(endpoint.identity, options.role, options.id);
     id = identity.id;
-    const runtime = { endpoint, identity, ...system, logger, flushSessions };
+    const runtime = {
+      endpoint,
+      identity,
+      ...system,
+      logger,
+      flushSessions,
+      longPackets: settings.transport.longPackets,
+    };
     const warnings = { notAfterMs: () => endpoint.identity.notAfterMs, clock: systemClock, logger };
     if (isolation === 'streams') return { ...runtime, bulkEndpoint: undefined, stopWarnings: warnOfExpiry(warnings) };
     const bulkListen = { host: listen.host, port: options.bulkPort };

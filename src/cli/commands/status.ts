@@ -48,7 +48,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
 
 function formatStatus(status: ClusterStatus): string {
   const { id, address, version, featureLevel, clusterId, uptimeMs, leaseMs, workers, registry, inFlight } = status;
-  const { segmentation, disk, metadata, backups } = status;
+  const { segmentation, longPackets, disk, metadata, backups } = status;
   return formatPairs([
     ['cluster', clusterId ?? 'none yet: the director is still founding or joining it'],
     ['director', id],
@@ -63,6 +63,7 @@ function formatStatus(status: ClusterStatus): string {
     ...(metadata === undefined ? [] : [['metadata', formatMetadata(metadata)] as const]),
     ...(backups === undefined ? [] : [['backup', formatBackups(backups)] as const]),
     ...(segmentation === undefined ? [] : [['datagrams', formatSegmentation(segmentation)] as const]),
+    ...(longPackets === undefined ? [] : [['long packets', formatLongPackets(longPackets)] as const]),
   ]);
 }
 
@@ -86,6 +87,13 @@ function formatBackups({ intervalMs, last, failure }: BackupStatus): string {
 
 function formatSegmentation(segmentation: string): string {
   return segmentation === 'on' ? 'cut and joined by the kernel' : `one by one (${segmentation})`;
+}
+
+function formatLongPackets(status: NonNullable<ClusterStatus['longPackets']>): string {
+  const { connections, reason, fragmentsSent, fragmentsReceived } = status;
+  if (connections === 'off') return `off (${reason})`;
+  const counts = `${fragmentsSent.toLocaleString('en')} fragments sent, ${fragmentsReceived.toLocaleString('en')} received`;
+  return `on for ${connections} connections with private addresses; ${fragmentsSent + fragmentsReceived === 0 ? 'none so far' : counts}`;
 }
 
 function groups(survey: Survey): string[] {
