@@ -206,6 +206,16 @@ export const CONSENSUS_REASONS = {
     meaning: 'the requested revision has been removed from the history',
     remedy: 'read the current state and watch from its revision',
   },
+  KV_WATCH_LIMIT: {
+    code: 'RESOURCE_EXHAUSTED',
+    retryable: false,
+    maybeExecuted: false,
+    arrived: 'atHandler',
+    againstPeer: false,
+    passing: 'no',
+    meaning: 'for five seconds the directors had no room for a new watch of this client',
+    remedy: 'close watches, watch one prefix instead of many keys, or raise the limit that the message names',
+  },
   KV_REVISION_FUTURE: {
     code: 'OUT_OF_RANGE',
     retryable: true,

@@ -5,6 +5,7 @@ import { textOfKey } from '../protocol/key-text.js';
 import type { KeyRange } from '../protocol/key-value.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { entryOf, type MetadataEntry } from './entry.js';
+import { isRefusedForRoom, WATCH_REFUSED_MS_MAX, watchLimitError } from './watch-limit.js';
 
 export interface WatchKeysOptions {
   /**
@@ -14,6 +15,8 @@ export interface WatchKeysOptions {
   readonly fromRevision?: number | undefined;
   /** Adds the previous entry to each event. Default false. */
   readonly withPrevious?: boolean | undefined;
+  /** Waits for as long as the directors have no room for another watch, instead of failing with `KV_WATCH_LIMIT`. Default false. */
+  readonly waitForRoom?: boolean | undefined;
   /** Ends the watch. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -51,7 +54,7 @@ export interface WatchHost {
  *
  * The iteration ends when its loop is left, the signal is aborted, or the watch or its client is closed.
  *
- * @throws RpcError from the iteration: `KV_COMPACTED`, `KV_RESERVED`, `UNAUTHENTICATED`
+ * @throws RpcError from the iteration: `KV_COMPACTED`, `KV_RESERVED`, `KV_WATCH_LIMIT`, `UNAUTHENTICATED`
  */
 export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposable {
   private readonly host: WatchHost;
@@ -61,6 +64,9 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private readonly source: AsyncGenerator<MetadataEventBatch, void, undefined>;
   private beginning: Promise<number> | undefined;
   private nextRevision: number | undefined;
+  /** Whether the watch waits for room without an end. It does once it has begun, so that it outlasts the loss of a director. */
+  private isPatient: boolean;
+  private refusedSinceMs: number | undefined;
 
   constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions) {
     this.host = host;
@@ -70,6 +76,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     }
     this.request = { range, fromRevision, withPrevious };
     this.nextRevision = fromRevision;
+    this.isPatient = options.waitForRoom === true;
     this.signal = signal === undefined ? this.ended.signal : AbortSignal.any([signal, this.ended.signal]);
     this.source = this.run();
   }
@@ -127,6 +134,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
       try {
         for await (const batch of this.follow()) {
           failures = 0;
+          this.isPatient = true;
           yield batch;
         }
       } catch (thrown) {
@@ -134,9 +142,18 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         const error = RpcError.from(thrown);
         if (error.reason === 'CLOSED') return;
         if (!error.retryable) throw error;
+        this.checkRoom(error);
       }
       await pause(clock, backoffMs(BACKOFF, failures, random.float()), this.signal);
     }
+  }
+
+  /** @throws RpcError `KV_WATCH_LIMIT` when the directors have had no room for the watch for too long */
+  private checkRoom(failure: RpcError): void {
+    if (this.isPatient || !isRefusedForRoom(failure)) return;
+    const nowMs = this.host.clock.nowMs();
+    this.refusedSinceMs ??= nowMs;
+    if (nowMs - this.refusedSinceMs >= WATCH_REFUSED_MS_MAX) throw watchLimitError(failure);
   }
 
   /** Yields the batches of one director, until its stream ends or breaks. */

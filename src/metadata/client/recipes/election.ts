@@ -88,7 +88,9 @@ export class MetadataElection {
   ): AsyncGenerator<MetadataEntry | undefined, void, undefined> {
     const byKey = new Map(places.map((entry) => [entry.key, entry]));
     yield oldest(byKey.values());
-    for await (const { events } of this.metadata.watch({ prefix: this.prefix }, { fromRevision, signal }).batches()) {
+    for await (const { events } of this.metadata
+      .watch({ prefix: this.prefix }, { fromRevision, signal, waitForRoom: true })
+      .batches()) {
       for (const { key, entry } of events) {
         if (entry === undefined) byKey.delete(key);
         else byKey.set(key, entry);

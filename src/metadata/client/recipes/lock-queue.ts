@@ -85,7 +85,7 @@ export class LockQueue {
   /** Resolves when a key that existed at `revision` was deleted, or when the history no longer has that event. */
   private async waitForDeletion(key: string, revision: number, signal: AbortSignal): Promise<void> {
     try {
-      for await (const event of this.metadata.watch(key, { fromRevision: revision + 1, signal })) {
+      for await (const event of this.metadata.watch(key, { fromRevision: revision + 1, signal, waitForRoom: true })) {
         if (event.type === 'delete') return;
       }
     } catch (thrown) {

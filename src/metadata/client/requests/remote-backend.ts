@@ -11,8 +11,8 @@ import {
 } from '../../../base/index.js';
 import { type CommandSettle, callOptionsFor, type WritePriority } from '../../../raft/index.js';
 import {
-  CallCarrier,
   type CallOptions,
+  type Carrier,
   type ChannelPool,
   type Headers,
   type MethodRef,
@@ -23,9 +23,11 @@ import type { MetadataBackend, MetadataWatchRequest, SharedPut } from '../../bac
 import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
+import { isRefusedForRoom } from '../watch-limit.js';
 import { Attempt } from './attempt.js';
 import { CommandBatcher } from './command-batcher.js';
 import { type DirectorLink, DirectorLinks } from './director-links.js';
+import { WatchSilence } from './watch-silence.js';
 
 export interface RemoteBackendDependencies {
   /** The directors that the rest of the client knows. Those that are asked name the others. */
@@ -54,6 +56,8 @@ export class RemoteBackend implements MetadataBackend {
     const leader = headers[LEADER_HEADER];
     if (leader !== undefined) this.links.follow(leader);
   };
+  private readonly silence: WatchSilence;
+  private warnedOfWatchesAtMs = Number.NEGATIVE_INFINITY;
   private checkTimer: Timer | undefined;
   private isAskingForLeader = false;
   private askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
@@ -62,6 +66,7 @@ export class RemoteBackend implements MetadataBackend {
 
   constructor(deps: RemoteBackendDependencies) {
     this.deps = deps;
+    this.silence = new WatchSilence(deps.clock);
     this.knownDirectors = deps.directors();
     this.links = new DirectorLinks(this.knownDirectors, deps.channels, deps.clock, deps.random);
     const usual = (priority: WritePriority) => this.optionsOf(priority, USUAL_TIMEOUT_MS);
@@ -113,8 +118,14 @@ export class RemoteBackend implements MetadataBackend {
       link.onSilence('it has gone silent', sinceMs);
     };
     // All that the director sends shows that it is alive. Without that, a busy director would be left by its watches.
-    const carrier = new CallCarrier(link.channel);
-    const idle = new IdleTimer(this.deps.clock, CONNECT_TIMEOUT_MS, onSilence, () => carrier.heardMs);
+    let carrier: Carrier = link.channel;
+    const onCarrier = (own: Carrier): void => {
+      carrier = own;
+    };
+    const { clock } = this.deps;
+    const starting = new IdleTimer(clock, CONNECT_TIMEOUT_MS, onSilence, () => carrier.heardMs);
+    const listener = { waitingSinceMs: 0, onSilence };
+    let stopListening: (() => void) | undefined;
     const { range, fromRevision, withPrevious } = request;
     const start = {
       from: range.from,
@@ -123,23 +134,28 @@ export class RemoteBackend implements MetadataBackend {
       withPrevious,
     };
     const ending = linkSignals(signal, silent.signal, this.ended.signal);
-    const options = { priority: 'data', signal: ending.signal, timeoutMs: 0, onCarrier: carrier.onCarrier } as const;
+    const options = { priority: 'data', signal: ending.signal, timeoutMs: 0, onCarrier } as const;
     try {
       for await (const bytes of link.channel.serverStream(WATCH, start, options)) {
-        idle.pause(); // While the reader is busy with the message, the director is not silent.
+        listener.waitingSinceMs = Number.POSITIVE_INFINITY; // While the reader is busy with the message, the director is not silent.
         const message = decodeWatchMessage(bytesOf(bytes));
-        if (message.type === 'started') idle.setTimeoutMs(silenceLimitMs(message.heartbeatMs));
+        if (message.type === 'started') {
+          starting.stop();
+          stopListening ??= this.silence.add(carrier, silenceLimitMs(message.heartbeatMs), listener);
+        }
         yield message;
-        idle.restart();
+        listener.waitingSinceMs = clock.nowMs();
       }
       if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${link.address} ended the watch`);
     } catch (thrown) {
       const error = RpcError.from(silent.signal.aborted ? silent.signal.reason : thrown);
+      if (isRefusedForRoom(error)) this.warnOfWatches(link, error);
       this.onDirectorFailed(link, error);
       throw error;
     } finally {
       ending.unlink();
-      idle.stop();
+      starting.stop();
+      stopListening?.();
     }
   }
 
@@ -155,6 +171,17 @@ export class RemoteBackend implements MetadataBackend {
     if (this.ended.signal.aborted) return;
     this.addKnownDirectors();
     this.links.onFailure(link, error);
+  }
+
+  /** Watches that have begun, and those of locks and elections, wait for room without an error. So the log has to tell. */
+  private warnOfWatches(link: DirectorLink, { reason, message }: RpcError): void {
+    const nowMs = this.deps.clock.nowMs();
+    if (nowMs - this.warnedOfWatchesAtMs < WARN_MS) return;
+    this.warnedOfWatchesAtMs = nowMs;
+    this.deps.logger.warn(
+      { director: link.address, reason, cause: message },
+      'a director has no room for another watch',
+    );
   }
 
   private newBatcher(priority: WritePriority): CommandBatcher {
@@ -311,6 +338,7 @@ const LEADER_WAIT_MS = 400;
 /** Timeout of the question whether a director is alive. A busy director replies sooner. */
 const ALIVE_OPTIONS: CallOptions = { timeoutMs: 1_000, priority: 'control' };
 const CHECK_MS = 100;
+const WARN_MS = 60_000;
 const ASK_FOR_DIRECTORS_MS = 5_000;
 /** When an answer takes longer, the client asks whether the director is alive, and another director who leads. */
 const ASK_AFTER_MS = 250;
