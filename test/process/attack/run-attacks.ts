@@ -16,6 +16,7 @@ import {
   unreadEtcdEvents,
   unreadEtcdReplies,
 } from './etcd-attacks.js';
+import { hostileFragments } from './fragment-attacks.js';
 import { forgedDeath, inventedMembers } from './gossip-attacks.js';
 import type { HonestReport } from './honest-client.js';
 import { forgedTicket, stolenSession } from './identity-attacks.js';
@@ -58,6 +59,7 @@ export const ATTACKS: readonly Attack[] = [
   endingWatches,
   garbageFlood,
   silentStrangers,
+  hostileFragments,
   forgedDeath,
   forgedTicket,
   stolenSession,

@@ -50,6 +50,8 @@ export interface RawClientOptions {
   /** Authority to verify the server with. */
   readonly ca: string;
   readonly alpn?: string;
+  /** The client's connection id. Default: a random one. */
+  readonly id?: Buffer;
   /** A file for the client's own TLS secrets. */
   readonly keyLogFile?: string;
 }
@@ -71,7 +73,8 @@ export class RawClient {
     const quiche = await loadNative();
     const peer = await RawPeer.open();
     const config = configOf(quiche, options);
-    const native = quiche.Connection.connect('worker.flotilla.internal', randomBytes(20), peer.address, to, config);
+    const { id = randomBytes(20) } = options;
+    const native = quiche.Connection.connect('worker.flotilla.internal', id, peer.address, to, config);
     if (options.keyLogFile !== undefined) native.setKeylog(options.keyLogFile);
     return new RawClient(peer, native, to);
   }

@@ -1,0 +1,97 @@
+/** Attacks with the fragments of long packets, which nothing authenticates until they are put together. */
+import { randomBytes } from 'node:crypto';
+import { Prng } from '../../../src/base/index.js';
+import { newConnectionId, takesFragments } from '../../../src/transport/quic/socket/connection-id.js';
+import {
+  FRAGMENT,
+  HEADER_BYTES,
+  INDEX_AT,
+  PACKET_BYTES_AT,
+  PACKET_BYTES_MAX,
+  SERIAL_AT,
+  STRIDE_AT,
+} from '../../../src/transport/quic/socket/fragments.js';
+import { RawClient } from '../../integration/transport/quic/raw-peer.js';
+import { type Attack, holdsWithin, pause } from './attack.js';
+
+export const hostileFragments: Attack = {
+  name: 'hostile fragments of long packets',
+  expected: 'the connections go on',
+  async run(target) {
+    const channel = target.channel(await target.endpoint('client', 'cutter'), 'w1');
+    await channel.ready(5_000);
+    await holdsWithin(5_000, () => channel.hello !== undefined);
+    const address = { host: target.node('w1').address.host, port: channel.hello?.bulkPort ?? 0 };
+    await channel.close();
+    const tls = await target.certificate('client', 'cutter');
+    const random = new Prng('fragments');
+    const clients: RawClient[] = [];
+    try {
+      for (let i = 0; i < CONNECTIONS; i += 1) {
+        const client = await RawClient.open(address, { ca: tls.ca, tls, id: newConnectionId(random, true) });
+        clients.push(client);
+        await client.run('the handshake', () => client.native.isEstablished());
+      }
+      const ids = clients.map(({ native }) => native.destinationId());
+      // On other systems the worker takes no fragments, and has to drop these.
+      if (process.platform === 'linux' && !ids.every(takesFragments)) return 'the worker takes no fragments';
+      // The worker ends a connection that says no hello after five seconds.
+      for (let round = 0, endMs = performance.now() + 2_500; performance.now() < endMs; round += 1) {
+        const at = round % CONNECTIONS;
+        const { peer } = clients[at] as RawClient;
+        for (const datagram of hostile(ids[at] as Uint8Array, random)) await peer.send(datagram, address);
+        if (round % 8 === 7) await pause(2);
+      }
+      const answers = await Promise.all(clients.map(isAnswered));
+      return answers.every(Boolean) ? this.expected : 'a connection has ended';
+    } finally {
+      for (const client of clients) client.close();
+    }
+  },
+};
+
+/** Whether the worker still acknowledges packets of the connection. */
+async function isAnswered(client: RawClient): Promise<boolean> {
+  const before = client.native.stats().recv;
+  client.native.sendAckEliciting();
+  await client.flush();
+  return (await holdsWithin(1_000, () => client.native.stats().recv > before)) && client.native.peerError() === null;
+}
+
+/** The datagrams of one attempt to confuse the receiver. */
+function hostile(id: Uint8Array, random: Prng): Buffer[] {
+  const serial = random.int(256);
+  const one = (index: number, length: number, stride: number, bytes: number): Buffer => {
+    const header = Buffer.alloc(HEADER_BYTES, FRAGMENT);
+    header.set(id, 1);
+    header[SERIAL_AT] = serial;
+    header[INDEX_AT] = index;
+    header.writeUInt16BE(length, PACKET_BYTES_AT);
+    header.writeUInt16BE(stride, STRIDE_AT);
+    const body = randomBytes(bytes);
+    // The packet begins like one of this connection, so that quiche has to decrypt it.
+    if (index === 0) Buffer.concat([Buffer.of(0x43), id]).copy(body);
+    return Buffer.concat([header, body]);
+  };
+  const edge = (): number => EDGES[random.int(EDGES.length)] as number;
+  const whole = (): Buffer[] =>
+    Array.from({ length: 16 }, (_, i) => one(i, PACKET_BYTES_MAX, 1_024, i < 15 ? 1_024 : 1_023));
+  const kinds = [
+    // Whole packets of garbage, in any order, and in one datagram.
+    () => random.shuffle(whole()),
+    () => [Buffer.concat(whole())],
+    // A packet that never becomes whole, and one byte that takes the memory of a packet.
+    () => whole().slice(1),
+    () => [one(15, 15 * 1_024 + 1, 1_024, 1)],
+    // The same fragment again, and fragments that disagree about their packet.
+    () => [0, 0, 0, 0].map((index) => one(index, 4_000, 2_000, 2_000)),
+    () => [one(0, 4_000, 2_000, 2_000), one(1, 4_000, 3_000, 1_000), one(1, 2_001, 2_000, 1)],
+    // Numbers at and beyond their limits, and a fragment that ends early.
+    () => Array.from({ length: 8 }, () => one(random.int(2) * random.int(256), edge(), edge(), random.int(1_400))),
+    () => [one(0, 4_000, 2_000, 2_000).subarray(0, 1 + random.int(2 * HEADER_BYTES))],
+  ];
+  return kinds[random.int(kinds.length)]?.() ?? [];
+}
+
+const CONNECTIONS = 8;
+const EDGES = [0, 1, 1_023, 1_024, 1_025, PACKET_BYTES_MAX, PACKET_BYTES_MAX + 1, 0xffff];
