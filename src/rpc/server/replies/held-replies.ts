@@ -25,10 +25,7 @@ export class HeldReplies {
     if (host.heldBytes + bytes > LIMITS.heldRepliesBytesMax) return false;
     if (server.requestMemory?.take(peerCalls.fingerprint, bytes) === false) return false;
     host.heldBytes += bytes;
-    if (!host.closed) return true;
-    // The node has closed this very connection to make room.
-    this.free(host, bytes);
-    return false;
+    return true;
   }
 
   free(host: CallHost, bytes: number): void {
