@@ -2,8 +2,11 @@ import type { NodeRuntime } from './runtime.js';
 
 /** Whether a node sends QUIC packets of up to 16 KB, each in several datagrams. */
 export interface LongPacketsStatus {
-  /** The connections that ask for long packets. They get them if the peer asks too and has a private address. */
-  readonly connections: 'off' | 'bulk' | 'all';
+  /**
+   * The connections that ask for long packets; `directors` includes those for bulk. They get them if the peer asks too and has a
+   * private address.
+   */
+  readonly connections: 'off' | 'bulk' | 'directors' | 'all';
   /** Why `connections` is `off`. */
   readonly reason?: string | undefined;
   /** Datagrams with a part of a long packet since the node started. */

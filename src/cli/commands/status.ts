@@ -93,7 +93,8 @@ function formatLongPackets(status: NonNullable<ClusterStatus['longPackets']>): s
   const { connections, reason, fragmentsSent, fragmentsReceived } = status;
   if (connections === 'off') return `off (${reason})`;
   const counts = `${fragmentsSent.toLocaleString('en')} fragments sent, ${fragmentsReceived.toLocaleString('en')} received`;
-  return `on for ${connections} connections with private addresses; ${fragmentsSent + fragmentsReceived === 0 ? 'none so far' : counts}`;
+  const which = connections === 'directors' ? 'bulk and director' : connections;
+  return `on for ${which} connections with private addresses; ${fragmentsSent + fragmentsReceived === 0 ? 'none so far' : counts}`;
 }
 
 function groups(survey: Survey): string[] {

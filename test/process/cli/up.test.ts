@@ -45,10 +45,10 @@ describe('flotilla up', () => {
     const status = JSON.parse((await sandbox.run(['status', '--json'], { env })).stdout);
     expect(status).to.include({ id: 'd1', address: env.FLOTILLA_CONNECT });
     expect(status.workers).to.deep.equal({ active: 3, draining: 0 });
-    expect(status.longPackets.connections).to.equal(status.segmentation === 'on' ? 'bulk' : 'off');
+    expect(status.longPackets.connections).to.equal(status.segmentation === 'on' ? 'directors' : 'off');
     const { stdout } = await sandbox.run(['status'], { env });
     expect(stdout).to.match(/^workers +3 active, 0 draining$/m);
-    expect(stdout).to.match(/^datagrams .*\nlong packets +(on for bulk connections|off \(they need)/m);
+    expect(stdout).to.match(/^datagrams .*\nlong packets +(on for bulk and director connections|off \(they need)/m);
   });
 
   it('says which error a call had', async () => {
