@@ -150,7 +150,10 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
 
   /** @throws RpcError `KV_WATCH_LIMIT` when the directors have had no room for the watch for too long */
   private checkRoom(failure: RpcError): void {
-    if (this.isPatient || !isRefusedForRoom(failure)) return;
+    if (this.isPatient || !isRefusedForRoom(failure)) {
+      this.refusedSinceMs = undefined;
+      return;
+    }
     const nowMs = this.host.clock.nowMs();
     this.refusedSinceMs ??= nowMs;
     if (nowMs - this.refusedSinceMs >= WATCH_REFUSED_MS_MAX) throw watchLimitError(failure);

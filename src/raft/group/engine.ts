@@ -151,7 +151,7 @@ export class GroupEngine implements GroupHost {
   private answerRound(nowMs: number): void {
     this.turnMs = nowMs;
     for (const message of this.core.drainMessages()) this.send(message);
-    if (this.core.mayHaveEffects()) this.wake();
+    if (this.core.mayHaveEffects() || this.snapshotter.isDue()) this.wake();
     else this.timer.fireBy(this.dueMs(), nowMs);
   }
 

@@ -75,7 +75,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.options = options;
     this.compression = new RequestCompression(options.compression, () => this.ack?.features ?? []);
     this.requests = new RequestWriter(this.compression);
-    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, () => owner.onWornOut(this));
+    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, this.wearOut);
     this.readMs = options.clock.nowMs();
     this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
   }
@@ -237,6 +237,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     if (!(call instanceof ClientCall)) return;
     this.calls.abandon(callId);
     this.onBatch();
+    this.owner.longReplies.onReply(call.method, end - start);
     this.deliver(call, flags, bytes, start, end);
     this.cancel(call, callId, false);
   }
@@ -245,6 +246,9 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   askForHeld(callId: number): void {
     this.sendEmpty(this.lanes?.control, FRAME.SEND_HERE, 0, callId);
   }
+
+  /** Further calls get another connection. */
+  readonly wearOut = (): void => this.owner.onWornOut(this);
 
   /** A peer that is sending a reply is not silent, although nothing may arrive on this connection meanwhile. */
   onHeardElsewhere(): void {
@@ -256,6 +260,8 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   private onHeld(callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (end - start < HELD_TOKEN_BYTES) return this.violation('a token that ends early');
     const call = this.calls.get(callId);
+    // The cancellation of the call may have overtaken its request.
+    if (call === undefined) this.sendEmpty(this.lanes?.control, FRAME.CANCEL, 0, callId);
     if (!(call instanceof ClientCall) || call.fetch !== undefined) return true;
     const { fetches } = this.owner.longReplies;
     const fetch = new ReplyFetch(fetches, this, callId, Buffer.from(bytes.subarray(start, start + HELD_TOKEN_BYTES)));
@@ -272,12 +278,14 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       call.fail(RpcError.of('PEER_VIOLATION', 'a reply came on a lane to a call with its own stream'));
       return this.violation('a reply on a lane to a call with its own stream');
     }
+    // If a held reply comes here, the bulk connection does not work, so the next calls of the method stay here too.
+    if (call.fetch === undefined && end - start > LANE_PAYLOAD_MAX)
+      this.owner.longReplies.onReply(call.method, end - start);
     this.deliver(call, flags, bytes, start, end);
     return true;
   }
 
   private deliver(call: ClientCall, flags: number, bytes: Buffer, start: number, end: number): void {
-    if (end - start > LANE_PAYLOAD_MAX) this.owner.longReplies.onReply(call.method, end - start);
     const load = bytes.readUInt16BE(start);
     this.owner.onAnswer(load, this.readMs - call.startedMs, call.trafficClass);
     call.onReply(flags, bytes, start + 2, end, this.options.messageBytesMax);

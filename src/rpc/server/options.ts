@@ -53,8 +53,8 @@ export interface ServerOptions {
 
 /** The memory of a node for messages whose calls are in progress. Peers are told apart by their certificates. */
 export interface RequestMemory {
-  /** Returns false when there is none left for the peer. */
-  take(fingerprint: string, bytes: number): boolean;
+  /** Returns false when there is none left for the peer. What `isOptional` is refused while much is left for requests. */
+  take(fingerprint: string, bytes: number, isOptional?: boolean): boolean;
   give(fingerprint: string, bytes: number): void;
 }
 

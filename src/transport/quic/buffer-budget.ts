@@ -23,8 +23,14 @@ export class BufferBudget {
     this.requests = new Quota(bytesMax * REQUESTS_SHARE);
   }
 
-  /** Counts a message whose call begins. Returns false when there is no memory left for messages of this peer. */
-  take(fingerprint: string, bytes: number): boolean {
+  /**
+   * Counts a message whose call begins. Returns false when there is no memory left for messages of this peer.
+   *
+   * @param isOptional the caller can do without. It is refused long before others are, and never costs a connection
+   */
+  take(fingerprint: string, bytes: number, isOptional = false): boolean {
+    const total = this.requests.total + bytes;
+    if (isOptional && (total > this.bytesMax * OPTIONAL_SHARE || this.usedBytes + total > this.bytesMax)) return false;
     if (!this.requests.take(fingerprint, bytes)) return false;
     this.makeRoom();
     return true;
@@ -151,3 +157,5 @@ export class BufferAccount {
 const HIDDEN_BYTES_MIN = 1024 * 1024;
 /** The part of the budget that messages of calls in progress may use. */
 const REQUESTS_SHARE = 0.75;
+/** Optional messages are counted while all messages use less than this part of the budget. */
+const OPTIONAL_SHARE = REQUESTS_SHARE / 4;

@@ -43,7 +43,8 @@ export interface TransportOptions {
   readonly segmentation: boolean;
   /**
    * With `all`, connections with private addresses send packets of up to 16 KB in several datagrams, if both sides have this value and
-   * segmentation. With `directors`, only those between directors do. `bulk` is for nodes, which then give `all` to their endpoint for bulk; an endpoint takes it as `off`.
+   * segmentation. With `directors`, a director asks for them only from directors, and grants them to whoever asks.
+   * `bulk` is for nodes, which then give `all` to their endpoint for bulk; an endpoint takes it as `off`.
    */
   readonly longPackets: 'off' | 'bulk' | 'directors' | 'all';
   /** During a transfer, the young generation of the heap is collected when buffers have grown by so many bytes. 0 leaves that to V8. */

@@ -45,6 +45,7 @@ describe('directors with the datagrams of a network', () => {
   it('replicate over a path that loses 2 % of the datagrams', async () => {
     const random = new Prng('lossy directors');
     await replicate(() => !random.chance(0.02));
+    expect(fragments).to.be.above(0);
   });
 
   it('replicate in ordinary packets with one that wants long ones only for bulk', async () => {

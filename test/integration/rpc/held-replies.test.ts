@@ -73,8 +73,8 @@ describe('a held reply', () => {
   it('comes over the main connection when the bulk port is blocked, and only the first one waits', async () => {
     blockBulk();
     const client = node.client();
-    expect(await timeOf(client.read(100_000, ON_LANE))).to.be.within(250, 500);
-    expect(await timeOf(client.read(100_000, ON_LANE))).to.be.below(50);
+    expect(await timeOf(client.read(100_000))).to.be.within(250, 500);
+    expect(await timeOf(client.read(100_000))).to.be.below(50);
     expect(node).to.include({ runs: 2, onMain: 2, heldBytes: 0 });
   });
 
@@ -82,6 +82,22 @@ describe('a held reply', () => {
     node.onFetch = blockBulk;
     expect(await timeOf(node.client().read(LONG))).to.be.below(2_000);
     expect(node).to.include({ runs: 1, fetches: 1, onMain: 1, heldBytes: 0 });
+  });
+
+  it('does not wait again and again for a bulk connection that has fallen silent', async () => {
+    const client = node.client();
+    await world.run(client.read(100_000, ON_LANE));
+    await world.pass(100);
+    blockBulk();
+    for (let i = 0; i < 2; i += 1) await world.run(client.read(100_000, ON_LANE));
+    expect(await timeOf(client.read(100_000, ON_LANE))).to.be.below(50);
+  });
+
+  it('is not kept for long for a caller that fetches it and never says so', async () => {
+    await fetchAs('c1', (await hold()).token);
+    expect(node.heldBytes).to.be.above(0);
+    await world.pass(31_000);
+    expect(node.heldBytes).to.equal(0);
   });
 
   it('does not exist for a client without a bulk endpoint, nor without memory, nor beyond the limit', async () => {

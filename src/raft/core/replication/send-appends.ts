@@ -18,12 +18,12 @@ export function sendAppends(node: RaftNode, leadership: Leadership): void {
 
 /** Returns false only if {@link sendAppends} has nothing for the member. */
 export function mayNeedAppend(node: RaftNode, progress: Progress): boolean {
-  return progress.state !== 'replicate' || progress.next <= node.log.lastIndex || isEmptyDue(node, progress);
+  return !isStopped(progress) && (progress.next <= node.log.lastIndex || isEmptyDue(node, progress));
 }
 
 /** Sends one message, if one is due. Returns whether another one may follow at once. */
 function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progress: Progress): boolean {
-  if (progress.state === 'snapshot' || (progress.state === 'probe' && progress.isPaused)) return false;
+  if (isStopped(progress)) return false;
   const { log, options } = node;
   const index = logIndex(progress.next - 1);
   const previousTerm = log.termAt(index);
@@ -38,6 +38,10 @@ function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progre
   node.outbox.now({ type: 'appendRequest', to, term: node.term, previous, entries, commit: log.commit });
   progress.sent(entries, bytesOf(entries), log.commit, leadership.rounds.current, node.nowMs);
   return entries.length > 0 && progress.state === 'replicate';
+}
+
+function isStopped({ state, isPaused }: Progress): boolean {
+  return state === 'snapshot' || (state === 'probe' && isPaused);
 }
 
 /** Whether to send an append without entries, to compare the logs or to announce a commit. */

@@ -100,7 +100,8 @@ export class Snapshotter {
     });
   }
 
-  private isDue(): boolean {
+  /** Whether a snapshot is needed. One that has failed is repeated in a later turn. */
+  isDue(): boolean {
     // A full disk may need the space of the log entries that a snapshot would cover, even when nothing more is applied.
     if (this.host.core.isSnapshotWanted) return true;
     if (this.hasFailed || this.unreadable.length > 0 || (this.isDiskFull && this.entriesSince > 0)) return true;

@@ -108,8 +108,13 @@ export class ReplyFetch implements PendingCall, StreamHandler, FrameSink {
     return patientTimer(clock, withinMs, () => {
       const carrier = this.transfer?.carrier ?? this.owner.carrier;
       const isMoving = carrier?.state === 'open' && carrier.readMs > sinceMs;
-      if (isMoving) this.timer = this.expectProgress(STALL_FACTOR * this.patienceMs);
-      else this.fail();
+      if (isMoving) {
+        this.timer = this.expectProgress(STALL_FACTOR * this.patienceMs);
+        return;
+      }
+      // Later replies would wait for it, too, until its idle timeout.
+      if (carrier?.state === 'open' && carrier.heardMs <= sinceMs) carrier.wearOut();
+      this.fail();
     });
   }
 

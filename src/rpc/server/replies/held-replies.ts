@@ -23,7 +23,7 @@ export class HeldReplies {
   reserve(host: CallHost, bytes: number): boolean {
     const { server, peerCalls } = host;
     if (host.heldBytes + bytes > LIMITS.heldRepliesBytesMax) return false;
-    if (server.requestMemory?.take(peerCalls.fingerprint, bytes) === false) return false;
+    if (server.requestMemory?.take(peerCalls.fingerprint, bytes, true) === false) return false;
     host.heldBytes += bytes;
     return true;
   }

@@ -68,6 +68,8 @@ export class HeldReply implements StoppableCall {
       return;
     }
     this.stream = undefined;
+    this.timer.cancel();
+    this.timer = patientTimer(this.host.server.clock, CONFIRM_MS_MAX, () => this.sendHere());
     stream.end();
   }
 
@@ -103,3 +105,6 @@ export class HeldReply implements StoppableCall {
     return frame;
   }
 }
+
+/** How long a reply is kept after its last byte was written to the stream that fetches it. */
+const CONFIRM_MS_MAX = 30_000;

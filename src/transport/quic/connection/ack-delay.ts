@@ -88,15 +88,16 @@ export class AckDelay {
    * called in the next turn.
    *
    * @param hasUnsent whether bytes wait, for which the datagrams may have made room
+   * @param isInMessage whether a message has arrived in part, whose sender may wait for room
    */
-  next(hasUnsent = false): 'nothing' | 'wait' | 'again' | 'send' {
+  next(hasUnsent = false, isInMessage = false): 'nothing' | 'wait' | 'again' | 'send' {
     if (this.state === NOTHING) return 'nothing';
-    if (this.state === WAITING) return hasUnsent ? 'send' : 'nothing';
+    if (this.state === WAITING) return hasUnsent || isInMessage ? 'send' : 'nothing';
     if (this.state === STREAMING && !hasUnsent) {
       this.state = STREAMED;
       return 'again';
     }
-    if (this.state !== DELIVERED || hasUnsent || !this.isWorthWaiting()) return 'send';
+    if (this.state !== DELIVERED || hasUnsent || isInMessage || !this.isWorthWaiting()) return 'send';
     this.state = WAITING;
     return 'wait';
   }

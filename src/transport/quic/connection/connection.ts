@@ -213,7 +213,7 @@ export class QuicConnection implements Connection {
     if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
     if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
-    const next = this.ackDelay.next(this.writer.needsRoom);
+    const next = this.ackDelay.next(this.writer.needsRoom, this.buffers.keptBytes > 0);
     if (next === 'send') this.transmit();
     else if (next === 'again') this.endpoint.schedule(this);
     else if (next === 'wait') this.endpoint.lateAcks.add(this);

@@ -20,8 +20,11 @@ export class StreamWriter {
    */
   private capacityStream: QuicStream | undefined;
   private windowAskedMs = 0;
-  /** The last bytes took nearly all capacity. That does not count the headers of packets, so quiche may still hold some of them. */
-  private isTight = false;
+  /**
+   * How many bytes had been received when a write took nearly all capacity; -1 after a later one with enough. The capacity does not count
+   * the headers of packets, so quiche may still hold some of those bytes.
+   */
+  private tightAtBytes = -1;
 
   constructor(connection: QuicConnection, scheduler: SendScheduler) {
     this.connection = connection;
@@ -30,7 +33,7 @@ export class StreamWriter {
 
   /** Whether bytes may wait for room in a window, here or in quiche. */
   get needsRoom(): boolean {
-    return this.unsentBytes > 0 || this.isTight;
+    return this.unsentBytes > 0 || this.tightAtBytes >= 0;
   }
 
   add(native: NativeConnection, stream: QuicStream): void {
@@ -122,9 +125,15 @@ export class StreamWriter {
       if (!connection.usable) return false;
       if (accepted >= 0) capacity = capacity === Number.POSITIVE_INFINITY ? capacity : capacity - accepted;
     }
-    this.isTight = hasBacklog || capacity < (unsentBytes - this.unsentBytes) * HEADER_SHARE + HEADER_BYTES;
+    this.noteRoom(hasBacklog ? 0 : capacity, unsentBytes - this.unsentBytes);
     if (this.unsentBytes > 0 && capacity > 0 && !hasBacklog && !scheduler.turnLimited) this.measureWindow(native);
     return scheduler.turnLimited;
+  }
+
+  private noteRoom(leftBytes: number, passedBytes: number): void {
+    const { receivedBytes } = this.connection.upkeep;
+    if (leftBytes < passedBytes * HEADER_SHARE + HEADER_BYTES) this.tightAtBytes = receivedBytes;
+    else if (receivedBytes !== this.tightAtBytes) this.tightAtBytes = -1;
   }
 
   /** Returns how many bytes quiche has accepted, or -1 if the stream has ended. */

@@ -31,10 +31,12 @@ describe('acknowledgements', () => {
     expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, 1.5 * ROUNDS);
   });
 
-  it('of a long message travel in its answer, too', async () => {
+  it('of a long message travel in its answer, too', async function () {
     const options = { transport: { datagramBytesMax: 1_350 } };
     const server = await endpoint('worker', 'w1', options);
     const client = await endpoint('client', 'c1', options);
+    // Without it, each datagram arrives by itself and may be acknowledged before the message is whole.
+    if (server.segmentation !== 'on') this.skip();
     const message = Buffer.alloc(5_000);
     listen(server, (watched) => {
       watched.react = (own) => {
@@ -51,9 +53,7 @@ describe('acknowledgements', () => {
       await pause(i === 0 ? 50 : 20);
       if (i === 0) before = server.counters.datagramsSent;
     }
-    // Without segmentation, each datagram arrives by itself and may be acknowledged before the message is whole.
-    const most = server.segmentation === 'on' ? 1.5 : 5;
-    expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, most * ROUNDS);
+    expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, 1.5 * ROUNDS);
   });
 
   it('are sent by themselves when no answer comes', async () => {

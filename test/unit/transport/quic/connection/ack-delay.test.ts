@@ -123,6 +123,12 @@ describe('AckDelay', () => {
       expect(ackDelay.isOverdue()).to.equal(true);
     });
 
+    it('stops waiting when a part of the next one arrives', () => {
+      receiveMessage();
+      ackDelay.onDatagram(SHORT, true);
+      expect(ackDelay.next(false, true)).to.equal('send');
+    });
+
     it('does not wait with more than 256 KiB', () => {
       expect([100, 100, 100].map(receiveMessage)).to.deep.equal(['wait', 'wait', 'send']);
     });
