@@ -54,9 +54,9 @@ export function flowFacts(current: () => ContractHarness): void {
     write(near.stream, payload);
     near.stream.end();
     await harness.until('it is known', () => server.streams.length === 1);
-    await harness.untilSteady(() => near.stream.out.length);
+    await harness.untilSteady(() => connection.unsentBytes);
     const heldMin = 2 * MiB - SLACK_BYTES - aheadBytesMax;
-    assert.ok(near.stream.out.length >= heldMin, `${near.stream.out.length} bytes are held`);
+    assert.ok(connection.unsentBytes >= heldMin, `${connection.unsentBytes} bytes are held`);
     const far = defined(server.streams[0], 'the server’s end');
     assert.equal(far.sizeBytes, 0);
     far.stream?.resume();
@@ -158,7 +158,7 @@ export function flowFacts(current: () => ContractHarness): void {
     const held = opened(connection);
     write(held.stream, Buffer.alloc(harness.pair.streamWindowBytes + 100_000));
     await harness.until('it is known', () => server.streams.length === 1);
-    await harness.untilSteady(() => held.stream.out.length);
+    await harness.untilSteady(() => connection.unsentBytes);
     const free = opened(connection);
     write(free.stream, 'passes');
     free.stream.end();

@@ -2,6 +2,7 @@ import type { ConnectionHandler } from '../connection.js';
 import type { QuicEndpoint } from '../quic/endpoint.js';
 import { HostedConnection } from './hosted-connection.js';
 import type { FromThread, ThreadEvent, ToThread } from './messages.js';
+import { Outbox } from './outbox.js';
 
 type Post = (message: FromThread, transferred: readonly ArrayBuffer[]) => void;
 
@@ -11,10 +12,9 @@ export class EndpointHost {
   private readonly post: Post;
   private readonly hosted = new Map<number, HostedConnection>();
   private nextNumber = 1;
-  private events: ThreadEvent[] = [];
-  private transferred: ArrayBuffer[] = [];
-  /** Connections that have sent bytes of which the main thread does not know yet. */
-  private readonly sending = new Set<HostedConnection>();
+  private readonly outbox = new Outbox();
+  /** How many received bytes were waiting at the end of the last turn. */
+  private seenBytes = 0;
   private isScheduled = false;
   private readonly statusTimer: NodeJS.Timeout;
 
@@ -30,21 +30,25 @@ export class EndpointHost {
   }
 
   /** Posts an event at the end of this turn, together with all others. */
-  emit(event: ThreadEvent, transferred?: ArrayBuffer): void {
-    this.events.push(event);
-    if (transferred !== undefined) this.transferred.push(transferred);
+  emit(event: ThreadEvent): void {
+    this.outbox.add(event);
     this.schedule();
   }
 
-  /** Watches how the bytes of the connection leave. */
-  onWrite(connection: HostedConnection): void {
-    this.sending.add(connection);
+  /** Like `emit`, for received bytes. They are copied. */
+  emitData(connection: number, stream: number, data: Buffer, fin: boolean): void {
+    if (!this.outbox.hasRoom(data.length)) this.postAll();
+    this.outbox.addData(connection, stream, data, fin);
     this.schedule();
   }
+
+  /** Returns a block to the main thread with the next message, if it is long enough to be used again. */
+  readonly giveBack = (block: ArrayBuffer): void => {
+    if (block.byteLength >= REUSED_BYTES_MIN) this.outbox.addSpent(block);
+  };
 
   forget(connection: HostedConnection): void {
     this.hosted.delete(connection.number);
-    this.sending.delete(connection);
   }
 
   private schedule(): void {
@@ -73,6 +77,9 @@ export class EndpointHost {
       case 'deny':
         this.endpoint.denyCertificates(order.fingerprints);
         return;
+      case 'reuse':
+        this.outbox.reuse(order.block);
+        return;
       case 'end':
         void this.end(order.reason);
         return;
@@ -96,26 +103,38 @@ export class EndpointHost {
   private async end(reason: string | undefined): Promise<void> {
     clearInterval(this.statusTimer);
     await this.endpoint.close(reason);
-    this.endTurn();
+    this.postAll();
     this.post({ type: 'ended' }, []);
   }
 
   private tellAll(): void {
     for (const connection of this.hosted.values()) connection.tellStatus();
+    if (!this.outbox.isEmpty) this.schedule();
   }
 
+  /** While each turn brings many more bytes, they wait until their block is full. */
   private readonly endTurn = (): void => {
     this.isScheduled = false;
-    for (const connection of this.sending) if (connection.tellWritten()) this.sending.delete(connection);
-    if (this.sending.size > 0) setTimeout(() => this.schedule(), SENDING_MS);
-    if (this.events.length === 0) return;
-    const { events, transferred } = this;
-    this.events = [];
-    this.transferred = [];
-    this.post({ type: 'turn', events, counters: this.endpoint.counters }, transferred);
+    const { receivedBytes, isUrgent } = this.outbox;
+    const isStreaming = !isUrgent && receivedBytes - this.seenBytes >= STREAMING_BYTES;
+    this.seenBytes = receivedBytes;
+    if (isStreaming) this.schedule();
+    else this.postAll();
   };
+
+  private postAll(): void {
+    const { outbox } = this;
+    if (outbox.isEmpty) return;
+    const counters = outbox.hasNews ? this.endpoint.counters : undefined;
+    const { events, received, spent } = outbox.take();
+    this.seenBytes = 0;
+    this.post(
+      { type: 'turn', events, received, spent, counters },
+      received === undefined ? spent : [received, ...spent],
+    );
+  }
 }
 
-/** How soon the main thread hears that bytes were sent. */
-const SENDING_MS = 1;
+const STREAMING_BYTES = 8 * 1024;
+const REUSED_BYTES_MIN = 1024 * 1024;
 const STATUS_MS = 100;

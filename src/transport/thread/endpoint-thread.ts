@@ -6,6 +6,7 @@ import { systemClock, systemRandom } from '../../system/index.js';
 import { BufferBudget } from '../quic/buffer-budget.js';
 import { createQuicEndpoint } from '../quic/create-quic-endpoint.js';
 import { allowAddonInThisThread } from '../quic/native.js';
+import { useWholeSlicesInThisThread } from '../quic/transfer-slice.js';
 import { ClassScheduler } from '../scheduling/class-scheduler.js';
 import { EndpointHost } from './endpoint-host.js';
 import type { FromThread, LogLevel, ThreadData, ThreadStart, ToThread } from './messages.js';
@@ -13,6 +14,7 @@ import type { FromThread, LogLevel, ThreadData, ThreadStart, ToThread } from './
 // On Linux this is the priority of the thread alone: a third of the share of the nodes' event loops when processors are busy.
 if (process.platform === 'linux') setPriority(5);
 allowAddonInThisThread();
+useWholeSlicesInThisThread();
 
 parentPort?.on('message', ({ data, port }: ThreadStart) => void start(data, port));
 

@@ -7,9 +7,8 @@ import type { ConnectionStatus, StreamOrder, ThreadEvent } from './messages.js';
 export class HostedConnection implements ConnectionHandler {
   readonly number: number;
   connection: Connection | undefined;
-  private readonly host: EndpointHost;
+  readonly host: EndpointHost;
   private readonly streams = new Map<number, HostedStream>();
-  private readonly sending = new Set<HostedStream>();
   private readonly held = new Set<HostedStream>();
   private unreadBytes = 0;
   private readonly opened = { bidirectional: 0, unidirectional: 0 };
@@ -56,17 +55,6 @@ export class HostedConnection implements ConnectionHandler {
     this.told = changing;
   }
 
-  /** Tells which bytes were sent. Returns whether none are left. */
-  tellWritten(): boolean {
-    for (const stream of this.sending) if (stream.tellWritten()) this.sending.delete(stream);
-    return this.sending.size === 0;
-  }
-
-  onWrite(stream: HostedStream): void {
-    this.sending.add(stream);
-    this.host.onWrite(this);
-  }
-
   /** Counts bytes on their way to the main thread, or those that have arrived with a negative number. */
   countUnread(bytes: number): void {
     this.unreadBytes += bytes;
@@ -83,27 +71,27 @@ export class HostedConnection implements ConnectionHandler {
     return true;
   }
 
-  emit(event: WithoutConnection<ThreadEvent>, transferred?: ArrayBuffer): void {
-    this.host.emit({ ...event, connection: this.number } as ThreadEvent, transferred);
+  emit(event: WithoutConnection<ThreadEvent>): void {
+    this.host.emit({ ...event, connection: this.number } as ThreadEvent);
   }
 
   private forget(id: number): void {
     const stream = this.streams.get(id);
     if (stream === undefined) return;
     this.streams.delete(id);
-    this.sending.delete(stream);
     this.held.delete(stream);
     this.countUnread(-stream.unreadBytes);
   }
 
   private open({ stream: id, trafficClass, unidirectional }: Extract<StreamOrder, { readonly type: 'open' }>): void {
     const hosted = this.add(id, undefined);
-    hosted.stream = this.connection?.openStream(trafficClass, hosted, { unidirectional });
+    hosted.attach(this.connection?.openStream(trafficClass, hosted, { unidirectional }));
     this.opened[unidirectional ? 'unidirectional' : 'bidirectional'] += 1;
   }
 
   private add(id: number, stream: Stream | undefined): HostedStream {
-    const hosted = new HostedStream(this, id, stream);
+    const hosted = new HostedStream(this, id);
+    hosted.attach(stream);
     this.streams.set(id, hosted);
     return hosted;
   }

@@ -1,30 +1,38 @@
 import type { Stream, StreamHandler } from '../connection.js';
+import { QuicStream } from '../quic/streams/stream.js';
+import { BlockQueue } from './block-queue.js';
 import type { HostedConnection } from './hosted-connection.js';
-import type { StreamOrder } from './messages.js';
-import { copyOf } from './thread-stream.js';
+import { REFILL_BYTES, type StreamOrder } from './messages.js';
 
 /** A stream in the thread, whose user is a `ThreadStream` in the main thread. */
 export class HostedStream implements StreamHandler {
   readonly id: number;
-  stream: Stream | undefined;
+  private stream: Stream | undefined;
+  private readonly unsent: BlockQueue;
   private readonly connection: HostedConnection;
-  /** Bytes of `out` that the main thread believes to be unsent. */
+  /** Bytes that the main thread believes to be unsent. */
   private unsentBytes = 0;
   /** Bytes that the handler in the main thread has not got yet. */
   unreadBytes = 0;
   private isPaused = false;
 
-  constructor(connection: HostedConnection, id: number, stream: Stream | undefined) {
+  constructor(connection: HostedConnection, id: number) {
     this.connection = connection;
     this.id = id;
+    this.unsent = new BlockQueue(this.tellWritten, connection.host.giveBack);
+  }
+
+  /** @param stream `undefined` if it could not be opened, because its connection is ending */
+  attach(stream: Stream | undefined): void {
+    if (!(stream instanceof QuicStream)) return;
+    stream.unsent = this.unsent;
     this.stream = stream;
   }
 
   onData(data: Buffer, fin: boolean): void {
-    const bytes = copyOf(data, 0, data.length);
     this.unreadBytes += data.length;
     this.connection.countUnread(data.length);
-    this.connection.emit({ type: 'data', stream: this.id, bytes, fin }, bytes);
+    this.connection.host.emitData(this.connection.number, this.id, data, fin);
     if (this.isPaused || (!this.connection.holds(this) && this.unreadBytes < UNREAD_BYTES_MAX)) return;
     this.isPaused = true;
     this.stream?.pause();
@@ -52,7 +60,7 @@ export class HostedStream implements StreamHandler {
     if (stream === undefined) return;
     switch (order.type) {
       case 'write':
-        this.write(stream, Buffer.from(order.bytes), order.fin);
+        this.write(stream, Buffer.from(order.block, order.start, order.end - order.start), order.fin);
         return;
       case 'class':
         stream.setClass(order.trafficClass);
@@ -70,24 +78,24 @@ export class HostedStream implements StreamHandler {
     }
   }
 
-  /** Tells how much was sent. Returns whether that was all. */
-  tellWritten(): boolean {
-    const left = this.stream?.out.length ?? 0;
-    if (left < this.unsentBytes) {
-      this.connection.emit({ type: 'written', stream: this.id, bytes: this.unsentBytes - left });
-      this.unsentBytes = left;
-    }
-    return left === 0;
-  }
+  /** Tells how much was sent, when the main thread has to know: to send more, to end the stream, or to count its memory. */
+  private readonly tellWritten = (): void => {
+    const left = this.unsent.length;
+    const bytes = this.unsentBytes - left;
+    const needsMore = left <= REFILL_BYTES && this.unsentBytes > REFILL_BYTES;
+    if (left > 0 && !needsMore && bytes < UNTOLD_BYTES_MAX) return;
+    this.unsentBytes = left;
+    this.connection.emit({ type: 'written', stream: this.id, bytes });
+  };
 
   private write(stream: Stream, bytes: Buffer, fin: boolean): void {
-    stream.out.append(bytes);
+    this.unsent.push(bytes);
     this.unsentBytes += bytes.length;
     if (fin) stream.end();
     else stream.flush();
-    this.connection.onWrite(this);
   }
 }
 
 /** The same for a single stream as for a connection. */
-const UNREAD_BYTES_MAX = 512 * 1024;
+const UNREAD_BYTES_MAX = 1024 * 1024;
+const UNTOLD_BYTES_MAX = 2 * 1024 * 1024;

@@ -33,16 +33,25 @@ export type ToThread =
   | { readonly type: 'ticketKey'; readonly key: Uint8Array }
   | { readonly type: 'deny'; readonly fingerprints: readonly string[] }
   | { readonly type: 'end'; readonly reason: string | undefined }
+  /** The handlers have read a block of received bytes. */
+  | { readonly type: 'reuse'; readonly block: ArrayBuffer }
   | StreamOrder;
 
 /** `connection` and `stream` say what it is for. */
 export type StreamOrder = { readonly connection: number; readonly stream: number } & (
   | { readonly type: 'open'; readonly trafficClass: TrafficClass; readonly unidirectional: boolean }
-  | { readonly type: 'write'; readonly bytes: ArrayBuffer; readonly fin: boolean }
+  /** The bytes from `start` to `end` of the block, which belongs to the thread from now on. */
+  | {
+      readonly type: 'write';
+      readonly block: ArrayBuffer;
+      readonly start: number;
+      readonly end: number;
+      readonly fin: boolean;
+    }
   | { readonly type: 'class'; readonly trafficClass: TrafficClass }
   | { readonly type: 'reset' | 'stop'; readonly code: number }
   /** The handler has got so many bytes more, or will never get them. */
-  | { readonly type: 'read'; readonly bytes: number }
+  | { readonly type: 'read'; bytes: number }
   /** Both directions have ended. */
   | { readonly type: 'forget' }
 );
@@ -56,8 +65,20 @@ export type FromThread =
     }
   | { readonly type: 'failed'; readonly code: Reason | undefined; readonly message: string }
   | { readonly type: 'log'; readonly level: LogLevel; readonly fields: object; readonly message: string }
-  | { readonly type: 'turn'; readonly events: readonly ThreadEvent[]; readonly counters: EndpointCounters }
+  | ThreadTurn
   | { readonly type: 'ended' };
+
+/** What has happened in the thread since its last message. */
+export interface ThreadTurn {
+  readonly type: 'turn';
+  readonly events: readonly ThreadEvent[];
+  /** The bytes of all `data` events. */
+  readonly received: ArrayBuffer | undefined;
+  /** Blocks of `write` orders that are not needed any more. */
+  readonly spent: readonly ArrayBuffer[];
+  /** They are left out while there is only news about bytes. The status of a busy connection brings them ten times a second. */
+  readonly counters: EndpointCounters | undefined;
+}
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 
@@ -68,7 +89,8 @@ export type ThreadEvent = { readonly connection: number } & (
   | { readonly type: 'status'; readonly state: ConnectionStatus }
   | { readonly type: 'closed'; readonly reason: CloseReason }
   | { readonly type: 'stream'; readonly stream: number }
-  | { readonly type: 'data'; readonly stream: number; readonly bytes: ArrayBuffer; readonly fin: boolean }
+  /** The bytes from `start` to `end` of `received`. */
+  | { readonly type: 'data'; readonly stream: number; readonly start: number; end: number; fin: boolean }
   | { readonly type: 'reset' | 'stopped'; readonly stream: number; readonly code: number }
   /** The transport has accepted so many bytes more of what was written. */
   | { readonly type: 'written'; readonly stream: number; readonly bytes: number }
@@ -83,4 +105,14 @@ export interface ConnectionStatus {
   /** How many streams of each kind this side may have opened in all, until the peer allows more. */
   readonly bidirectionalMax: number;
   readonly unidirectionalMax: number;
+}
+
+/** The thread gets more bytes of a stream when it has no more than these left. They have to last until the next ones are there. */
+export const REFILL_BYTES = 512 * 1024;
+
+/** Copies bytes into a block of their own, which can be given to another thread. */
+export function copyOf(bytes: Buffer): ArrayBuffer {
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy.buffer;
 }

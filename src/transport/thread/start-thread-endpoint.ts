@@ -1,5 +1,6 @@
 import { FlotillaError } from '../../base/index.js';
 import type { TransportOptions } from '../quic/options.js';
+import { YoungGarbage } from '../quic/young-garbage.js';
 import type { FromThread, ThreadData } from './messages.js';
 import { startInThread } from './network-thread.js';
 import { ThreadEndpoint, type ThreadEndpointParts } from './thread-endpoint.js';
@@ -34,7 +35,8 @@ export async function startThreadEndpoint(options: ThreadEndpointOptions): Promi
       if (message.type === 'log') logger[message.level](message.fields, message.message);
       else if (endpoint !== undefined) endpoint.onMessage(message);
       else if (message.type === 'ready') {
-        endpoint = new ThreadEndpoint({ port, ready: message, buffers, clock, logger });
+        const garbage = new YoungGarbage(transport.collectAfterBytes);
+        endpoint = new ThreadEndpoint({ port, ready: message, buffers, garbage, clock, logger });
         resolve(endpoint);
       } else if (message.type === 'failed') {
         const { code, message: text } = message;

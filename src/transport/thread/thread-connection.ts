@@ -102,13 +102,17 @@ export class ThreadConnection implements Connection {
     if (this.state !== 'closed') this.endpoint.order({ ...order, connection: this.number }, transferred);
   }
 
+  credit(stream: ThreadStream, bytes: number): void {
+    if (this.state !== 'closed') this.endpoint.credit(this.number, stream.id, bytes);
+  }
+
   flush(stream: ThreadStream, now: boolean): void {
     this.endpoint.flush(stream, now);
   }
 
   /** Counts the unsent bytes of a stream again. Returns false if there are too many, which closes the connection. */
   countUnsent(stream: ThreadStream): boolean {
-    const change = stream.out.length - stream.countedBytes;
+    const change = stream.unsentBytes - stream.countedBytes;
     stream.countedBytes += change;
     this.unsentBytes += change;
     this.buffers.change(change);
@@ -136,7 +140,8 @@ export class ThreadConnection implements Connection {
     return this.endpoint.isTurnOver();
   }
 
-  onEvent(event: ThreadEvent): void {
+  /** @param received the bytes to which `data` events refer */
+  onEvent(event: ThreadEvent, received: Buffer): void {
     switch (event.type) {
       case 'accepted':
       case 'opened':
@@ -155,16 +160,17 @@ export class ThreadConnection implements Connection {
         this.acceptStream(event.stream);
         return;
       default:
-        this.onStreamEvent(event);
+        this.onStreamEvent(event, received);
     }
   }
 
   private onStreamEvent(
     event: Extract<ThreadEvent, { readonly type: 'data' | 'reset' | 'stopped' | 'written' }>,
+    received: Buffer,
   ): void {
     const stream = this.streams.get(event.stream);
     if (stream === undefined) return;
-    if (event.type === 'data') stream.onData(Buffer.from(event.bytes), event.fin);
+    if (event.type === 'data') stream.onData(received.subarray(event.start, event.end), event.fin);
     else if (event.type === 'written') stream.onWritten(event.bytes);
     else if (event.type === 'reset') stream.onReset(event.code);
     else stream.onStopped(event.code);

@@ -1,10 +1,12 @@
 import type { Clock, Logger, PeerIdentity, SocketAddress } from '../../base/index.js';
-import { CLOSE_CODES } from '../../base/index.js';
+import { CLOSE_CODES, FixedQueue, SendBuffer } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget, StreamEndpoint } from '../endpoint.js';
 import { newEndpointCounters } from '../endpoint-counters.js';
 import type { BufferBudget } from '../quic/buffer-budget.js';
+import type { YoungGarbage } from '../quic/young-garbage.js';
 import type { FromThread, ThreadEvent, ToThread } from './messages.js';
+import { BLOCK_BYTES } from './outbox.js';
 import { ThreadConnection } from './thread-connection.js';
 import type { ThreadStream } from './thread-stream.js';
 
@@ -22,6 +24,8 @@ export interface ThreadEndpointParts {
   readonly ready: Extract<FromThread, { readonly type: 'ready' }>;
   /** Limits what this thread holds for the connections. The other thread has a limit of its own. */
   readonly buffers: BufferBudget;
+  /** Collects in this thread, where the messages of a transfer become garbage. */
+  readonly garbage: YoungGarbage;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -37,7 +41,7 @@ export interface ThreadEndpointParts {
  * ```
  *
  * Both sides collect what happens in a turn of their event loop and post it as one message. Long blocks of bytes change their
- * owner instead of being copied again. There is no 0-RTT data: the handshake would not wait for this thread.
+ * owner instead of being copied, and come back to be used again. There is no 0-RTT data: the handshake would not wait for this thread.
  */
 export class ThreadEndpoint implements StreamEndpoint {
   readonly address: SocketAddress;
@@ -55,7 +59,12 @@ export class ThreadEndpoint implements StreamEndpoint {
   private orders: ToThread[] = [];
   private transferred: ArrayBuffer[] = [];
   private readonly unsent = new Set<ThreadStream>();
-  private readonly events: ThreadEvent[] = [];
+  /** Whether `orders` has more than credits that can wait for the end of the present message. */
+  private isPostDue = false;
+  private readonly garbage: YoungGarbage;
+  /** The message of the thread whose events are being handled, and those after it. */
+  private present: Arrival | undefined;
+  private readonly arrivals = new FixedQueue<Arrival>();
   private deferred: (() => void)[] = [];
   private isScheduled = false;
   private turnEndMs = 0;
@@ -69,6 +78,7 @@ export class ThreadEndpoint implements StreamEndpoint {
     this.identity = ready.identity;
     this.segmentation = ready.segmentation;
     this.buffers = parts.buffers;
+    this.garbage = parts.garbage;
     this.clock = parts.clock;
     this.logger = parts.logger;
   }
@@ -110,6 +120,18 @@ export class ThreadEndpoint implements StreamEndpoint {
   order(order: ToThread, transferred?: ArrayBuffer): void {
     this.orders.push(order);
     if (transferred !== undefined) this.transferred.push(transferred);
+    if (order.type === 'write') this.garbage.count(order.end - order.start);
+    this.isPostDue = true;
+    this.schedule();
+  }
+
+  /** Lets the thread read so many bytes more of a stream. */
+  credit(connection: number, stream: number, bytes: number): void {
+    const last = this.orders.at(-1);
+    if (last?.type === 'read' && last.connection === connection && last.stream === stream) last.bytes += bytes;
+    else this.orders.push({ type: 'read', connection, stream, bytes });
+    this.garbage.count(bytes);
+    this.isPostDue ||= this.present === undefined;
     this.schedule();
   }
 
@@ -148,33 +170,54 @@ export class ThreadEndpoint implements StreamEndpoint {
     if (message.type === 'ended') this.ended();
     else if (message.type === 'turn') {
       Object.assign(this.counters, message.counters);
-      const isIdle = this.events.length === 0;
-      for (const event of message.events) this.events.push(event);
-      if (isIdle) this.handleEvents();
+      for (const block of message.spent) SendBuffer.recycle(block);
+      const { events, received } = message;
+      const arrival = { events, received: received === undefined ? NOTHING : Buffer.from(received), handled: 0 };
+      if (this.present !== undefined) this.arrivals.push(arrival);
+      else {
+        this.present = arrival;
+        this.schedule();
+      }
     }
   }
 
-  /** Handles events for a short time, and the rest in the next turn. */
+  /** Handles events for a short time. The rest waits for the next turn, so that the readers of messages can run in between. */
   private handleEvents(): void {
-    this.turnEndMs = this.clock.nowMs() + TURN_MS;
-    let count = 0;
-    for (const event of this.events) {
-      count += 1;
-      this.guarded(() => this.onEvent(event));
-      if (this.isTurnOver()) break;
+    let bytes = 0;
+    for (let arrival = this.present; arrival !== undefined; arrival = this.present) {
+      const { events, received } = arrival;
+      const event = events[arrival.handled];
+      if (event === undefined) {
+        this.finishArrival(received);
+        continue;
+      }
+      if (bytes >= TURN_BYTES || (bytes > 0 && this.isTurnOver())) {
+        this.schedule();
+        return;
+      }
+      arrival.handled += 1;
+      bytes += 1 + (event.type === 'data' ? event.end - event.start : 0);
+      this.guarded(() => this.onEvent(event, received));
     }
-    this.events.splice(0, count);
-    if (this.events.length > 0) this.schedule();
   }
 
-  private onEvent(event: ThreadEvent): void {
+  private finishArrival(received: Buffer): void {
+    this.present = this.arrivals.shift();
+    this.isPostDue = true;
+    if (received.length !== BLOCK_BYTES) return;
+    const block = received.buffer as ArrayBuffer;
+    this.orders.push({ type: 'reuse', block });
+    this.transferred.push(block);
+  }
+
+  private onEvent(event: ThreadEvent, received: Buffer): void {
     if (event.type === 'accepted') {
       const accept = this.acceptHandler;
       if (accept === undefined || this.closing !== undefined) return;
       const { connection, remote, state } = event;
       this.live.set(connection, new ThreadConnection(this, connection, false, remote, accept, state));
     }
-    this.live.get(event.connection)?.onEvent(event);
+    this.live.get(event.connection)?.onEvent(event, received);
   }
 
   private schedule(): void {
@@ -185,19 +228,22 @@ export class ThreadEndpoint implements StreamEndpoint {
 
   private readonly endTurn = (): void => {
     this.isScheduled = false;
+    this.turnEndMs = this.clock.nowMs() + TURN_MS;
     if (this.deferred.length > 0) {
       const { deferred } = this;
       this.deferred = [];
-      this.turnEndMs = this.clock.nowMs() + TURN_MS;
       for (const run of deferred) this.guarded(run);
     }
-    if (this.events.length > 0) this.handleEvents();
+    this.handleEvents();
     this.post();
+    this.garbage.collectIfDue();
   };
 
   private post(): void {
     for (const stream of this.unsent) stream.send();
     this.unsent.clear();
+    if (!this.isPostDue) return;
+    this.isPostDue = false;
     if (this.orders.length === 0) return;
     const { orders, transferred } = this;
     this.orders = [];
@@ -238,5 +284,16 @@ export class ThreadEndpoint implements StreamEndpoint {
   }
 }
 
+/** A message of the thread. */
+interface Arrival {
+  readonly events: readonly ThreadEvent[];
+  readonly received: Buffer;
+  /** How many of the events were handled. */
+  handled: number;
+}
+
+const NOTHING = Buffer.alloc(0);
+/** How much connections may read in a turn of the event loop. More would make a `MessageQueue` pause its stream. */
+const TURN_BYTES = 192 * 1024;
 /** How long connections may read in a turn of the event loop. */
-const TURN_MS = 2;
+const TURN_MS = 1;

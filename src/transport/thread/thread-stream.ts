@@ -1,16 +1,18 @@
 import { FixedQueue, LIMITS, SendBuffer } from '../../base/index.js';
 import type { Stream, StreamHandler, TrafficClass } from '../connection.js';
+import { copyOf, REFILL_BYTES } from './messages.js';
 import type { ThreadConnection } from './thread-connection.js';
 
 /**
- * A stream of a {@link ThreadConnection}. Its bytes are copied to the thread, and stay in `out` until the transport there has
- * accepted them. So `out` tells how much is unsent, as with any stream.
+ * A stream of a {@link ThreadConnection}. The block of `out` is transferred to the thread with all its bytes, when the thread has
+ * little left to send. So `out` contains only bytes that are certainly unsent and may still be changed, as with any stream. The others
+ * count in `unsentBytes` of the connection until the thread has sent them.
  */
 export class ThreadStream implements Stream {
   readonly id: number;
   readonly out = new SendBuffer();
   trafficClass: TrafficClass;
-  /** How many bytes of `out` are included in the `unsentBytes` of the connection. */
+  /** How many bytes are included in the `unsentBytes` of the connection. */
   countedBytes = 0;
   private handler: StreamHandler;
   private localDone: boolean;
@@ -19,7 +21,7 @@ export class ThreadStream implements Stream {
   private finSent = false;
   private paused = false;
   private drainOwed = false;
-  /** How many bytes at the beginning of `out` the thread has. */
+  /** Bytes that the thread has got, and may not have sent yet. */
   private aheadBytes = 0;
   private keptBytes = 0;
   private readonly unread = new FixedQueue<Arrived>();
@@ -36,6 +38,10 @@ export class ThreadStream implements Stream {
     const isUnidirectional = (id & 2) !== 0;
     this.localDone = isUnidirectional && !isLocal;
     this.remoteDone = isUnidirectional && isLocal;
+  }
+
+  get unsentBytes(): number {
+    return this.out.length + this.aheadBytes;
   }
 
   setClass(trafficClass: TrafficClass): void {
@@ -102,35 +108,35 @@ export class ThreadStream implements Stream {
     if (this.hasUnread) this.connection.defer(this.deliverUnread);
   }
 
-  /** Gives the thread what it does not have yet, and no more than it should hold. */
+  /** Gives the thread all bytes of `out`, unless it has enough to send. */
   send(): void {
     if (this.localDone || this.finSent) return;
-    const { out, aheadBytes } = this;
-    const size = Math.min(out.length, AHEAD_BYTES_MAX) - aheadBytes;
-    const fin = this.ending && aheadBytes + size === out.length;
-    if (size <= 0 && !fin) return;
-    const bytes = copyOf(out.bytes, out.start + aheadBytes, size);
-    this.aheadBytes += size;
+    const { out, ending: fin } = this;
+    if (out.length === 0 ? !fin : this.aheadBytes > REFILL_BYTES) return;
+    const bytes = out.giveAway() ?? Buffer.from(copyOf(out.view(out.length)));
+    out.clear();
+    this.aheadBytes += bytes.length;
     this.finSent = fin;
-    this.connection.order({ type: 'write', stream: this.id, bytes, fin }, bytes);
-    if (fin && out.length === 0) this.endSending();
+    const block = bytes.buffer as ArrayBuffer;
+    const start = bytes.byteOffset;
+    this.connection.order({ type: 'write', stream: this.id, block, start, end: start + bytes.length, fin }, block);
+    // This may be within a call of `flush`.
+    if (this.drainOwed) this.connection.defer(this.tellDrained);
+    if (fin && this.aheadBytes === 0) this.endSending();
   }
 
   // Events of the thread
 
   onWritten(bytes: number): void {
     if (this.localDone) return;
-    this.out.consume(bytes);
     this.aheadBytes -= bytes;
     this.connection.countUnsent(this);
     this.send();
-    if (this.drainOwed && this.out.length <= LIMITS.streamBufferLowWaterBytes) {
-      this.drainOwed = false;
-      this.handler.onDrained();
-    }
-    if (this.finSent && this.out.length === 0) this.endSending();
+    this.tellDrained();
+    if (this.finSent && this.aheadBytes === 0) this.endSending();
   }
 
+  /** `data` is valid only during this call. */
   onData(data: Buffer, fin: boolean): void {
     if (this.remoteDone) {
       this.credit(data);
@@ -140,7 +146,7 @@ export class ThreadStream implements Stream {
       this.deliver({ data, fin });
       return;
     }
-    this.unread.push({ data, fin });
+    this.unread.push({ data: Buffer.from(data), fin });
     this.connection.buffers.change(data.length);
   }
 
@@ -162,9 +168,19 @@ export class ThreadStream implements Stream {
     this.remoteDone = true;
     this.held = undefined;
     this.countedBytes = 0;
+    this.aheadBytes = 0;
+    this.drainOwed = false;
     this.unread.clear();
     this.out.clear();
   }
+
+  private readonly tellDrained = (): void => {
+    if (!this.drainOwed || this.out.length > LIMITS.streamBufferLowWaterBytes) return;
+    // After a very long message the writer waits until most of it has left.
+    if (this.aheadBytes > DRAINED_AHEAD_BYTES_MAX) return;
+    this.drainOwed = false;
+    this.handler.onDrained();
+  };
 
   private get hasUnread(): boolean {
     return this.unread.length > 0 || this.held !== undefined;
@@ -197,11 +213,12 @@ export class ThreadStream implements Stream {
 
   /** Lets the thread read as much again. */
   private credit({ length }: Buffer): void {
-    this.connection.order({ type: 'read', stream: this.id, bytes: length });
+    this.connection.credit(this, length);
   }
 
   private dropUnsent(): void {
     this.out.clear();
+    this.aheadBytes = 0;
     this.drainOwed = false;
     this.connection.countUnsent(this);
     this.endSending();
@@ -235,12 +252,4 @@ interface Arrived {
   readonly fin: boolean;
 }
 
-/** Copies bytes into a block of their own, which can be given to another thread. */
-export function copyOf(source: Buffer, start: number, size: number): ArrayBuffer {
-  const copy = new ArrayBuffer(size);
-  source.copy(Buffer.from(copy), 0, start, start + size);
-  return copy;
-}
-
-/** What the thread may hold of a stream. It has to last until this thread hears that some of it has left. */
-const AHEAD_BYTES_MAX = 1024 * 1024;
+const DRAINED_AHEAD_BYTES_MAX = REFILL_BYTES + 1.5 * LIMITS.streamBufferHighWaterBytes;

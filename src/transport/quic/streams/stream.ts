@@ -8,6 +8,8 @@ import { SHUTDOWN_READ, SHUTDOWN_WRITE } from '../native.js';
 export class QuicStream implements Stream {
   readonly id: number;
   readonly out: SendBuffer;
+  /** What the stream sends. It is `out`, unless the user replaces it before the first `flush` with bytes that it already has. */
+  unsent: UnsentBytes;
   trafficClass: TrafficClass;
   handler: StreamHandler;
   /**
@@ -36,6 +38,7 @@ export class QuicStream implements Stream {
     this.trafficClass = trafficClass;
     this.handler = handler;
     this.out = new SendBuffer();
+    this.unsent = this.out;
     const isLocal = ((id & 1) === 0) === connection.initiator;
     const isUnidirectional = (id & 2) !== 0;
     this.localDone = isUnidirectional && !isLocal;
@@ -54,11 +57,11 @@ export class QuicStream implements Stream {
 
   flush(now = false): void {
     if (this.localDone) {
-      this.out.clear();
+      this.unsent.clear();
       return;
     }
-    const { out, connection } = this;
-    const waiting = out.length;
+    const { connection } = this;
+    const waiting = this.unsent.length;
     if (waiting > LIMITS.streamBufferHighWaterBytes) this.drainOwed = true;
     const added = waiting - this.countedBytes;
     this.countedBytes = waiting;
@@ -125,7 +128,7 @@ export class QuicStream implements Stream {
     this.remoteDone = true;
     this.held = undefined;
     this.countedBytes = 0;
-    this.out.clear();
+    this.unsent.clear();
   }
 
   resume(): void {
@@ -136,3 +139,6 @@ export class QuicStream implements Stream {
     this.connection.requestRead();
   }
 }
+
+/** Bytes that wait to be sent. A view may be shorter than was asked for, but it is empty only if nothing waits. */
+export type UnsentBytes = Pick<SendBuffer, 'length' | 'view' | 'consume' | 'clear'>;

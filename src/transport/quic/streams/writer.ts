@@ -92,7 +92,7 @@ export class StreamWriter {
     this.changeUnsent(-stream.countedBytes);
     stream.countedBytes = 0;
     stream.drainOwed = false;
-    stream.out.clear();
+    stream.unsent.clear();
     this.scheduler.remove(stream.id);
     if (this.capacityStream === stream) this.capacityStream = undefined;
   }
@@ -138,9 +138,9 @@ export class StreamWriter {
 
   /** Returns how many bytes quiche has accepted, or -1 if the stream has ended. */
   private handOver(native: NativeConnection, stream: QuicStream, bytesMax: number): number {
-    const { out } = stream;
-    const chunk = out.view(bytesMax);
-    const isLast = stream.ending && chunk.length === out.length;
+    const { unsent } = stream;
+    const chunk = unsent.view(bytesMax);
+    const isLast = stream.ending && chunk.length === unsent.length;
     let accepted: number;
     try {
       accepted = native.streamSend(stream.id, chunk, isLast) ?? 0;
@@ -150,7 +150,7 @@ export class StreamWriter {
     }
     if (accepted > 0) {
       this.connection.endpoint.counters[SENT[stream.trafficClass]] += accepted;
-      out.consume(accepted);
+      unsent.consume(accepted);
       this.connection.endpoint.garbage.count(accepted);
       stream.countedBytes -= accepted;
       this.changeUnsent(-accepted);
