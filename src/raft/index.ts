@@ -24,5 +24,5 @@ export type {
   ProposeOptions,
   ReplicatedGroup,
 } from './replicated-group.js';
-export type { SnapshotDraft, SnapshotStore, StoredSnapshot } from './snapshot-store.js';
+export type { SnapshotDraft, SnapshotPart, SnapshotStore, StoredSnapshot } from './snapshot-store.js';
 export type { StateMachine } from './state-machine.js';

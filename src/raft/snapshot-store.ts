@@ -8,13 +8,24 @@ export interface StoredSnapshot {
   readonly checksum: number;
 }
 
+/** Some bytes of a snapshot. */
+export interface SnapshotPart {
+  readonly bytes: Uint8Array;
+  /** Their CRC-32, if it is known without computing it. */
+  readonly checksum?: number | undefined;
+}
+
 /** A snapshot that is being received. It survives a restart, so that an interrupted transfer can be resumed. */
 export interface SnapshotDraft {
   readonly meta: SnapshotMeta;
   /** The offset at which the next chunk begins. */
   readonly receivedBytes: number;
-  /** Appends a chunk. Resolves when the operating system has it, which is before it is durable. */
-  write(chunk: Uint8Array): Promise<void>;
+  /**
+   * Appends a chunk. Resolves when the operating system has it, which is before it is durable.
+   *
+   * @param checksums the CRC-32 of each 64 KiB of the chunk, which a store may use instead of computing them again
+   */
+  write(chunk: Uint8Array, checksums?: readonly number[]): Promise<void>;
   /**
    * Checks the draft and turns it into a durable, complete snapshot, which `latest()` may return from then on.
    *
@@ -42,6 +53,8 @@ export interface SnapshotStore {
   save(meta: SnapshotMeta, chunks: AsyncIterable<Uint8Array>): Promise<StoredSnapshot>;
   /** Reads a snapshot from the offset `fromBytes` on. Its checksums are verified on the way. */
   read(meta: SnapshotMeta, fromBytes?: number): AsyncIterable<Uint8Array>;
+  /** Like `read`, but faster for a transfer. Each part is valid only until the next one is asked for. */
+  readParts?(meta: SnapshotMeta, fromBytes: number): AsyncIterable<SnapshotPart>;
   /** Starts to receive a snapshot, or resumes an earlier attempt at the same one. */
   draft(meta: SnapshotMeta): Promise<SnapshotDraft>;
   /** Deletes snapshots older than `index`, but never the newest one. */

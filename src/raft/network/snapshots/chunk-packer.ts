@@ -1,6 +1,6 @@
 import { promisify } from 'node:util';
 import * as zlib from 'node:zlib';
-import { type Crc32, RpcError, tableCrc32 } from '../../../base/index.js';
+import { CRC_FRAME_BYTES, type Crc32, combineCrc32, RpcError, tableCrc32 } from '../../../base/index.js';
 import type { TransferChunk } from './frames.js';
 
 /** Compresses chunks by Deflate (RFC 1951). The default uses other threads, so that heartbeats do not wait for it. */
@@ -35,8 +35,9 @@ export class ChunkPacker {
     this.aboveBytes = aboveBytes;
   }
 
-  async pack(plain: Uint8Array, offset: number): Promise<TransferChunk> {
-    const chunk = { checksum: nativeCrc32(plain), plainBytes: plain.length, offset };
+  /** @param checksum the CRC-32 of `plain` */
+  async pack(plain: Uint8Array, offset: number, checksum = nativeCrc32(plain)): Promise<TransferChunk> {
+    const chunk = { checksum, plainBytes: plain.length, offset };
     if (plain.length < this.aboveBytes) return { ...chunk, isCompressed: false, bytes: plain };
     if (this.skipping > 0) {
       this.skipping -= 1;
@@ -54,11 +55,14 @@ export class ChunkPacker {
 }
 
 /**
- * The plain bytes of a chunk.
+ * The plain bytes of a chunk, and the CRC-32 of each 64 KiB of them.
  *
  * @throws RpcError `PEER_VIOLATION` when they are damaged; sending the chunk again may help
  */
-export async function unpackChunk(zip: ChunkDeflate, chunk: TransferChunk): Promise<Uint8Array> {
+export async function unpackChunk(
+  zip: ChunkDeflate,
+  chunk: TransferChunk,
+): Promise<{ readonly plain: Uint8Array; readonly checksums: readonly number[] }> {
   const { plainBytes, bytes, offset } = chunk;
   let plain: Uint8Array | undefined = bytes;
   if (chunk.isCompressed && plainBytes <= CHUNK_BYTES_MAX) {
@@ -68,10 +72,24 @@ export async function unpackChunk(zip: ChunkDeflate, chunk: TransferChunk): Prom
       plain = undefined;
     }
   }
-  if (plain === undefined || plain.length !== plainBytes || nativeCrc32(plain) !== chunk.checksum) {
-    throw RpcError.of('PEER_VIOLATION', `the chunk at ${offset} is not what its checksum says`);
+  if (plain?.length === plainBytes) {
+    const { whole, checksums } = checksumsOf(plain);
+    if (whole === chunk.checksum) return { plain, checksums };
   }
-  return plain;
+  throw RpcError.of('PEER_VIOLATION', `the chunk at ${offset} is not what its checksum says`);
+}
+
+function checksumsOf(plain: Uint8Array): { readonly whole: number; readonly checksums: readonly number[] } {
+  const checksums: number[] = [];
+  let whole = 0;
+  for (let at = 0; at < plain.length; at += CRC_FRAME_BYTES) {
+    const frame = plain.subarray(at, at + CRC_FRAME_BYTES);
+    if (frame.length < CRC_FRAME_BYTES) return { whole: nativeCrc32(frame, whole), checksums };
+    const checksum = nativeCrc32(frame);
+    checksums.push(checksum);
+    whole = combineCrc32(whole, frame, checksum, nativeCrc32);
+  }
+  return { whole, checksums };
 }
 
 const FAST = { level: zlib.constants.Z_BEST_SPEED };

@@ -1,31 +1,31 @@
+import { combineCrc32 } from '../../../base/index.js';
+import type { SnapshotPart } from '../../snapshot-store.js';
+import { nativeCrc32 } from './chunk-packer.js';
+
 /**
- * Divides a stream into chunks of `chunkBytes`; only the last one may be shorter. A chunk that lies within one part of
- * the stream is a view of it, the others are copies.
+ * Divides a snapshot into chunks of `chunkBytes`; only the last one may be shorter. All chunks are in the same buffer, so each is valid
+ * until the next one is asked for. The checksum of a chunk is made from those of its parts, where the store knows them.
  */
 export async function* inChunks(
-  parts: AsyncIterable<Uint8Array>,
+  parts: AsyncIterable<SnapshotPart>,
   chunkBytes: number,
-): AsyncGenerator<Uint8Array, void, void> {
-  let held: Uint8Array[] = [];
-  let heldBytes = 0;
+): AsyncGenerator<{ readonly bytes: Uint8Array; readonly checksum: number }, void, void> {
+  const chunk = Buffer.allocUnsafe(chunkBytes);
+  let filled = 0;
+  let checksum = 0;
   for await (const part of parts) {
-    let at = 0;
-    while (part.length - at + heldBytes >= chunkBytes) {
-      const end = at + chunkBytes - heldBytes;
-      held.push(part.subarray(at, end));
-      yield joined(held);
-      held = [];
-      heldBytes = 0;
-      at = end;
-    }
-    if (at < part.length) {
-      held.push(part.subarray(at));
-      heldBytes += part.length - at;
+    for (let at = 0; at < part.bytes.length; ) {
+      const piece = part.bytes.subarray(at, at + chunkBytes - filled);
+      const known = piece.length === part.bytes.length ? part.checksum : undefined;
+      checksum = known === undefined ? nativeCrc32(piece, checksum) : combineCrc32(checksum, piece, known, nativeCrc32);
+      chunk.set(piece, filled);
+      filled += piece.length;
+      at += piece.length;
+      if (filled < chunkBytes) continue;
+      yield { bytes: chunk, checksum };
+      filled = 0;
+      checksum = 0;
     }
   }
-  if (heldBytes > 0) yield joined(held);
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  return parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
+  if (filled > 0) yield { bytes: chunk.subarray(0, filled), checksum };
 }

@@ -109,9 +109,9 @@ export class SnapshotReceiver {
       );
     }
     this.host.counters.snapshotBytesReceived += chunk.bytes.length;
-    const plain = await unpackChunk(this.host.zip, chunk);
+    const { plain, checksums } = await unpackChunk(this.host.zip, chunk);
     try {
-      await draft.write(plain);
+      await draft.write(plain, checksums);
     } catch (error) {
       // A part of the chunk may have been written.
       this.drafts.delete(inbox.id);

@@ -14,7 +14,7 @@ import { backoffMs, methodRef, type NodeChannel, watchAnswer } from '../../../rp
 import type { InstallSnapshot } from '../../core/message.js';
 import type { MemberId } from '../../log-entry.js';
 import type { GroupId } from '../../replicated-group.js';
-import type { SnapshotStore, StoredSnapshot } from '../../snapshot-store.js';
+import type { SnapshotPart, SnapshotStore, StoredSnapshot } from '../../snapshot-store.js';
 import type { PeerNetworkCounters } from '../counters.js';
 import type { SnapshotTransferOptions } from '../options.js';
 import { RaftService } from '../service.js';
@@ -180,8 +180,8 @@ export class SnapshotSender {
     // With a low limit on bytes per second, a large chunk would take so long that the transfer seemed to make no
     // progress.
     const chunkBytes = Math.max(CHUNK_BYTES_MIN, Math.min(host.transfer.chunkBytes, host.transfer.bytesPerSecond / 4));
-    for await (const plain of inChunks(this.read(stored, offset), Math.floor(chunkBytes))) {
-      const chunk = await packer.pack(plain, offset);
+    for await (const { bytes: plain, checksum } of inChunks(this.read(stored, offset), Math.floor(chunkBytes))) {
+      const chunk = await packer.pack(plain, offset, checksum);
       offset += plain.length;
       host.counters.snapshotBytes += plain.length;
       host.counters.snapshotBytesSent += chunk.bytes.length;
@@ -195,9 +195,11 @@ export class SnapshotSender {
   }
 
   /** Reads the snapshot, and remembers errors of the store, which no further attempt can avoid. */
-  private async *read(stored: StoredSnapshot, offset: number): AsyncGenerator<Uint8Array, void, void> {
+  private async *read(stored: StoredSnapshot, offset: number): AsyncGenerator<SnapshotPart, void, void> {
+    const { store } = this.job;
     try {
-      yield* this.job.store.read(stored.meta, offset);
+      if (store.readParts !== undefined) yield* store.readParts(stored.meta, offset);
+      else for await (const bytes of store.read(stored.meta, offset)) yield { bytes };
     } catch (error) {
       this.unreadable = error;
       throw error;

@@ -1,5 +1,12 @@
 import type { Crc32, Logger } from '../../../base/index.js';
-import type { LogIndex, SnapshotDraft, SnapshotMeta, SnapshotStore, StoredSnapshot } from '../../../raft/index.js';
+import type {
+  LogIndex,
+  SnapshotDraft,
+  SnapshotMeta,
+  SnapshotPart,
+  SnapshotStore,
+  StoredSnapshot,
+} from '../../../raft/index.js';
 import { systemCrc32 } from '../../../system/index.js';
 import { diskError, isMissing } from '../errors.js';
 import type { DiskFile, FileSystem, ReadableFile } from '../files/file-system.js';
@@ -67,14 +74,25 @@ export class DiskSnapshotStore implements SnapshotStore {
     }
   }
 
-  async *read(meta: SnapshotMeta, fromBytes = 0): AsyncGenerator<Uint8Array> {
+  read(meta: SnapshotMeta, fromBytes = 0): AsyncGenerator<Uint8Array> {
+    return this.reading(meta, (reader) => reader.read(fromBytes));
+  }
+
+  readParts(meta: SnapshotMeta, fromBytes: number): AsyncGenerator<SnapshotPart> {
+    return this.reading(meta, (reader) => reader.readParts(fromBytes));
+  }
+
+  private async *reading<T>(
+    meta: SnapshotMeta,
+    read: (reader: SnapshotFileReader) => AsyncIterable<T>,
+  ): AsyncGenerator<T> {
     const name = snapshotName(meta, 'snap');
     const file = await this.files.openToRead(name).catch((error: unknown) => {
       throw diskError(error, this.files.path);
     });
     try {
       const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, this.crc32);
-      yield* reader.read(fromBytes);
+      yield* read(reader);
     } catch (error) {
       throw diskError(error, this.files.path);
     } finally {
@@ -197,9 +215,9 @@ class FileDraft implements SnapshotDraft {
     return this.writer.sizeBytes;
   }
 
-  async write(chunk: Uint8Array): Promise<void> {
+  async write(chunk: Uint8Array, checksums?: readonly number[]): Promise<void> {
     try {
-      await this.writer.write(chunk);
+      await this.writer.write(chunk, checksums);
       // Only what is in the file is still there for the next attempt, if this one is interrupted.
       await this.writer.flush();
     } catch (error) {

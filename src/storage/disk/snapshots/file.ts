@@ -1,7 +1,6 @@
-import type { Crc32 } from '../../../base/index.js';
-import type { SnapshotMeta } from '../../../raft/index.js';
+import { CRC_FRAME_BYTES, type Crc32, combineCrc32 } from '../../../base/index.js';
+import type { SnapshotMeta, SnapshotPart } from '../../../raft/index.js';
 import { type DiskFile, type ReadableFile, toPromise } from '../files/file-system.js';
-import { combineCrc32 } from './combine-crc32.js';
 import {
   BLOCK_BYTES,
   damaged,
@@ -72,14 +71,19 @@ export class SnapshotFileWriter {
     return this.payloadBytes;
   }
 
-  /** Adds to the payload. When this resolves, at most one block is not yet written to the file. */
-  async write(chunk: Uint8Array): Promise<void> {
+  /**
+   * Adds to the payload. When this resolves, at most one block is not yet written to the file.
+   *
+   * @param checksums as for `SnapshotDraft.write`; they fit the frames if the chunk begins with one
+   */
+  async write(chunk: Uint8Array, checksums: readonly number[] = []): Promise<void> {
+    const known = this.frameBytes === 0 && FRAME_BYTES === CRC_FRAME_BYTES ? checksums : [];
     let at = 0;
     while (at < chunk.length) {
       // A full block is written at the next call, not when it gets full. If its write fails, the next call thus repeats
       // it.
       if (this.finishedBytes === BLOCK_BYTES) await this.flush();
-      at += this.copyIntoFrame(chunk, at);
+      at += this.copyIntoFrame(chunk, at, known[at / FRAME_BYTES]);
     }
   }
 
@@ -126,19 +130,19 @@ export class SnapshotFileWriter {
   }
 
   /** Copies as many bytes as fit into the incomplete frame. Returns their number. */
-  private copyIntoFrame(chunk: Uint8Array, from: number): number {
+  private copyIntoFrame(chunk: Uint8Array, from: number, checksum: number | undefined): number {
     const size = Math.min(FRAME_BYTES - this.frameBytes, chunk.length - from);
     this.block.set(chunk.subarray(from, from + size), this.finishedBytes + FRAME_HEAD_BYTES + this.frameBytes);
     this.frameBytes += size;
     this.payloadBytes += size;
-    if (this.frameBytes === FRAME_BYTES) this.endFrame();
+    if (this.frameBytes === FRAME_BYTES) this.endFrame(checksum);
     return size;
   }
 
-  private endFrame(): void {
+  private endFrame(known?: number): void {
     const start = this.finishedBytes + FRAME_HEAD_BYTES;
     const payload = this.block.subarray(start, start + this.frameBytes);
-    const checksum = this.crc32(payload);
+    const checksum = known ?? this.crc32(payload);
     writeFrameHead(this.block, this.finishedBytes, payload.length, checksum);
     this.checksum = combineCrc32(this.checksum, payload, checksum, this.crc32);
     this.finishedBytes = start + payload.length;
@@ -200,14 +204,23 @@ export class SnapshotFileReader {
    *
    * @throws FlotillaError `SNAPSHOT_CORRUPT`
    */
-  async *read(fromBytes: number): AsyncGenerator<Buffer> {
+  async *read(fromBytes: number): AsyncGenerator<Uint8Array> {
+    for await (const { bytes } of this.partsFrom(fromBytes, (at) => this.makeBlock(at))) yield bytes;
+  }
+
+  /** The same with the checksums of the frames, and without new memory. Each part is valid until the next is asked for. */
+  readParts(fromBytes: number): AsyncGenerator<SnapshotPart> {
+    return this.partsFrom(fromBytes, this.twoBlocks());
+  }
+
+  private async *partsFrom(fromBytes: number, bufferFor: (at: number) => Buffer): AsyncGenerator<SnapshotPart> {
     const first = fromBytes - (fromBytes % FRAME_BYTES);
     let start = fromBytes - first;
     let whole = 0;
-    for await (const frames of this.blocksFrom(first, (at) => this.makeBlock(at))) {
+    for await (const frames of this.blocksFrom(first, bufferFor)) {
       for (const { payload, checksum } of frames) {
         whole = combineCrc32(whole, payload, checksum, this.crc32);
-        yield start > 0 ? payload.subarray(start) : payload;
+        yield start > 0 ? { bytes: payload.subarray(start) } : { bytes: payload, checksum };
         start = 0;
       }
     }
@@ -217,10 +230,8 @@ export class SnapshotFileReader {
 
   /** Reads the whole file and checks all checksums. @throws FlotillaError `SNAPSHOT_CORRUPT` */
   async verify(): Promise<void> {
-    const blocks: Buffer[] = [];
-    const inTurn = (at: number) => (blocks[(at / BLOCK_PAYLOAD_BYTES) % 2] ??= this.makeBlock(at));
     let whole = 0;
-    for await (const frames of this.blocksFrom(0, inTurn)) {
+    for await (const frames of this.blocksFrom(0, this.twoBlocks())) {
       for (const { payload, checksum } of frames) whole = combineCrc32(whole, payload, checksum, this.crc32);
     }
     if (whole !== this.foot.checksum) throw damaged(this.name, 'its checksum is wrong');
@@ -242,6 +253,12 @@ export class SnapshotFileReader {
       // The file is closed after this.
       await settled;
     }
+  }
+
+  /** Returns two buffers in turn: one is read into while the other is in use. */
+  private twoBlocks(): (at: number) => Buffer {
+    const blocks: Buffer[] = [];
+    return (at) => (blocks[Math.floor(at / BLOCK_PAYLOAD_BYTES) % 2] ??= this.makeBlock(at));
   }
 
   /** Allocates a buffer for the frames from the payload byte `at` on, at most {@link BLOCK_BYTES}. */

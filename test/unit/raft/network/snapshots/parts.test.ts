@@ -1,6 +1,7 @@
 import * as zlib from 'node:zlib';
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { Prng } from '../../../../../src/base/index.js';
 import {
   type ChunkDeflate,
   ChunkPacker,
@@ -9,10 +10,11 @@ import {
 } from '../../../../../src/raft/network/snapshots/chunk-packer.js';
 import { inChunks } from '../../../../../src/raft/network/snapshots/chunks.js';
 import { Throttle } from '../../../../../src/raft/network/snapshots/throttle.js';
+import type { SnapshotPart } from '../../../../../src/raft/snapshot-store.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 
-async function* each(parts: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* parts;
+async function* each(parts: readonly Uint8Array[]): AsyncGenerator<SnapshotPart> {
+  for (const [at, bytes] of parts.entries()) yield { bytes, checksum: at % 3 === 2 ? undefined : zlib.crc32(bytes) };
 }
 
 describe('the chunks of a snapshot', () => {
@@ -24,12 +26,29 @@ describe('the chunks of a snapshot', () => {
     await fc.assert(
       fc.asyncProperty(anyParts, fc.integer({ min: 1, max: 50 }), async (parts, chunkBytes) => {
         const chunks: Uint8Array[] = [];
-        for await (const chunk of inChunks(each(parts), chunkBytes)) chunks.push(chunk);
+        for await (const { bytes, checksum } of inChunks(each(parts), chunkBytes)) {
+          expect(checksum).to.equal(zlib.crc32(bytes));
+          chunks.push(Buffer.from(bytes));
+        }
         expect(Buffer.compare(Buffer.concat(chunks), Buffer.concat(parts))).to.equal(0);
         for (const chunk of chunks.slice(0, -1)) expect(chunk.length).to.equal(chunkBytes);
         expect(chunks.at(-1)?.length ?? chunkBytes).to.be.within(1, chunkBytes);
       }),
     );
+  });
+
+  it('have the right checksums on both sides, whether or not they end with the frames of the store', async () => {
+    const random = new Prng('frames');
+    const frames = [65_536, 65_536, 65_536, 65_536, 65_536, 100].map((size) => random.bytes(size));
+    const packer = new ChunkPacker(threadedDeflate, Number.POSITIVE_INFINITY);
+    for (const chunkBytes of [50_000, 65_536, 100_000, 262_144]) {
+      for await (const { bytes, checksum } of inChunks(each(frames), chunkBytes)) {
+        expect(checksum).to.equal(zlib.crc32(bytes));
+        const { checksums } = await unpackChunk(threadedDeflate, await packer.pack(bytes, 0, checksum));
+        const starts = Array.from({ length: Math.floor(bytes.length / 65_536) }, (_, at) => at * 65_536);
+        expect(checksums).to.deep.equal(starts.map((at) => zlib.crc32(bytes.subarray(at, at + 65_536))));
+      }
+    }
   });
 
   it('come out of the packer as they went in', async () => {
@@ -38,7 +57,7 @@ describe('the chunks of a snapshot', () => {
         const packer = new ChunkPacker(threadedDeflate, isPlain ? Number.POSITIVE_INFINITY : 0);
         const chunk = await packer.pack(bytes, 17);
         expect(chunk.offset).to.equal(17);
-        expect(Buffer.compare(await unpackChunk(threadedDeflate, chunk), bytes)).to.equal(0);
+        expect(Buffer.compare((await unpackChunk(threadedDeflate, chunk)).plain, bytes)).to.equal(0);
       }),
       { numRuns: 50 },
     );

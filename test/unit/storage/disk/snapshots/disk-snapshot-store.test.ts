@@ -383,3 +383,45 @@ describe('storage/disk: snapshot store', () => {
     expect(await disk.directory('snap').list()).to.deep.equal(['0000000000000009-1.snap']);
   });
 });
+
+describe('storage/disk: checksums that a transfer and the snapshot store share', () => {
+  const payload = Buffer.from(new Prng('shared').bytes(3 * BLOCK + 1_000));
+  const checksumsOf = (chunk: Buffer) =>
+    Array.from({ length: Math.floor(chunk.length / FRAME) }, (_, at) =>
+      crc32(chunk.subarray(at * FRAME, (at + 1) * FRAME)),
+    );
+
+  it('are read with the parts, from any offset', async () => {
+    const { store } = setUp();
+    await store.save(meta(5), chunksOf(payload));
+    for (const from of [0, 100, 3 * FRAME, BLOCK + FRAME + 7, 3 * BLOCK]) {
+      const copies: Buffer[] = [];
+      for await (const { bytes, checksum } of store.readParts(meta(5), from)) {
+        // The next block is read meanwhile.
+        await new Promise((resolve) => setImmediate(resolve));
+        expect(checksum).to.equal(copies.length === 0 && from % FRAME !== 0 ? undefined : crc32(bytes));
+        copies.push(Buffer.from(bytes));
+      }
+      expect(Buffer.concat(copies).equals(payload.subarray(from)), `from ${from}`).to.equal(true);
+    }
+  });
+
+  it('are used only for chunks that begin with a frame', async () => {
+    for (const size of [4 * FRAME, 2 * FRAME + FRAME / 2, 100_000]) {
+      const draft = await setUp().store.draft(meta(5));
+      for (let at = 0; at < payload.length; at += size) {
+        const chunk = payload.subarray(at, at + size);
+        await draft.write(chunk, checksumsOf(chunk));
+      }
+      expect(await codeOf(draft.finish(payload.length, crc32(payload)))).to.equal(undefined);
+    }
+  });
+
+  it('do not let other bytes become a snapshot, because the file is read back', async () => {
+    const { store } = setUp();
+    const draft = await store.draft(meta(5));
+    await draft.write(Buffer.from(payload).fill(0, 10, 20), checksumsOf(payload));
+    expect(await codeOf(draft.finish(payload.length, crc32(payload)))).to.equal('SNAPSHOT_CORRUPT');
+    expect(await store.latest()).to.equal(undefined);
+  });
+});

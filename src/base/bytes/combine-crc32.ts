@@ -1,13 +1,15 @@
-import type { Crc32 } from '../../../base/index.js';
-import { FRAME_BYTES } from './format.js';
+import type { Crc32 } from './crc32.js';
+
+/** The length of the parts whose checksums {@link combineCrc32} joins without reading them. */
+export const CRC_FRAME_BYTES = 64 * 1024;
 
 /**
- * The CRC-32 of a snapshot's payload up to the end of a frame, computed from the CRC-32 `before` the frame and that of
+ * The CRC-32 of a payload up to the end of a frame, computed from the CRC-32 `before` the frame and that of
  * the frame itself. This is `crc32_combine` of zlib: appending zeros changes a CRC by a linear map M, and CRC(a + b) is
  * M(CRC(a)) XOR CRC(b), with M for the length of b. It saves a second pass over each frame of the full size.
  */
 export function combineCrc32(before: number, payload: Uint8Array, frame: number, crc32: Crc32): number {
-  return payload.length === FRAME_BYTES ? (applyMap(before, FRAME_OF_ZEROS) ^ frame) >>> 0 : crc32(payload, before);
+  return payload.length === CRC_FRAME_BYTES ? (applyMap(before, FRAME_OF_ZEROS) ^ frame) >>> 0 : crc32(payload, before);
 }
 
 /** Applies a linear map to a checksum. The map is given by the images of the 32 bits. */
@@ -31,4 +33,4 @@ function mapForZeros(count: number): readonly number[] {
 }
 
 /** The map for appending a frame of zeros. */
-const FRAME_OF_ZEROS = mapForZeros(8 * FRAME_BYTES);
+const FRAME_OF_ZEROS = mapForZeros(8 * CRC_FRAME_BYTES);

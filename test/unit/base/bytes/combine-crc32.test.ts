@@ -1,12 +1,11 @@
 import { crc32 } from 'node:zlib';
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { Prng } from '../../../../../src/base/index.js';
-import { combineCrc32 } from '../../../../../src/storage/disk/snapshots/combine-crc32.js';
+import { combineCrc32, Prng } from '../../../../src/base/index.js';
 
 const FRAME = 64 * 1024;
 
-describe('storage/disk: the checksum of all frames of a snapshot', () => {
+describe('base: the checksum of several frames', () => {
   it('is the CRC-32 of their payload, whatever it is and wherever it ends', () => {
     fc.assert(
       fc.property(fc.string(), fc.integer({ min: 0, max: 4 * FRAME }), (seed, size) => {
