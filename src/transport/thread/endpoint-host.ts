@@ -135,6 +135,8 @@ export class EndpointHost {
   }
 }
 
+/** A turn that brings so many bytes belongs to a transfer. */
 const STREAMING_BYTES = 8 * 1024;
+/** The smallest blocks that `SendBuffer` uses again. */
 const REUSED_BYTES_MIN = 1024 * 1024;
 const STATUS_MS = 100;

@@ -98,4 +98,5 @@ export class HostedStream implements StreamHandler {
 
 /** The same for a single stream as for a connection. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
+/** The main thread hears of so many sent bytes in any case. */
 const UNTOLD_BYTES_MAX = 2 * 1024 * 1024;

@@ -41,7 +41,8 @@ export interface ThreadEndpointParts {
  * ```
  *
  * Both sides collect what happens in a turn of their event loop and post it as one message. Long blocks of bytes change their
- * owner instead of being copied, and come back to be used again. There is no 0-RTT data: the handshake would not wait for this thread.
+ * owner instead of being copied, and come back to be used again. There is no 0-RTT data: the handshake would not wait for this
+ * thread.
  */
 export class ThreadEndpoint implements StreamEndpoint {
   readonly address: SocketAddress;

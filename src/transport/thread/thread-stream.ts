@@ -113,8 +113,9 @@ export class ThreadStream implements Stream {
     if (this.localDone || this.finSent) return;
     const { out, ending: fin } = this;
     if (out.length === 0 ? !fin : this.aheadBytes > REFILL_BYTES) return;
-    const bytes = out.giveAway() ?? Buffer.from(copyOf(out.view(out.length)));
-    out.clear();
+    // A writer may have seen that `out` is full, and not have called `flush` yet.
+    if (out.length > LIMITS.streamBufferHighWaterBytes) this.drainOwed = true;
+    const bytes = out.giveAway() ?? takeCopy(out);
     this.aheadBytes += bytes.length;
     this.finSent = fin;
     const block = bytes.buffer as ArrayBuffer;
@@ -252,4 +253,12 @@ interface Arrived {
   readonly fin: boolean;
 }
 
+/** Empties the buffer, and returns its bytes in a block of their own. */
+function takeCopy(out: SendBuffer): Buffer {
+  const copy = copyOf(out.view(out.length));
+  out.clear();
+  return Buffer.from(copy);
+}
+
+/** A writer may go on while the thread has no more than a refill, and what the writer of a transfer adds at once. */
 const DRAINED_AHEAD_BYTES_MAX = REFILL_BYTES + 1.5 * LIMITS.streamBufferHighWaterBytes;

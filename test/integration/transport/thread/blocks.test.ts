@@ -25,6 +25,13 @@ describe('bytes between the main thread and the thread for endpoints', () => {
     expect(server.streams[0]?.data.equals(payload)).to.equal(true);
   });
 
+  it('get a block at once that is long enough for the next part of a transfer', async () => {
+    const { stream } = opened((await harness.open()).connection);
+    write(stream, Buffer.alloc(1.25 * MiB), true);
+    stream.out.append(Buffer.alloc(MiB / 4));
+    expect(stream.out.bytes.length).to.equal(2 * MiB);
+  });
+
   it('are not in `out` any more when the thread has them, where a caller could withdraw them', async () => {
     const { connection } = await harness.open();
     const { stream } = opened(connection);
