@@ -1,5 +1,5 @@
 /** Runs in a thread of its own: endpoints, whose users are in the main thread. `NetworkThread` starts it. */
-import { setPriority } from 'node:os';
+import { constants, getPriority, setPriority } from 'node:os';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { type Clock, FlotillaError, type Logger, messageOf } from '../../base/index.js';
 import { systemClock, systemRandom } from '../../system/index.js';
@@ -12,7 +12,8 @@ import { EndpointHost } from './endpoint-host.js';
 import type { FromThread, LogLevel, ThreadData, ThreadStart, ToThread } from './messages.js';
 
 // On Linux this is the priority of the thread alone: a third of the share of the nodes' event loops when processors are busy.
-if (process.platform === 'linux') setPriority(5);
+// It is relative, because a process that was started with a low priority may not raise it.
+if (process.platform === 'linux') setPriority(Math.min(getPriority() + 5, constants.priority.PRIORITY_LOW));
 allowAddonInThisThread();
 useWholeSlicesInThisThread();
 

@@ -1,3 +1,5 @@
+import { readdirSync } from 'node:fs';
+import { getPriority } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Worker } from 'node:worker_threads';
@@ -45,5 +47,20 @@ describe('the QUIC addon in threads', () => {
     const answer = await new Promise((resolve, reject) => thread.once('message', resolve).once('error', reject));
     expect(answer).to.have.property('code', 'NATIVE_UNAVAILABLE');
     expect(answer).to.have.property('message').that.includes('child process');
+  });
+});
+
+describe('the thread for endpoints', () => {
+  it('has a lower priority than the main thread on Linux', async function () {
+    if (process.platform !== 'linux') this.skip();
+    await (await threadEndpoint('worker', 'w1')).close();
+    const priorities = readdirSync('/proc/self/task').flatMap((id) => {
+      try {
+        return [getPriority(Number(id))];
+      } catch {
+        return []; // the thread of another test has just ended
+      }
+    });
+    expect(priorities).to.include(Math.min(getPriority(process.pid) + 5, 19));
   });
 });
