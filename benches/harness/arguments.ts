@@ -71,7 +71,7 @@ export function parseBenchArguments(
   return {
     suite,
     seconds,
-    warmupSeconds: Math.min(1, seconds / 2),
+    warmupSeconds: numberFlag('warmup', values.warmup, Math.min(1, seconds / 2), 0, 3_600),
     rounds: integerFlag('rounds', values.rounds, smoke ? 1 : 3, 1, 100),
     starts: integerFlag('starts', values.starts, 1, 1, STARTS_MAX),
     jsonFile: values.json,
@@ -101,6 +101,7 @@ ${lines.join('\n')}
 
 options
   --seconds N    length of each measurement (default 2)
+  --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 compiles for 10 to 20
   --rounds N     number of rounds; the result is the median (default 3)
   --starts N     run the suite raft N times with new processes, and show each start beside the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
@@ -125,6 +126,7 @@ function parse(argv: readonly string[]) {
       allowPositionals: true,
       options: {
         seconds: { type: 'string' },
+        warmup: { type: 'string' },
         rounds: { type: 'string' },
         starts: { type: 'string' },
         json: { type: 'string' },

@@ -41,7 +41,7 @@ export class TestedSystem {
 
   /**
    * Runs operations of each kind before the first measurement, so that the JIT compilers of new processes have
-   * finished.
+   * begun with all of them.
    */
   async settle(forMs: number): Promise<void> {
     for (const operation of ['write', 'linearizable', 'eventual', 'write'] as const) {

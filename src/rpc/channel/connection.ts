@@ -279,8 +279,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       return this.violation('a reply on a lane to a call with its own stream');
     }
     // If a held reply comes here, the bulk connection does not work, so the next calls of the method stay here too.
-    if (call.fetch === undefined && end - start > LANE_PAYLOAD_MAX)
-      this.owner.longReplies.onReply(call.method, end - start);
+    this.owner.longReplies.onReply(call.method, call.fetch === undefined ? end - start : 0);
     this.deliver(call, flags, bytes, start, end);
     return true;
   }

@@ -74,8 +74,8 @@ describe('a held reply', () => {
     blockBulk();
     const client = node.client();
     expect(await timeOf(client.read(100_000))).to.be.within(250, 500);
-    expect(await timeOf(client.read(100_000))).to.be.below(50);
-    expect(node).to.include({ runs: 2, onMain: 2, heldBytes: 0 });
+    for (let i = 0; i < 2; i += 1) expect(await timeOf(client.read(100_000))).to.be.below(50);
+    expect(node).to.include({ runs: 3, onMain: 3, heldBytes: 0 });
   });
 
   it('comes over the main connection when the bulk connection falls silent', async () => {

@@ -37,14 +37,14 @@ describe('a streaming call', () => {
 });
 
 describe('a unary call', () => {
-  it('uses the bulk connection when the last reply of its method was long', async () => {
+  it('uses the bulk connection when the last two replies of its method were long', async () => {
     const classes = await classesOf(async (client, world) => {
-      for (const bytes of [10, 100_000, 100_000, 10, 10]) {
+      for (const bytes of [100_000, 10, 100_000, 100_000, 100_000, 10, 10]) {
         expect(await world.run(client.readAll(bytes))).to.have.length(bytes);
       }
     });
-    // The second reply is long and is fetched. So the third and fourth call have streams of their own. The fourth reply is short.
-    expect(classes).to.deep.equal({ main: [], bulk: ['bulk', 'bulk', 'bulk'] });
+    // Three replies are fetched. The fifth and the sixth call have streams of their own, and the others stay on their lane.
+    expect(classes).to.deep.equal({ main: [], bulk: Array(5).fill('bulk') });
   });
 });
 
