@@ -40,7 +40,8 @@ export class CallTable<C extends Expiring> {
       this.generations.push(0);
       this.abandoned.push(0);
     }
-    const generation = ((this.generations[slot] as number) + 1) & 0xffff;
+    // No generation is 0, because the id 0 belongs to frames without a call.
+    const generation = ((this.generations[slot] as number) % 0xffff) + 1;
     this.generations[slot] = generation;
     this.slots[slot] = call;
     this.count++;

@@ -136,6 +136,15 @@ describe('CallTable', () => {
     expect(table.remove(abandoned)).to.equal(undefined);
   });
 
+  it('never gives the id 0, for which a server closes the connection', () => {
+    const table = new CallTable<Call>();
+    for (let i = 0; i < 3 * 65_536; i++) {
+      const id = table.add(call(i));
+      if (id <= 0) expect.fail(`call ${i} got the id ${id}`);
+      table.remove(id);
+    }
+  });
+
   it('gives a late answer to nobody', () => {
     const table = new CallTable<Call>();
     const first = table.add(call(1));
