@@ -89,11 +89,11 @@ export class SendBuffer {
   /**
    * Empties the buffer, and returns the unsent bytes together with their block, which nothing else uses. The caller may transfer it
    * to another thread, and should {@link recycle} it in the end. Returns `undefined`, and changes nothing, if the bytes are so few
-   * that a copy is better.
+   * that a copy is better: less than `shareMin` of the block.
    */
-  giveAway(): Buffer | undefined {
+  giveAway(shareMin = GIVEN_SHARE_MIN): Buffer | undefined {
     const { bytes, start, end } = this;
-    if (bytes === this.own || end - start < bytes.length * GIVEN_SHARE_MIN) return undefined;
+    if (bytes === this.own || end - start < bytes.length * shareMin) return undefined;
     this.bytes = this.own;
     this.clear();
     // The next block of a transfer gets as full, and would be copied when it grows.

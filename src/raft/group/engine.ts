@@ -379,7 +379,7 @@ export class GroupEngine implements GroupHost {
     const { proposer, reads, membership, writes } = this;
     const dueMs = Math.min(coreMs, proposer.dueMs, reads.dueMs, membership.dueMs);
     const heldMs = Math.min(this.repeatedAccepts.dueMs, this.commitNews.dueMs);
-    return Math.min(Math.max(dueMs, this.lateness.readUntilMs), writes.dueMs, heldMs);
+    return Math.min(Math.max(dueMs, this.lateness.readUntilMs), writes.dueMs, heldMs, this.snapshotter.dueMs);
   }
 }
 

@@ -26,7 +26,7 @@ export class BufferBudget {
   /**
    * Counts a message whose call begins. Returns false when there is no memory left for messages of this peer.
    *
-   * @param isOptional the caller can do without. It is refused long before others are, and never costs a connection
+   * @param isOptional the caller can do without. It is refused long before others are, and when there is no room
    */
   take(fingerprint: string, bytes: number, isOptional = false): boolean {
     const total = this.requests.total + bytes;

@@ -48,7 +48,6 @@ export class ThreadStream implements Stream {
     if (this.trafficClass === trafficClass) return;
     this.trafficClass = trafficClass;
     if (this.localDone) return;
-    this.send();
     this.connection.order({ type: 'class', stream: this.id, trafficClass });
   }
 
@@ -115,7 +114,7 @@ export class ThreadStream implements Stream {
     if (out.length === 0 ? !fin : this.aheadBytes > REFILL_BYTES) return;
     // A writer may have seen that `out` is full, and not have called `flush` yet.
     if (out.length > LIMITS.streamBufferHighWaterBytes) this.drainOwed = true;
-    const bytes = out.giveAway() ?? takeCopy(out);
+    const bytes = out.giveAway(this.aheadBytes > 0 ? WAITING_SHARE_MIN : undefined) ?? takeCopy(out);
     this.aheadBytes += bytes.length;
     this.finSent = fin;
     const block = bytes.buffer as ArrayBuffer;
@@ -177,8 +176,10 @@ export class ThreadStream implements Stream {
 
   private readonly tellDrained = (): void => {
     if (!this.drainOwed || this.out.length > LIMITS.streamBufferLowWaterBytes) return;
-    // After a very long message the writer waits until most of it has left.
-    if (this.aheadBytes > DRAINED_AHEAD_BYTES_MAX) return;
+    // After a very long message the writer waits until most of it has left. So do all while the peer is behind on many streams.
+    const isBehind = this.connection.unsentBytes > EARLY_DRAIN_BYTES_MAX;
+    if (isBehind ? this.unsentBytes > LIMITS.streamBufferLowWaterBytes : this.aheadBytes > DRAINED_AHEAD_BYTES_MAX)
+      return;
     this.drainOwed = false;
     this.handler.onDrained();
   };
@@ -262,3 +263,6 @@ function takeCopy(out: SendBuffer): Buffer {
 
 /** A writer may go on while the thread has no more than a refill, and what the writer of a transfer adds at once. */
 const DRAINED_AHEAD_BYTES_MAX = REFILL_BYTES + 1.5 * LIMITS.streamBufferHighWaterBytes;
+const EARLY_DRAIN_BYTES_MAX = 8 * 1024 * 1024;
+/** A block that has to wait behind others is at least half full, so that the memory of a stream is about what is counted. */
+const WAITING_SHARE_MIN = 1 / 2;

@@ -93,13 +93,6 @@ describe('a held reply', () => {
     expect(await timeOf(client.read(100_000, ON_LANE))).to.be.below(50);
   });
 
-  it('is not kept for long for a caller that fetches it and never says so', async () => {
-    await fetchAs('c1', (await hold()).token);
-    expect(node.heldBytes).to.be.above(0);
-    await world.pass(31_000);
-    expect(node.heldBytes).to.equal(0);
-  });
-
   it('does not exist for a client without a bulk endpoint, nor without memory, nor beyond the limit', async () => {
     expect(await world.run(node.client({ bulkEndpoint: undefined }).read(LONG))).to.have.length(LONG);
     node.hasMemory = false;

@@ -70,6 +70,12 @@ export class Snapshotter {
     return this.kept.at(-1)?.index ?? (0 as LogIndex);
   }
 
+  /** The time at which a snapshot that has failed is repeated. */
+  get dueMs(): number {
+    const isWaiting = this.hasFailed && this.taking === undefined && !this.applier.isRestoring;
+    return isWaiting ? this.retryMs : Number.POSITIVE_INFINITY;
+  }
+
   /** Resolves when no snapshot is being taken and no file is being deleted. */
   async settled(): Promise<void> {
     await this.taking?.catch(() => undefined);
@@ -97,6 +103,7 @@ export class Snapshotter {
       const tookMs = this.host.nowMs() - nowMs;
       this.retryMs = this.host.nowMs() + Math.min(RETRY_MS, Math.max(RETRY_MS_MIN, PAUSE_SHARE * tookMs));
       this.host.logger.warn({ group: this.parts.id, error: String(error) }, 'a snapshot could not be stored');
+      this.host.wake();
     });
   }
 

@@ -68,8 +68,6 @@ export class HeldReply implements StoppableCall {
       return;
     }
     this.stream = undefined;
-    this.timer.cancel();
-    this.timer = patientTimer(this.host.server.clock, CONFIRM_MS_MAX, () => this.sendHere());
     stream.end();
   }
 
@@ -105,6 +103,3 @@ export class HeldReply implements StoppableCall {
     return frame;
   }
 }
-
-/** How long a reply is kept after its last byte was written to the stream that fetches it. */
-const CONFIRM_MS_MAX = 30_000;

@@ -52,6 +52,21 @@ describe('bytes between the main thread and the thread for endpoints', () => {
     await harness.until('the writer may go on', () => near.drains === 1);
   });
 
+  it('are not doubled for each of many streams whose peer is behind', async () => {
+    harness.serve = (far) => far.stream?.pause();
+    const { connection } = await harness.open();
+    const part = Buffer.alloc(MiB + 1);
+    const writers = Array.from({ length: 20 }, () => ({ near: opened(connection), writes: 0 }));
+    for (let round = 0; round < 4; round += 1) {
+      for (const writer of writers.filter(({ near, writes }) => near.drains >= writes)) {
+        write(writer.near.stream, part, true);
+        writer.writes += 1;
+      }
+      await harness.linger();
+    }
+    expect(connection.unsentBytes).to.be.within(MiB, 28 * MiB);
+  });
+
   it('stay intact for a paused stream, while others use the same blocks again and again', async () => {
     const { connection, server } = await harness.open();
     const random = new Prng('paused');

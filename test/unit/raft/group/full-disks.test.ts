@@ -63,7 +63,9 @@ describe('raft/group: full disks', () => {
       await cluster.run(leader.group.propose(request({ type: 'delete', range, returnPrevious: false })));
     }
     await cluster.run(leader.group.propose(request({ type: 'compact', revision: leader.machine.revision })));
-    await cluster.until(() => knowsOfRoom(leader), 'there is room');
+    // There is room for the next segment a moment before all old ones are gone.
+    const isEmptied = () => cluster.nodes.every(({ node }) => stores.diskOf(node).usedBytes < 700_000);
+    await cluster.until(() => isEmptied() && knowsOfRoom(leader), 'there is room');
     for (let at = 0; at < 10; at += 1) {
       expect(await cluster.run(refusalOf(leader.group.propose(put(`k${at}`, 20_000))))).to.equal('none');
     }
