@@ -37,7 +37,7 @@ export class AccessRules {
     this.patterns = this.all.filter(({ who }) => who.endsWith('*')).sort((a, b) => b.who.length - a.who.length);
   }
 
-  /** Of several organizations with a rule, the first one in the certificate counts. */
+  /** If several organizations in the certificate have a rule, the first one counts. */
   ruleFor({ role, id, organizations = [] }: Holder): AccessRule | undefined {
     const who = `${role}:${id}`;
     for (const name of [who, ...organizations.map((organization) => `${role}:O=${organization}`)]) {

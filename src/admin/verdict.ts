@@ -24,7 +24,7 @@ export function problemsOf(
 ): Problem[] {
   const views = groupViews(survey);
   const problems = [
-    // Of those that are equally bad, the cause comes before what follows from it.
+    // If two problems are equally bad, the cause comes before what follows from it.
     ...certificates(survey, wallMs),
     ...expiredWorkers(survey),
     ...fullDisks(survey),

@@ -142,7 +142,7 @@ function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean): numbe
   const isNew = ops.some(isNewOp);
   for (const op of ops) {
     if (op.type === 'put') {
-      // Of several mistakes the first one is reported. Earlier versions report a missing lease last.
+      // Only the first mistake is reported. Earlier versions report a missing lease last.
       if (isNew && op.lease !== 0) state.leases.find(op.lease, isUser);
       added += op.key.length + op.value.length + keptBytes(state, op);
       if (op.lease !== 0 && op.keepsLease !== true) leased = countLease(leased, op.lease);

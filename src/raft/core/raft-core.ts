@@ -57,8 +57,8 @@ export interface RaftCoreParts {
  *    `persisted`, `applied`, `snapshotSaved`, `snapshotSent` and the calls that begin with `report`.
  * B. Commands, which the caller may give at any time: `propose`, `proposeConfig`, `readIndex`, `transferLeadership`,
  *    `campaign` and `compact`.
- * C. `drain`, which returns the effects that the caller has to carry out.
- * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `diskRoom`, `commitIndex` and `status`.
+ * C. `drain`, which returns the effects that the caller has to carry out, and `drainMessages` for a part of them.
+ * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `diskRoom`, `commitIndex`, `mayHaveEffects` and `status`.
  *
  * Make any number of calls of kinds A and B, for example for all messages that have arrived together. Then call
  * `drain()` once and carry out its effects ({@link Effects} says which may start at once and which wait for the disk).

@@ -53,7 +53,7 @@ export interface ServerOptions {
 
 /** The memory of a node for messages whose calls are in progress. Peers are told apart by their certificates. */
 export interface RequestMemory {
-  /** Returns false when there is none left for the peer. What `isOptional` is refused while much is left for requests. */
+  /** Returns false when there is none left for the peer. With `isOptional` it does so much earlier, to leave room for requests. */
   take(fingerprint: string, bytes: number, isOptional?: boolean): boolean;
   give(fingerprint: string, bytes: number): void;
 }

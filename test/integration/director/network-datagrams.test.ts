@@ -5,7 +5,7 @@ import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { type DirectorOptions, formatAddress } from '../../../src/index.js';
 import { FRAGMENT } from '../../../src/transport/quic/socket/fragments.js';
 import { RawProxy } from '../transport/quic/raw-peer.js';
-import { closeEndpoints, endpoint, until } from '../transport/quic/support.js';
+import { skipWithoutSegmentation, until } from '../transport/quic/support.js';
 import { Directors } from './directors.js';
 
 describe('directors with the datagrams of a network', () => {
@@ -13,13 +13,7 @@ describe('directors with the datagrams of a network', () => {
   let proxies: RawProxy[];
   let fragments: number;
 
-  before(async function () {
-    const { segmentation } = await endpoint('client', 'c1');
-    await closeEndpoints();
-    if (segmentation === 'on') return;
-    process.stdout.write(`skipped: segmentation offload is off: ${segmentation}\n`);
-    this.skip();
-  });
+  before(skipWithoutSegmentation);
 
   beforeEach(() => {
     directors = new Directors();

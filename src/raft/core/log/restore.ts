@@ -58,7 +58,7 @@ export function restored(stored: StoredLog, snapshot: SnapshotMeta | undefined):
       `the log begins after entry ${base}, but the newest good snapshot ends at ${reached}; remove this member from the group and add it again with an empty directory`,
     );
   }
-  // Of the entries that the snapshot covers, only the last one is needed: to see whether the log continues the snapshot.
+  // Only the last entry that the snapshot covers is needed, to see whether the log continues the snapshot.
   const covered = Math.max(0, reached - base - 1);
   const isLonger = covered < entries.length;
   return {

@@ -5,7 +5,17 @@ import type { TransportOptions } from '../../../../src/node/standalone.js';
 import type { Connection } from '../../../../src/transport/index.js';
 import { FRAGMENT, HEADER_BYTES, INDEX_AT } from '../../../../src/transport/quic/socket/fragments.js';
 import { RawProxy } from './raw-peer.js';
-import { closeEndpoints, connect, endpoint, listen, openStream, until, Watched, write } from './support.js';
+import {
+  closeEndpoints,
+  connect,
+  endpoint,
+  listen,
+  openStream,
+  skipWithoutSegmentation,
+  until,
+  Watched,
+  write,
+} from './support.js';
 
 const LONG = { datagramBytesMax: 1_350, longPackets: 'all' } as const;
 type Path = (datagram: Buffer) => readonly Buffer[];
@@ -14,13 +24,7 @@ describe('Long packets', () => {
   const data = randomBytes(2_000_000);
   let proxy: RawProxy | undefined;
 
-  before(async function () {
-    const { segmentation } = await endpoint('client', 'c1');
-    await closeEndpoints();
-    if (segmentation === 'on') return;
-    process.stdout.write(`skipped: segmentation offload is off: ${segmentation}\n`);
-    this.skip();
-  });
+  before(skipWithoutSegmentation);
 
   afterEach(async () => {
     proxy?.close();

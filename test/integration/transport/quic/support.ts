@@ -1,5 +1,6 @@
 import { type NodeRole, silentLogger } from '../../../../src/base/index.js';
 import { DevelopmentCa } from '../../../../src/certs/index.js';
+import { freePorts } from '../../../../src/cli/supervise/free-ports.js';
 import { ClassScheduler, createQuicEndpoint, type QuicEndpointOptions } from '../../../../src/node/standalone.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import type {
@@ -212,4 +213,19 @@ export async function echo(connection: Connection, text: string): Promise<string
   watched.stream?.end();
   await until(`the echo of ${text}`, () => watched.fin);
   return watched.text();
+}
+
+/** A `before` hook for tests that need a kernel which cuts and joins datagrams. */
+export async function skipWithoutSegmentation(this: Mocha.Context): Promise<void> {
+  const { segmentation } = await endpoint('client', 'c1');
+  await closeEndpoints();
+  if (segmentation === 'on') return;
+  process.stdout.write(`skipped: segmentation offload is off: ${segmentation}\n`);
+  this.skip();
+}
+
+/** An address at which nobody listens. */
+export async function unusedAddress(): Promise<{ host: string; port: number }> {
+  const [port = 0] = await freePorts('127.0.0.1', 1);
+  return { host: '127.0.0.1', port };
 }

@@ -1,4 +1,3 @@
-import dgram from 'node:dgram';
 import type { NodeRole } from '../../../../src/base/index.js';
 import { silentLogger } from '../../../../src/base/index.js';
 import { endpointSettings, parseOptions, schedulerSettings } from '../../../../src/config/index.js';
@@ -6,7 +5,7 @@ import { systemClock } from '../../../../src/system/index.js';
 import type { TransportPair } from '../../../../src/testing/contract/harness.js';
 import { BufferBudget } from '../../../../src/transport/quic/index.js';
 import { startThreadEndpoint, type ThreadEndpoint } from '../../../../src/transport/thread/index.js';
-import { pemFor } from '../quic/support.js';
+import { pemFor, unusedAddress } from '../quic/support.js';
 
 const STREAMS_MAX = 20;
 const STREAM_WINDOW_BYTES = 256 * 1024;
@@ -32,10 +31,7 @@ export async function threadEndpoint(role: NodeRole, id: string): Promise<Thread
 /** Begins a server and a client in the thread. */
 export async function threadPair(): Promise<TransportPair> {
   const [server, client] = await Promise.all([threadEndpoint('worker', 'w1'), threadEndpoint('client', 'c1')]);
-  const nobody = dgram.createSocket('udp4');
-  await new Promise<void>((resolve) => nobody.bind(0, '127.0.0.1', resolve));
-  const closedAddress = { host: '127.0.0.1', port: nobody.address().port };
-  await new Promise<void>((resolve) => nobody.close(() => resolve()));
+  const closedAddress = await unusedAddress();
   return {
     server,
     client,
