@@ -65,8 +65,11 @@ export interface GroupView {
 
 /** All groups that the directors know, in the order of their ids. */
 export function groupViews({ answering }: Survey): GroupView[] {
-  const ids = new Set(answering.flatMap(({ status }) => status.groups.map(({ id }) => id)));
-  return [...ids].sort((a, b) => a - b).flatMap((id) => groupView(answering, id) ?? []);
+  const byId = new Map<number, SeenGroup[]>();
+  for (const answer of answering) {
+    for (const group of answer.status.groups) byId.set(group.id, [...(byId.get(group.id) ?? []), { answer, group }]);
+  }
+  return [...byId].sort(([a], [b]) => a - b).flatMap(([, seen]) => groupView(seen) ?? []);
 }
 
 /**
@@ -82,11 +85,12 @@ export function directorFor({ answering }: Survey, avoided: string | undefined):
   return chosen;
 }
 
-function groupView(answering: readonly AnsweringDirector[], id: number): GroupView | undefined {
-  const seen = answering.flatMap((answer) => {
-    const group = answer.status.groups.find((candidate) => candidate.id === id);
-    return group === undefined ? [] : [{ answer, group }];
-  });
+interface SeenGroup {
+  readonly answer: AnsweringDirector;
+  readonly group: GroupStatus;
+}
+
+function groupView(seen: SeenGroup[]): GroupView | undefined {
   // Two directors may both report that they lead: one that was cut off learns only later that it was replaced.
   const [best] = seen.sort((a, b) => rank(b.group) - rank(a.group));
   if (best === undefined) return undefined;

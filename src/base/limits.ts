@@ -135,6 +135,8 @@ export const LIMITS = {
   kvSessionsBytesMax: 128 * MiB,
   /** Length of a chunk of a metadata snapshot. A chunk with one large record can be longer. */
   kvSnapshotChunkBytes: 256 * KiB,
+  /** Most Raft groups of a director with counters and histograms of their own. Those of the others are added up. */
+  measuredGroupsMax: 32,
   /** Longest record of the write-ahead log with several entries. A longer entry gets a record of its own. */
   walRecordBytes: 1 * MiB,
   /** Longest record of the write-ahead log. It also limits the length of a log entry. */

@@ -4,32 +4,38 @@ import type { GroupMemberView, GroupView } from './snapshot.js';
 
 /** The Raft groups, each as its leader sees it, with what the members say about themselves. */
 export function groupsOf(answers: readonly NodeAnswer[]): GroupView[] {
-  const all = answers.flatMap(({ status, member }) => {
-    return (status?.groups ?? []).map((group) => ({ group, node: member.id }));
-  });
-  const ids = [...new Set(all.map(({ group }) => group.id))].sort((a, b) => a - b);
-  return ids.flatMap((id) => {
-    const seen = all.filter(({ group }) => group.id === id);
-    const [best] = [...seen].sort((a, b) => rank(b.group) - rank(a.group));
-    if (best === undefined) return [];
-    const { name, term, leader, commitIndex, members, lastIndex } = best.group;
-    return [
-      {
-        ...{ id, name, term, leader, commitIndex },
-        members: members.map(({ node, role, match }): GroupMemberView => {
-          const own = seen.find((each) => each.node === node)?.group;
-          const known = node === leader ? lastIndex : (match ?? own?.lastIndex);
-          return {
-            node,
-            role: node === leader ? 'leader' : role,
-            lag: known === undefined ? undefined : Math.max(0, lastIndex - known),
-            isDiskFull: own?.isDiskFull ?? false,
-            durations: durationsOf(answers, node, name),
-          };
-        }),
-      },
-    ];
-  });
+  const byId = new Map<number, { readonly group: GroupStatus; readonly node: string }[]>();
+  for (const { status, member } of answers) {
+    for (const group of status?.groups ?? [])
+      byId.set(group.id, [...(byId.get(group.id) ?? []), { group, node: member.id }]);
+  }
+  return [...byId]
+    .sort(([a], [b]) => a - b)
+    .flatMap(([id, seen]) => {
+      const [best] = [...seen].sort((a, b) => rank(b.group) - rank(a.group));
+      if (best === undefined) return [];
+      const { name, term, leader, commitIndex, members, lastIndex } = best.group;
+      return [
+        {
+          id,
+          name,
+          term,
+          leader,
+          commitIndex,
+          members: members.map(({ node, role, match }): GroupMemberView => {
+            const own = seen.find((each) => each.node === node)?.group;
+            const known = node === leader ? lastIndex : (match ?? own?.lastIndex);
+            return {
+              node,
+              role: node === leader ? 'leader' : role,
+              lag: known === undefined ? undefined : Math.max(0, lastIndex - known),
+              isDiskFull: own?.isDiskFull ?? false,
+              durations: durationsOf(answers, node, name),
+            };
+          }),
+        },
+      ];
+    });
 }
 
 /** A leader that was cut off learns late that it was replaced, so the higher term counts. */

@@ -1,4 +1,5 @@
 import type { BackupStatus, ClusterStatus, GroupStatus, MetadataStatus, WaitingGroup } from '../admin/index.js';
+import { LIMITS } from '../base/index.js';
 import { gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   certificateProblem,
@@ -11,6 +12,7 @@ import {
 import { countersOf, type Metric, single } from '../observability/index.js';
 import type { RpcServer } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
+import { measuredGroups } from './groups/measured-groups.js';
 import { workMetrics } from './groups/work-metrics.js';
 import type { DirectorStorage } from './storage.js';
 
@@ -127,7 +129,8 @@ export function reporterOf(
 }
 
 function workOf(cluster: ClusterRuntime | undefined): GroupWork[] {
-  return [...(cluster?.groups.all.values() ?? [])].flatMap(({ name, group: { durations } }) =>
+  const groups = [...(cluster?.groups.all.values() ?? [])].slice(0, LIMITS.measuredGroupsMax);
+  return groups.flatMap(({ name, group: { durations } }) =>
     (['write', 'proposal', 'apply', 'snapshot'] as const).map((work) => {
       return { group: name, work, latency: durations[work] };
     }),
@@ -147,16 +150,23 @@ function waitingOf(groups: readonly WaitingGroup[]): Metric {
   };
 }
 
-/** Turns the counters of all groups into metrics: one metric for each counter, with one sample for each group. */
-function groupCounters(groups: readonly GroupStatus[]): Metric[] {
+/** Turns the counters of all groups into metrics: one metric for each counter, with one sample for each label. */
+function groupCounters(all: readonly GroupStatus[]): Metric[] {
   const metrics = new Map<string, Metric>();
-  for (const { name: group, counters } of groups) {
-    for (const metric of countersOf(counters, 'raft_')) {
-      const samples = metric.samples.map(({ value }) => ({ labels: { group }, value }));
-      metrics.set(metric.name, { ...metric, samples: [...(metrics.get(metric.name)?.samples ?? []), ...samples] });
+  for (const { label, groups } of measuredGroups(all)) {
+    for (const metric of countersOf(sumOfCounters(groups), 'raft_', { group: label })) {
+      metrics.set(metric.name, {
+        ...metric,
+        samples: [...(metrics.get(metric.name)?.samples ?? []), ...metric.samples],
+      });
     }
   }
   return [...metrics.values()];
+}
+
+function sumOfCounters(groups: readonly GroupStatus[]): Record<string, number> {
+  const sumOf = (name: string): number => groups.reduce((sum, { counters }) => sum + (counters[name] ?? 0), 0);
+  return Object.fromEntries(Object.keys(groups[0]?.counters ?? {}).map((name) => [name, sumOf(name)]));
 }
 
 function metadataMetrics(metadata: MetadataStatus | undefined): Metric[] {

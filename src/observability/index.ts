@@ -8,4 +8,4 @@ export {
   startHttpEndpoint,
 } from './http-endpoint.js';
 export { toJson, toPlain } from './json.js';
-export { countersOf, durations, type Metric, type Sample, single, sizes } from './metric.js';
+export { countersOf, durations, type LabelledLatency, type Metric, type Sample, single, sizes } from './metric.js';

@@ -1,30 +1,34 @@
-import { durations, type Metric, sizes } from '../../observability/index.js';
+import { LatencyHistogram } from '../../base/index.js';
+import { durations, type LabelledLatency, type Metric, sizes } from '../../observability/index.js';
 import type { GroupDurations } from '../../raft/index.js';
 import type { NamedGroup } from './director-groups.js';
+import { measuredGroups } from './measured-groups.js';
 
 /** What the members of Raft groups at this director do: how long it takes, what waits, and why leaders change. */
 export function workMetrics(groups: readonly NamedGroup[]): Metric[] {
   if (groups.length === 0) return [];
-  const of = (name: string, help: string, part: keyof GroupDurations): Metric => {
-    const all = groups.map((each) => ({ labels: { group: each.name }, latency: each.group.durations[part] }));
-    return durations(name, help, all);
-  };
+  const of = (name: string, help: string, part: keyof GroupDurations): Metric =>
+    durations(name, help, histogramsOf(groups, part));
   return [
     of('raft_disk_write_duration_seconds', 'Time until a write to the log was on the disk.', 'write'),
     of('raft_commit_duration_seconds', 'Time from a command to its commit: written and replicated.', 'commit'),
     of('raft_proposal_duration_seconds', 'Time from a command to its reply: committed and applied.', 'proposal'),
     of('raft_batch_wait_seconds', 'Time from the first command of a batch until the batch was proposed.', 'queue'),
-    sizes(
-      'raft_batch_commands',
-      'Commands in each proposed log entry.',
-      groups.map((each) => ({ labels: { group: each.name }, latency: each.group.durations.batchCommands })),
-    ),
+    sizes('raft_batch_commands', 'Commands in each proposed log entry.', histogramsOf(groups, 'batchCommands')),
     of('raft_apply_duration_seconds', 'Time for which committed entries were applied without a pause.', 'apply'),
     of('raft_snapshot_duration_seconds', 'Time for storing a snapshot.', 'snapshot'),
     waiting(groups),
     byReason(groups, 'won', 'How often this director became the leader, by what had happened to the one before.'),
     byReason(groups, 'lost', 'How often this director stopped to lead, by the reason.'),
   ];
+}
+
+function histogramsOf(all: readonly NamedGroup[], part: keyof GroupDurations): LabelledLatency[] {
+  return measuredGroups(all).map(({ label, groups }) => {
+    const latency = new LatencyHistogram();
+    for (const { group } of groups) latency.merge(group.durations[part]);
+    return { labels: { group: label }, latency };
+  });
 }
 
 /** How many commands wait. */
@@ -41,11 +45,12 @@ function waiting(groups: readonly NamedGroup[]): Metric {
 }
 
 function byReason(groups: readonly NamedGroup[], what: 'won' | 'lost', help: string): Metric {
-  const samples = groups.flatMap(({ name, group }) =>
-    Object.entries(group.leaderships[what]).map(([reason, value]) => {
-      const label = reason.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
-      return { labels: { group: name, reason: label }, value };
-    }),
-  );
+  const samples = Object.keys(groups[0]?.group.leaderships[what] ?? {}).flatMap((key) => {
+    const reason = key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+    return groups.map(({ name, group }) => {
+      const counts: Readonly<Record<string, number>> = group.leaderships[what];
+      return { labels: { group: name, reason }, value: counts[key] ?? 0 };
+    });
+  });
   return { name: `raft_leaderships_${what}_total`, type: 'counter', help, samples };
 }
