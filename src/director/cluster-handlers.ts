@@ -130,10 +130,10 @@ function groupStatus(cluster: ClusterRuntime, id: number, name: string, group: R
       const peer = status.peers.find((each) => each.id === member.id);
       const address = cluster.addressText(member.node);
       const known = { id: member.id, node: member.node, role: roleOf(status.config, member) } as const;
-      const found: GroupMember = address === undefined ? known : { ...known, address };
+      const found: GroupMember = address === undefined ? known : Object.assign(known, { address });
       if (peer === undefined) return found;
       const silentMs = Math.max(0, Math.round(nowMs - peer.activeMs));
-      return { ...found, match: peer.match, isCaughtUp: peer.isCaughtUp, silentMs };
+      return Object.assign(found, { match: peer.match, isCaughtUp: peer.isCaughtUp, silentMs });
     }),
     counters: { ...group.counters },
   };

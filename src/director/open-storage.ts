@@ -111,7 +111,7 @@ export async function openDiskStorage(
         const snapshots = await place.directory(`groups/${id}/snapshots`);
         const log = { files: await logOf(id), group: id, segmentBytes, journal, wasJournalCut };
         return {
-          store: new DiskLogStore({ ...log, clock, random, logger }),
+          store: new DiskLogStore({ clock, random, logger, ...log }),
           snapshots: new DiskSnapshotStore({ files: snapshots, group: id, logger }),
         };
       },

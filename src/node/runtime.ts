@@ -161,7 +161,7 @@ export function channelOpener(
   const common = { endpoint, bulkEndpoint, identity, clock, random, logger, ...channelSettings(settings) };
   const { attemptsMax, backoff, budget } = settings.retry;
   return (target) =>
-    new RpcChannel({ ...common, target, retry: { attemptsMax, backoff, budget: new RetryBudget(budget) } });
+    new RpcChannel({ target, retry: { attemptsMax, backoff, budget: new RetryBudget(budget) }, ...common });
 }
 
 /** Makes the pool of channels to other nodes that all parts of this node share. */

@@ -184,7 +184,15 @@ async function openGroup(
     if ((index as number) >= member && !isMember(config, member)) onRemoved(id);
   };
   return new RaftGroup({
-    ...{ id, node, member, store, snapshots, machine, network, options, onFailed },
+    id,
+    node,
+    member,
+    store,
+    snapshots,
+    machine,
+    network,
+    options,
+    onFailed,
     isPrepared: true,
     // The others judge by its answers whether a director is alive, and it hardly ever has nothing to do.
     mayBeQuiet: id !== METADATA_GROUP,

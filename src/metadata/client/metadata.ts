@@ -91,7 +91,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Reads the entry of a key; `undefined` when the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<MetadataEntry | undefined> {
-    const { answer } = await this.read(keyRangeOf(key), { ...options, limit: 1 }, false);
+    const { answer } = await this.read(keyRangeOf(key), Object.assign({}, options, { limit: 1 }), false);
     return entryOf(answer.items[0]);
   }
 
@@ -266,7 +266,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     if (call === undefined) return options;
     const leftMs = Math.max(call.remainingMs() ?? Number.POSITIVE_INFINITY, Number.EPSILON);
     const timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, leftMs);
-    return { ...options, timeoutMs, signal: this.signalWith(options.signal) };
+    return Object.assign({}, options, { timeoutMs, signal: this.signalWith(options.signal) });
   }
 
   private signalWith(signal: AbortSignal | undefined): AbortSignal | undefined {
@@ -280,10 +280,16 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   private async read(range: KeyRange, given: RangeKeysOptions, countOnly: boolean): Promise<ReplyTo<RangeOp>> {
     const options = this.bounded(given);
-    const { limit = 0, revision = 0, keysOnly = false, consistency = 'default', timeoutMs, signal } = options;
+    const {
+      limit = 0,
+      revision = 0,
+      keysOnly = false,
+      consistency = 'default',
+      timeoutMs = TIMEOUT_MS,
+      signal,
+    } = options;
     const command: RangeOp = { type: 'range', range, limit, revision, keysOnly, countOnly };
-    const common = { retry: 'idempotent', priority: 'normal', timeoutMs: timeoutMs ?? TIMEOUT_MS, signal } as const;
-    return runCommand(this.host, { ...common, command, consistency });
+    return runCommand(this.host, { command, retry: 'idempotent', consistency, priority: 'normal', timeoutMs, signal });
   }
 
   private write<Command extends KvCommand>(command: Command, options: WriteOptions): Promise<ReplyTo<Command>> {
@@ -293,7 +299,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   /** For leases, which would be lost if their renewals waited behind other writes. */
   private runIdempotent<Command extends KvCommand>(command: Command, timeoutMs: number): Promise<ReplyTo<Command>> {
     const common = { retry: 'idempotent', priority: 'high', consistency: undefined, signal: undefined } as const;
-    return runCommand(this.host, { ...common, command, timeoutMs });
+    return runCommand(this.host, { command, timeoutMs, ...common });
   }
 }
 

@@ -210,16 +210,18 @@ function readTxnStep(reader: ByteReader, depth: number, steps: { left: number })
 
 function readOp(reader: ByteReader, type: TxnOp['type']): TxnOp {
   if (type === 'put') {
-    const put = { type, key: reader.latin1(), value: reader.data(), lease: reader.uint() };
+    const key = reader.latin1();
+    const value = reader.data();
+    const lease = reader.uint();
     const flags = reader.byte();
     if (flags > 7) throw new MalformedBytes('a flag is unknown');
-    const returnPrevious = (flags & 1) !== 0;
-    if (flags < 2) return { ...put, returnPrevious };
-    return {
-      ...{ ...put, returnPrevious },
-      ...((flags & 2) === 0 ? {} : { keepsValue: true }),
-      ...((flags & 4) === 0 ? {} : { keepsLease: true }),
-    };
+    const put = { type, key, value, lease, returnPrevious: (flags & 1) !== 0 };
+    if (flags < 2) return put;
+    return Object.assign(
+      put,
+      (flags & 2) === 0 ? {} : { keepsValue: true },
+      (flags & 4) === 0 ? {} : { keepsLease: true },
+    );
   }
   const range = readRange(reader);
   if (type === 'delete') return { type, range, returnPrevious: readFlag(reader) };
@@ -228,7 +230,7 @@ function readOp(reader: ByteReader, type: TxnOp['type']): TxnOp {
   const flags = reader.byte();
   if (flags > 7) throw new MalformedBytes('a flag is unknown');
   const read = { type, range, limit, revision, keysOnly: (flags & 1) !== 0, countOnly: (flags & 2) !== 0 };
-  return (flags & 4) === 0 ? read : { ...read, countsAll: true };
+  return (flags & 4) === 0 ? read : Object.assign(read, { countsAll: true });
 }
 
 function readRange(reader: ByteReader): KeyRange {

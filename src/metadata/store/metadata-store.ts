@@ -218,7 +218,7 @@ export class MetadataStore {
   async range(op: RangeOp, options: RangeOptions): Promise<RangeReply & { readonly revision: number }> {
     const { consistency, timeoutMs } = options;
     if (consistency !== 'eventual') await this.group.readBarrier(consistency, { timeoutMs });
-    return { ...this.machine.range(op, options.origin ?? 'cluster'), revision: this.machine.revision };
+    return { revision: this.machine.revision, ...this.machine.range(op, options.origin ?? 'cluster') };
   }
 
   /**

@@ -24,7 +24,7 @@ export function replySizeOf(command: KvCommand, machine: Pick<KvMachine, 'range'
   for (const op of readsIn(command)) {
     if (!readsRanges && op.type === 'range') read = READ_COST_MAX;
     else if (!readsRanges && !isSingleKey(op.range)) previous += LIMITS.kvReplyBytesMax;
-    else if (op.type === 'previous') previous += costOf({ ...READ_ALL, range: op.range }, machine, 0);
+    else if (op.type === 'previous') previous += costOf({ range: op.range, ...READ_ALL }, machine, 0);
     else if (read < READ_COST_MAX) read += costOf(op, machine, ITEM_BYTES);
   }
   return { read: Math.min(read, READ_COST_MAX), previous };
@@ -52,7 +52,7 @@ function readsIn(command: KvCommand): readonly (RangeOp | { readonly type: 'prev
 function costOf(op: RangeOp, machine: Pick<KvMachine, 'range'>, itemBytes: number): number {
   const limit = op.limit === 0 ? ITEMS_MAX : Math.min(op.limit, ITEMS_MAX);
   try {
-    const { items, more } = machine.range({ ...op, limit, countsAll: false });
+    const { items, more } = machine.range(Object.assign({}, op, { limit, countsAll: false }));
     if (more && items.length === ITEMS_MAX) return itemBytes === 0 ? LIMITS.kvReplyBytesMax : READ_COST_MAX;
     return items.reduce((sum, { key, value }) => sum + key.length + value.length + itemBytes, 0);
   } catch {

@@ -52,8 +52,13 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     this.snapshots = parts.snapshots;
     this.tracker = new LeadershipTracker(parts.logger);
     this.router = new CommandRouter({
-      ...{ id: parts.id, node: parts.node, network: parts.network, clock: parts.clock, tracker: this.tracker },
-      ...{ counters: this.counters, options: parts.options },
+      id: parts.id,
+      node: parts.node,
+      network: parts.network,
+      clock: parts.clock,
+      tracker: this.tracker,
+      counters: this.counters,
+      options: parts.options,
       submit: (command, options, settle) => this.submit(command, options, settle),
       ended: () => this.whyEnded(),
     });
@@ -194,8 +199,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const engine = this.started();
     const { core, applier, proposer, reads, snapshotter, writes } = engine;
     const status = core.status();
-    return {
-      ...status,
+    return Object.assign(status, {
       peers: status.isQuiet ? status.peers.map((peer) => this.heard(peer, engine)) : status.peers,
       isLeading: this.tracker.view.isLeading,
       appliedIndex: applier.appliedIndex,
@@ -205,7 +209,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
       pendingReads: reads.count,
       snapshotIndex: snapshotter.newestIndex,
       isDiskFull: (this.parts.store.room ?? DISK_ROOM.ENOUGH) < DISK_ROOM.ENOUGH,
-    };
+    });
   }
 
   /** The members of a quiet group have nothing to answer, so the signs of life of their nodes count instead. */
@@ -289,7 +293,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const { parts, counters, durations, leaderships, tracker, mayBeQuiet, restored } = this;
     this.restored = undefined;
     if (restored === undefined) return; // closed meanwhile
-    this.engine = new GroupEngine({ ...parts, counters, durations, leaderships, tracker, mayBeQuiet }, restored);
+    this.engine = new GroupEngine({ counters, durations, leaderships, tracker, ...parts, mayBeQuiet }, restored);
     this.engine.wake();
   }
 

@@ -278,8 +278,8 @@ export class ConnectionManager {
   private open(endpoint: StreamEndpoint, target: ChannelOptions['target']): ClientConnection {
     const { clock, identity, messageBytesMax, lanes, compression } = this.options;
     const connection = new ClientConnection(this, {
-      ...{ clock, identity, messageBytesMax, lanes, compression, peerId: target.id },
       fetchesReplies: this.options.bulkEndpoint !== undefined,
+      ...{ clock, identity, messageBytesMax, lanes, compression, peerId: target.id },
       streamsMax: this.options.connectionStreamsMax,
       unreadStreamsMax: this.options.unreadStreamsMax[endpoint === this.options.endpoint ? 'main' : 'bulk'],
       target: `${target.id ?? target.role} (${formatAddress(target.address)})`,

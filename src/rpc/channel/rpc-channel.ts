@@ -249,7 +249,10 @@ export class RpcChannel implements Caller {
   private retryHost(): RetryHost {
     const { clock, random, retry } = this.options;
     return {
-      ...{ clock, random, retry, pausing: new Set() },
+      clock,
+      random,
+      retry,
+      pausing: new Set(),
       attempt: (method, input, options, deadlineMs, settle) => this.attempt(method, input, options, deadlineMs, settle),
       onRetry: () => {
         this.connections.counters.retries++;

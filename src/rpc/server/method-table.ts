@@ -43,16 +43,16 @@ export class MethodTable {
         const handler = handlers[name] ?? missing(fullName);
         const ref = { name: fullName, definition };
         const policy = typeof compression === 'function' ? compression(fullName) : compression;
-        const calls = new MethodCalls(fullName);
-        byName.set(
-          fullName,
-          service.name.startsWith(INTERNAL_PREFIX)
-            ? { ...ref, calls, compression: policy, isOfUsers: definition.forUsers === true, right: undefined, handler }
-            : {
-                ...{ ...ref, calls, compression: policy, isOfUsers: true, right: `call:${fullName}` },
-                handler: chainServer(interceptors, handler, ref),
-              },
-        );
+        const isInternal = service.name.startsWith(INTERNAL_PREFIX);
+        byName.set(fullName, {
+          name: fullName,
+          definition,
+          calls: new MethodCalls(fullName),
+          compression: policy,
+          isOfUsers: !isInternal || definition.forUsers === true,
+          right: isInternal ? undefined : `call:${fullName}`,
+          handler: isInternal ? handler : chainServer(interceptors, handler, ref),
+        });
       }
     }
     this.byName = byName;
