@@ -2,11 +2,12 @@ import { rm } from 'node:fs/promises';
 import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import { Child } from '../harness/child.js';
-import { figuresOf, type LoadOptions, type LoadResult, mergeLoads } from '../harness/load.js';
+import { figuresOf, type LoadOptions } from '../harness/load.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { BenchCluster } from '../systems/flotilla/bench-cluster.js';
+import { loadWorkers } from '../systems/flotilla/load-workers.js';
 import { DirectorCluster } from '../systems/flotilla/raft-cluster.js';
 import type {
   BusyLoad,
@@ -61,7 +62,16 @@ const CASES: Readonly<Record<string, Measure>> = {
 export const scaleSuite: Suite = {
   cases: Object.keys(CASES),
   systems: ['flotilla'],
-  plotted: ['rps', 'idleCpuPercent'],
+  plotted: [
+    'rps',
+    'throughput',
+    'idleCpuPercent',
+    'idleBytes',
+    'allToldMs',
+    'compactionPauseMs',
+    'startCpuMs',
+    'rssMb',
+  ],
   goals: [
     { case: 'group-beside-3MB', metric: 'p99Ms', system: 'flotilla', against: { case: 'group-alone' }, atMost: 3 },
     {
@@ -156,13 +166,9 @@ async function workers(count: number, payloadBytes: number, options: BenchOption
     const concurrency = payloadBytes === 64 ? 256 : Math.max(2, Math.min(64, Math.floor(64_000_000 / payloadBytes)));
     const job = { ...loadOf(options, concurrency), payloadBytes, ratePerSecond: options.ratePerSecond };
     return await inRounds(options, async () => {
-      const cpuBefore = await cluster.sumOfWorkers('cpu');
-      const load = await cluster.client.request<LoadResult>('measure', job);
+      const { load, workersCpuUs } = await loadWorkers(cluster, [cluster.client], 'measure', job);
       const rate = (load.calls * payloadBytes) / 1_000 / load.elapsedMs;
-      return [
-        ...figuresOf(load, (await cluster.sumOfWorkers('cpu')) - cpuBefore, 'calls/s'),
-        { metric: 'throughput', value: rate, unit: 'MB/s' },
-      ];
+      return [...figuresOf(load, workersCpuUs, 'calls/s'), { metric: 'throughput', value: rate, unit: 'MB/s' }];
     });
   } finally {
     await cluster.stop();
@@ -180,12 +186,10 @@ async function clients(count: number, options: BenchOptions): Promise<Figure[][]
       await process.request('connectClients', start);
     }
     return await inRounds(options, async () => {
-      const cpuBefore = await cluster.sumOfWorkers('cpu');
       const job = loadOf(options, count / processes.length);
-      const load = mergeLoads(await Promise.all(processes.map((each) => each.request<LoadResult>('callAll', job))));
-      const cpu = (await cluster.sumOfWorkers('cpu')) - cpuBefore;
+      const { load, workersCpuUs } = await loadWorkers(cluster, processes, 'callAll', job);
       const memory = Math.max(...(await cluster.ofWorkers('rssMb')));
-      return [...figuresOf(load, cpu, 'calls/s'), { metric: 'workerRssMb', value: memory, unit: 'MB' }];
+      return [...figuresOf(load, workersCpuUs, 'calls/s'), { metric: 'workerRssMb', value: memory, unit: 'MB' }];
     });
   } finally {
     await Promise.all(processes.map((each) => each.stop()));

@@ -106,13 +106,16 @@ serveRequests({
       clients.push(await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() }));
   },
   /** All clients call at the same time. */
-  callAll: (job: LoadOptions): Promise<LoadResult> => {
+  callAll: (job: LoadOptions, emit): Promise<LoadResult> => {
     const payload = Buffer.alloc(64, 0x61);
     let next = 0;
-    return closedLoop(() => {
-      next = (next + 1) % clients.length;
-      return (clients[next] as ClusterClient).service(Echo).echo(payload);
-    }, job);
+    return closedLoop(
+      () => {
+        next = (next + 1) % clients.length;
+        return (clients[next] as ClusterClient).service(Echo).echo(payload);
+      },
+      { ...job, onMeasuring: () => emit('measuring') },
+    );
   },
   /** Opens `count` watches, and returns how long it takes until all of them have seen one change, in milliseconds. */
   watch: async (count: number): Promise<number> => {
@@ -139,7 +142,7 @@ serveRequests({
    * during the same writes without that.
    */
   compact: async (versions: number) => {
-    ({ directors } = await Cluster.local({ workers: 0, services: [] }));
+    ({ directors } = await Cluster.local({ workers: 0, services: [], transport: benchTransport() }));
     const [director] = directors as [Director];
     const { metadata } = director;
     const value = Buffer.alloc(100, 0x61);
@@ -206,7 +209,8 @@ async function costOfRestart(
   write: (director: Director, at: number) => Promise<unknown>,
 ): Promise<RestartCost> {
   const dataDir = mkdtempSync(join(tmpdir(), 'flotilla-scale-'));
-  const start = () => Director.start({ id: 'd1', listen: '127.0.0.1:0', dataDir, ...options });
+  const start = () =>
+    Director.start({ id: 'd1', listen: '127.0.0.1:0', dataDir, transport: benchTransport(), ...options });
   try {
     const first = await start();
     for (let at = 0; at < count; at += 1_000) {
