@@ -16,6 +16,17 @@ describe('the plot of a bench', () => {
     expect(svg).not.to.include('x (ms)');
   });
 
+  it('leaves out no case, even if it has other metrics or no positive value', () => {
+    const more = [...rows, { ...row('flotilla', 'growth', -0.25), case: 'slope' }];
+    for (const metrics of [undefined, ['rps']])
+      expect(drawPlot(more, metrics)).to.include('>slope<').and.include('>-0.25<');
+  });
+
+  it('gives a case no lines for the systems of other cases', () => {
+    const svg = drawPlot([row('gzip', 'rps', 1), { ...row('lease', 'rps', 2), case: 'reads' }]);
+    expect(svg.match(/<title>rps</g)).to.have.length(2);
+  });
+
   it('shows the metrics that the suite has chosen', () => {
     expect(drawPlot(rows, ['x', 'missing']))
       .to.include('x (ms)')
