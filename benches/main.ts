@@ -32,7 +32,8 @@ async function main(argv: readonly string[]): Promise<number> {
 }
 
 async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
-  process.stdout.write(`${runHeader(options.suite, suite.describe(options))}\n\n`);
+  const usual = options.datagramBytes === undefined ? 'those of loopback' : `at most ${options.datagramBytes} bytes`;
+  process.stdout.write(`${runHeader(options.suite, suite.describe(options), suite.datagrams?.(options) ?? usual)}\n\n`);
   // An unusable file is reported before the run.
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, '[]\n');
   if (options.plotFile !== undefined) await writeFile(options.plotFile, '');

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import os from 'node:os';
 
 /** The lines above a table: machine, software and parameters of the run. */
-export function runHeader(suite: string, parameters: string): string {
+export function runHeader(suite: string, parameters: string, datagrams: string): string {
   const cpus = os.cpus();
   const memoryGib = (os.totalmem() / 2 ** 30).toFixed(1);
   return [
@@ -10,6 +10,7 @@ export function runHeader(suite: string, parameters: string): string {
     `machine   ${cpus[0]?.model.trim() ?? 'unknown CPU'}, ${cpus.length} cores, ${memoryGib} GiB, ${os.type()} ${os.release()} ${os.arch()}`,
     `software  Node.js ${process.version}, commit ${commit()}`,
     `run       ${parameters}`,
+    `datagrams ${datagrams}`,
   ].join('\n');
 }
 

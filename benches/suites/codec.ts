@@ -15,6 +15,7 @@ export const codecSuite: Suite = {
   describe: ({ rounds, seconds }) =>
     `${rounds} rounds of ${seconds} s, formats in turn; one process. flotilla is MessagePack as messages are sent, records is ` +
     'msgpackr with shared structures',
+  datagrams: () => 'none are sent, so --datagram has no effect',
   run: runCodec,
 };
 

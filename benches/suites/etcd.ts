@@ -27,6 +27,8 @@ export const etcdSuite: Suite = {
   describe: (options) =>
     `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up, systems in turn, ` +
     'median of rounds; 3 members, 3 client processes with the API of etcd over plaintext',
+  datagrams: ({ datagramBytes }) =>
+    `${datagramBytes === undefined ? 'those of loopback' : `at most ${datagramBytes} bytes`} between directors; the clients and etcd use TCP`,
   run: runEtcd,
 };
 

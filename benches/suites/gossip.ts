@@ -39,12 +39,21 @@ const LARGE_NODES = 5_000;
 export const gossipSuite: Suite = {
   cases: ['n=10', 'n=100', 'n=1000', 'n=10000'],
   systems: ['flotilla', 'flotilla-without-lifeguard', 'swim-formula'],
+  plotted: [
+    'detectFirstMs',
+    'detectAllMs',
+    'joinAllMs',
+    'bytesPerNodeS',
+    `${FALSE_SUSPICIONS}.loss10`,
+    `${FALSE_SUSPICIONS}.stalls`,
+  ],
   goals: [10, 100, 1_000, 10_000].flatMap(goalsOf),
   describe: ({ seconds }) =>
     'profile lan, simulated clock, 0.2 to 1 ms one way; bytes without IP and UDP headers; CPU time includes encryption and the simulator; ' +
     (seconds >= LONG_SECONDS
       ? 'all loss rates at all sizes'
       : `--seconds ${LONG_SECONDS} adds loss rates for large clusters, which takes half an hour`),
+  datagrams: (options) => `simulated ones of at most ${datagramBytesOf(options)} bytes (gossip.datagramBytesMax)`,
   run: runGossip,
 };
 
@@ -56,11 +65,16 @@ async function runGossip(options: BenchOptions, progress: Progress): Promise<Row
       const size = sizeOf(nodes, options);
       const show = (step: string): void => progress.show(`${name} ${system}: ${step}`);
       if (nodes >= LARGE_NODES && system === 'flotilla-without-lifeguard' && options.seconds < LONG_SECONDS) continue;
-      const figures = system === 'swim-formula' ? expected(nodes) : simulated(system, size, show);
+      const figures =
+        system === 'swim-formula' ? expected(nodes) : simulated(system, size, datagramBytesOf(options), show);
       for (const figure of figures) rows.push({ suite: 'gossip', case: name, system, ...figure });
     }
   }
   return rows;
+}
+
+function datagramBytesOf({ datagramBytes }: BenchOptions): number {
+  return datagramBytes ?? LAN.datagramBytesMax;
 }
 
 interface Size {
@@ -97,9 +111,9 @@ function sizeOf(nodes: number, { smoke, seconds: requestedSeconds }: BenchOption
  * Runs the measurements of one system. Setting up a large cluster takes longer than measuring it, so all its
  * measurements share one cluster; crashes come last, because they change it.
  */
-function simulated(system: string, size: Size, show: (step: string) => void): Figure[] {
+function simulated(system: string, size: Size, datagramBytesMax: number, show: (step: string) => void): Figure[] {
   const { nodes } = size;
-  const options = system === 'flotilla' ? {} : WITHOUT_LIFEGUARD;
+  const options = { ...(system === 'flotilla' ? {} : WITHOUT_LIFEGUARD), datagramBytesMax };
   const setup: RunSetup = { nodes, seed: 'bench', options };
   const verdicts: Figure[] = [];
   const shared = nodes >= LARGE_NODES ? clusterOf(setup) : undefined;

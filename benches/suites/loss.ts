@@ -1,4 +1,4 @@
-import { silentLogger } from '../../src/base/index.js';
+import { LIMITS, silentLogger } from '../../src/base/index.js';
 import { ClassScheduler, createQuicEndpoint } from '../../src/node/index.js';
 import { systemClock, systemRandom } from '../../src/system/index.js';
 import { UdpProxy } from '../../src/testing/index.js';
@@ -19,7 +19,8 @@ export const lossSuite: Suite = {
   goals: [],
   describe: ({ rounds, seconds }) =>
     `${rounds} rounds of ${seconds} s per case and algorithm in turn, median of rounds; round trip ${2 * ONE_WAY_MS} ms, ` +
-    'datagrams of 1350 bytes through a UDP proxy in the same process',
+    'through a UDP proxy in the same process',
+  datagrams: (options) => `at most ${datagramBytesOf(options)} bytes`,
   run: runLoss,
 };
 
@@ -31,7 +32,7 @@ async function runLoss(options: BenchOptions, progress: Progress): Promise<Row[]
     const rates = new Map<Algorithm, number[]>(systems.map((system) => [system, []]));
     for (let round = 1; round <= options.rounds; round += 1) {
       for (const system of systems) {
-        const rate = await transfer(certificates, system, Number(name) / 100, options.seconds, round);
+        const rate = await transfer(certificates, system, Number(name) / 100, options, round);
         rates.get(system)?.push(rate);
         progress.show(`${name} % lost, round ${round}/${options.rounds}: ${system} ${rate.toFixed(2)} MB/s`);
       }
@@ -48,14 +49,15 @@ async function transfer(
   certificates: BenchCertificates,
   congestionControl: Algorithm,
   lossRate: number,
-  seconds: number,
+  options: BenchOptions,
   seed: number,
 ): Promise<number> {
+  const { seconds } = options;
   const open = async (role: 'worker' | 'client') =>
     await createQuicEndpoint({
       listen: { host: '127.0.0.1', port: 0 },
       tls: await certificates.issue(role, role),
-      transport: { congestionControl, datagramBytesMax: 1_350, handshakeTimeoutMs: 30_000 },
+      transport: { congestionControl, datagramBytesMax: datagramBytesOf(options), handshakeTimeoutMs: 30_000 },
       scheduler: () => new ClassScheduler(),
       ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
     });
@@ -80,6 +82,11 @@ async function transfer(
   } finally {
     await Promise.all([client.close(), server.close(), proxy.close()]);
   }
+}
+
+/** No such path has the datagrams of loopback, so they are not the default here. */
+function datagramBytesOf({ datagramBytes }: BenchOptions): number {
+  return datagramBytes ?? LIMITS.datagramBytesWan;
 }
 
 type Algorithm = 'cubic' | 'reno' | 'bbr';

@@ -20,6 +20,7 @@ export const quicheSuite: Suite = {
   plotted: ['sendUs', 'receiveUs'],
   goals: [],
   describe: ({ rounds, seconds }) => `${rounds} rounds of ${seconds} s; a transfer within one process, without sockets`,
+  datagrams: (options) => `of ${sizesOf(options).join(' and ')} bytes`,
   run: runQuiche,
 };
 
@@ -28,7 +29,7 @@ async function runQuiche(options: BenchOptions, progress: Progress): Promise<Row
   const tls = { client: await certificates.issue('client', 'c'), worker: await certificates.issue('worker', 'w') };
   const quiche = await loadNative();
   const rows: Row[] = [];
-  for (const name of selected(quicheSuite.cases, options.cases)) {
+  for (const name of sizesOf(options)) {
     const pair = await Pair.connect(quiche, Number(name), tls);
     const rounds: Figure[][] = [];
     pair.transfer(options.warmupSeconds * 1_000);
@@ -39,6 +40,12 @@ async function runQuiche(options: BenchOptions, progress: Progress): Promise<Row
     rows.push(...medianRows({ suite: 'quiche', case: name, system: 'quiche' }, rounds));
   }
   return rows;
+}
+
+/** The cases are lengths of datagrams. `--datagram` replaces them, or adds one to those of `--case`. */
+function sizesOf({ cases, datagramBytes }: BenchOptions): string[] {
+  if (datagramBytes === undefined) return selected(quicheSuite.cases, cases);
+  return [...new Set([...cases, String(datagramBytes)])];
 }
 
 class Pair {
