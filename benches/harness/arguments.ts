@@ -46,6 +46,8 @@ export class UsageError extends Error {
 export interface SuiteNames {
   readonly cases: readonly string[];
   readonly systems: readonly string[];
+  /** Other names by which `--system` knows some of the systems. */
+  readonly aliases?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -66,6 +68,7 @@ export function parseBenchArguments(
   if (names === undefined) throw new UsageError(`unknown suite ${JSON.stringify(suite)}; the suites are: ${known}`);
   if (extra !== undefined) throw new UsageError(`only one suite runs at a time; remove ${JSON.stringify(extra)}`);
 
+  const { aliases = {} } = names;
   const smoke = values.smoke === true;
   const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : 2, 0.05, 3_600);
   return {
@@ -82,7 +85,9 @@ export function parseBenchArguments(
     datagramBytes:
       values.datagram === undefined ? undefined : integerFlag('datagram', values.datagram, 1_350, 1_200, 65_507),
     cases: listFlag('case', values.case, names.cases),
-    systems: listFlag('system', values.system, names.systems),
+    systems: listFlag('system', values.system, [...names.systems, ...Object.keys(aliases)]).map(
+      (name) => aliases[name] ?? name,
+    ),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
     calls: integerFlag('calls', values.calls, smoke ? 5_000 : 10_000_000, 1_000, 10_000_000_000),
     smoke,
@@ -108,7 +113,7 @@ options
   --system NAME  run only this system (repeat it or separate names by commas)
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --calls N      number of calls of the suite memory (default 10000000)
-  --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default 65507, as on loopback)
+  --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
   --long-packets off|bulk|directors|all   transport.longPackets (default directors); off is what public addresses get
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --plot FILE    draw the results as an SVG image

@@ -1,6 +1,9 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { profileArguments } from './profile.js';
 
+/** A program with its arguments that runs Node.js in its place, such as `nsenter`. Empty for none. */
+export type Launcher = readonly string[];
+
 /**
  * A child process of the bench. `request` runs a handler in the child over its IPC channel. When the child ends by
  * itself, all pending and later requests reject with an error that names the child.
@@ -17,11 +20,11 @@ export class Child {
    * @param entry the module to run, with the extension `.js`, relative to `base`
    * @param base the `import.meta.url` of the caller
    */
-  constructor(name: string, entry: string, base: string, args: readonly string[] = []) {
+  constructor(name: string, entry: string, base: string, args: readonly string[] = [], launcher: Launcher = []) {
     this.name = name;
     const file = new URL(base.endsWith('.ts') ? entry.replace(/\.js$/, '.ts') : entry, base);
-    const execArgv = [...process.execArgv, ...profileArguments(name)];
-    this.process = fork(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], execArgv });
+    const [execPath, ...execArgv] = [...launcher, process.execPath, ...process.execArgv, ...profileArguments(name)];
+    this.process = fork(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], execPath, execArgv });
     this.process.on('message', (message) => this.onMessage(message as ChildMessage));
     this.process.on('error', (error) => this.onEnd(error.message));
     this.process.on('exit', (code, signal) => this.onEnd(signal ?? `exit code ${code}`));

@@ -1,15 +1,15 @@
 import { LIMITS } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
-import { Child } from '../harness/child.js';
+import { Child, type Launcher } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
-import type { Isolation } from '../systems/flotilla/endpoint.js';
 import { useTransport } from '../systems/flotilla/transport.js';
 import type { IsolationJob } from '../systems/isolation/client-process.js';
 import { type DirectorJob, measureDirectors } from '../systems/isolation/mixed-directors.js';
 import { ISOLATION_SYSTEMS } from '../systems/isolation/registry.js';
+import { startLossyLink } from '../systems/lossy-link/lossy-link.js';
 import type { BenchServer } from '../systems/types.js';
 
 const CASES: Readonly<Record<string, IsolationJob['transfer']>> = {
@@ -21,28 +21,34 @@ const CASES: Readonly<Record<string, IsolationJob['transfer']>> = {
   'download-alone': 'download',
 };
 
-/** The same over {@link LOSSY_PATH}. Only systems with QUIC take part, because a proxy cannot lose segments of TCP. */
+/** The same over {@link LOSSY_PATH}. */
 const LOSSY_CASES: typeof CASES = { 'lossy-alone': 'none', 'lossy-upload': 'upload' };
-const LOSSY_PATH = { delayMs: 10, lossRate: 0.01, hasExactDelays: false };
+const LOSSY_PATH = { delayMs: 10, lossRate: 0.01 };
 
-const DIRECTOR_CASES: Readonly<Record<string, Pick<DirectorJob, 'transfer' | 'snapshotBytes'>>> = {
-  directors: { transfer: 'none', snapshotBytes: 0 },
-  'directors-entries-1MB': { transfer: 'entries', snapshotBytes: 0 },
+const DIRECTOR_CASES: Readonly<Record<string, DirectorJob>> = {
+  directors: { transfer: 'none' },
+  'directors-upload': { transfer: 'upload' },
+  'directors-download': { transfer: 'download' },
+  'directors-entries-1MB': { transfer: 'entries' },
   'directors-snapshot-100MB': { transfer: 'snapshot', snapshotBytes: 100_000_000 },
   'directors-snapshot-1GB': { transfer: 'snapshot', snapshotBytes: 1_000_000_000 },
 };
-/** The systems that have directors, by their `network.isolation`. */
-const DIRECTOR_SYSTEMS: Readonly<Record<string, Isolation>> = {
-  flotilla: 'sockets',
-  streams: 'streams',
-  threads: 'threads',
-};
+const LOSSY_DIRECTOR_CASES: typeof DIRECTOR_CASES = { 'directors-lossy-upload': { transfer: 'upload' } };
+
+/** Where the processes of a case run. */
+interface Network {
+  readonly launcher: Launcher;
+  /** A process through which clients reach servers. It carries UDP only. */
+  readonly proxy?: Child;
+}
+const LOOPBACK: Network = { launcher: [] };
 
 /** Measures how small calls fare beside a transfer between the same two processes, and how fast the transfer is. */
 export const isolationSuite: Suite = {
-  cases: [CASES, LOSSY_CASES, DIRECTOR_CASES].flatMap(Object.keys),
+  cases: [CASES, LOSSY_CASES, DIRECTOR_CASES, LOSSY_DIRECTOR_CASES].flatMap(Object.keys),
   systems: Object.keys(ISOLATION_SYSTEMS),
-  plotted: ['dataP99Ms', 'controlP99Ms', 'bulkMBs'],
+  aliases: { sockets: 'flotilla' },
+  plotted: ['dataP99Ms', 'controlP99Ms', 'callP99Ms', 'bulkMBs'],
   goals: [
     ...['upload', 'download'].flatMap((name) => [
       { case: name, metric: 'dataP99Ms', system: 'flotilla', atMost: 3 },
@@ -61,8 +67,12 @@ export const isolationSuite: Suite = {
   describe: ({ rounds, seconds, warmupSeconds }) =>
     `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds; small calls of ` +
     '64 bytes one after the other, beside a transfer in messages of 256 KiB (upload-alone and download-alone: no calls) or beside echoes of 3 MiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
-    'writes (data) of a director, beside log entries of 1 MB of another group, or while a new director gets a snapshot. ' +
-    'lossy: 20 ms round trip, 1 % loss in each direction, datagrams of 1350 bytes unless --datagram is given',
+    'writes (data) of the leader and small calls (call) of a client to it, beside a transfer of that client, beside log entries of 1 MB of another group, or while a new ' +
+    "director gets a snapshot; every system carries Flotilla's Raft and calls there. lossy: 20 ms round trip, 1 % loss in each direction",
+  datagrams: ({ datagramBytes }) =>
+    datagramBytes === undefined
+      ? `those of loopback; ${LIMITS.datagramBytesWan} bytes in the lossy cases`
+      : `at most ${datagramBytes} bytes; TCP keeps the segments of loopback, except in the lossy cases`,
   run: runIsolation,
 };
 
@@ -70,40 +80,76 @@ async function runIsolation(options: BenchOptions, progress: Progress): Promise<
   const names = selected(isolationSuite.cases, options.cases);
   const among = (cases: object): string[] => names.filter((name) => Object.hasOwn(cases, name));
   return [
-    ...(await runClients(among(CASES), false, options, progress)),
-    ...(await runClients(among(LOSSY_CASES), true, options, progress)),
-    ...(await runDirectors(among(DIRECTOR_CASES), options, progress)),
+    ...(await runClients(among(CASES), LOOPBACK, options, progress)),
+    ...(await runDirectors(among(DIRECTOR_CASES), LOOPBACK, options, progress)),
+    ...(await runLossy(among(LOSSY_CASES), among(LOSSY_DIRECTOR_CASES), options, progress)),
   ];
 }
 
-async function runDirectors(names: readonly string[], options: BenchOptions, progress: Progress): Promise<Row[]> {
-  const systems = selected(Object.keys(DIRECTOR_SYSTEMS), options.systems);
+/** Runs all systems over a link that loses IP packets. Where there can be none, a proxy loses the datagrams of those with QUIC. */
+async function runLossy(
+  clientCases: readonly string[],
+  directorCases: readonly string[],
+  options: BenchOptions,
+  progress: Progress,
+): Promise<Row[]> {
+  if (clientCases.length + directorCases.length === 0) return [];
+  useTransport({ datagramBytesMax: options.datagramBytes ?? LIMITS.datagramBytesWan });
+  const link = await startLossyLink(LOSSY_PATH);
+  if (typeof link === 'string') {
+    progress.clear();
+    process.stdout.write(
+      `skipped: TCP and directors in the lossy cases, because there is no network namespace (${link}); QUIC goes through a UDP proxy\n\n`,
+    );
+    const proxy = new Child('UDP proxy', '../systems/proxy-process.js', import.meta.url);
+    return await runClients(clientCases, { ...LOOPBACK, proxy }, options, progress).finally(() => proxy.stop());
+  }
+  try {
+    return [
+      ...(await runClients(clientCases, link, options, progress)),
+      ...(await runDirectors(directorCases, link, options, progress)),
+    ];
+  } finally {
+    await link.stop();
+  }
+}
+
+async function runDirectors(
+  names: readonly string[],
+  { launcher }: Network,
+  options: BenchOptions,
+  progress: Progress,
+): Promise<Row[]> {
+  const jobOf = (name: string): DirectorJob => {
+    const { transfer = 'none', snapshotBytes = 0 } = DIRECTOR_CASES[name] ?? LOSSY_DIRECTOR_CASES[name] ?? {};
+    return { transfer, snapshotBytes: options.smoke ? Math.min(snapshotBytes, 4_000_000) : snapshotBytes };
+  };
+  // A snapshot needs a cluster of its own. The other cases follow each other in one.
+  const snapshots = names.filter((name) => jobOf(name).transfer === 'snapshot');
+  const clusters = [names.filter((name) => !snapshots.includes(name)), ...snapshots.map((name) => [name])];
+  const times = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
   const rows: Row[] = [];
-  for (const name of names) {
-    const { transfer = 'none', snapshotBytes = 0 } = DIRECTOR_CASES[name] ?? {};
-    const rounds = new Map<string, Figure[][]>(systems.map((system) => [system, []]));
+  for (const cases of clusters.filter(({ length }) => length > 0)) {
+    const rounds = new Map(selected(isolationSuite.systems, options.systems).map((name) => [name, [] as Figure[][][]]));
     for (let round = 1; round <= options.rounds; round += 1) {
-      for (const system of systems) {
-        progress.show(`${name} ${system} round ${round}/${options.rounds}`);
-        const figures = await measureDirectors({
-          transfer,
-          isolation: DIRECTOR_SYSTEMS[system] ?? 'sockets',
-          snapshotBytes: options.smoke ? Math.min(snapshotBytes, 4_000_000) : snapshotBytes,
-          warmupMs: options.warmupSeconds * 1_000,
-          measureMs: options.seconds * 1_000,
-        });
-        rounds.get(system)?.push(figures);
+      for (const [system, figures] of rounds) {
+        progress.show(`${system} round ${round}/${options.rounds}: ${cases.join(', ')}`);
+        figures.push(await measureDirectors({ system, launcher, ...times }, cases.map(jobOf)));
       }
     }
-    for (const [system, figures] of rounds)
-      rows.push(...medianRows({ suite: 'isolation', case: name, system }, figures));
+    for (const [at, name] of cases.entries()) {
+      for (const [system, figures] of rounds) {
+        const ofCase = figures.map((round) => round[at] ?? []);
+        rows.push(...medianRows({ suite: 'isolation', case: name, system }, ofCase));
+      }
+    }
   }
   return rows;
 }
 
 async function runClients(
   names: readonly string[],
-  isLossy: boolean,
+  { launcher, proxy }: Network,
   options: BenchOptions,
   progress: Progress,
 ): Promise<Row[]> {
@@ -113,15 +159,25 @@ async function runClients(
   const clientTls = await certificates.issue('client', 'bench-client');
   const pairs: { readonly system: string; readonly server: Child; readonly client: Child }[] = [];
   const rows: Row[] = [];
-  const proxy = isLossy ? new Child('UDP proxy', '../systems/proxy-process.js', import.meta.url) : undefined;
   try {
-    if (isLossy) useTransport({ datagramBytesMax: options.datagramBytes ?? LIMITS.datagramBytesWan });
     for (const system of selected(isolationSuite.systems, options.systems)) {
       const { server: serverName = '', isolation = 'sockets' } = ISOLATION_SYSTEMS[system] ?? {};
-      if (isLossy && serverName !== 'flotilla') continue;
+      if (proxy !== undefined && serverName !== 'flotilla') continue;
       const serverArguments = [serverName, isolation];
-      const server = new Child(`${system} server`, '../systems/server-process.js', import.meta.url, serverArguments);
-      const client = new Child(`${system} client`, '../systems/isolation/client-process.js', import.meta.url, [system]);
+      const server = new Child(
+        `${system} server`,
+        '../systems/server-process.js',
+        import.meta.url,
+        serverArguments,
+        launcher,
+      );
+      const client = new Child(
+        `${system} client`,
+        '../systems/isolation/client-process.js',
+        import.meta.url,
+        [system],
+        launcher,
+      );
       pairs.push({ system, server, client });
       const ports = await server.request<BenchServer>('start', serverTls);
       const port = proxy === undefined ? ports.port : await putBehind(proxy, server, ports);
@@ -146,15 +202,14 @@ async function runClients(
     }
   } finally {
     await Promise.all(pairs.flatMap(({ server, client }) => [server.stop(), client.stop()]));
-    await proxy?.stop();
-    useTransport({ datagramBytesMax: options.datagramBytes ?? 'auto' });
   }
   return rows;
 }
 
 /** Leads both ports of a server through the proxy. Returns the port for clients. */
 async function putBehind(proxy: Child, server: Child, { port, bulkPort }: BenchServer): Promise<number> {
-  const through = (target: number) => proxy.request<number>('start', { ...LOSSY_PATH, port: target });
+  const through = (target: number) =>
+    proxy.request<number>('start', { ...LOSSY_PATH, hasExactDelays: false, port: target });
   if (bulkPort !== undefined) await server.request('nameBulkPort', await through(bulkPort));
   return await through(port);
 }

@@ -14,7 +14,10 @@ export async function connect(
   tls: TlsMaterial,
   isolation: Isolation = 'sockets',
 ): Promise<TransferClient> {
-  const client = await echoClient(port, tls, isolation);
+  return transferClient(await echoClient(port, tls, isolation));
+}
+
+export function transferClient(client: Awaited<ReturnType<typeof echoClient>>): TransferClient {
   return {
     echo: (payload, urgent) => (urgent === true ? client.echo(payload, { priority: 'control' }) : client.echo(payload)),
     openStream: (messageBytes, onMessage) =>

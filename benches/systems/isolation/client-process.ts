@@ -6,6 +6,7 @@ import { PacedCalls } from '../../harness/paced-calls.js';
 import type { Figure } from '../../harness/row.js';
 import type { MessageStream, TlsMaterial, TransferClient } from '../types.js';
 import { ISOLATION_SYSTEMS, type MixedClients } from './registry.js';
+import { MESSAGE_BYTES } from './sizes.js';
 
 export interface IsolationJob {
   readonly transfer: 'none' | 'upload' | 'download' | 'longCalls';
@@ -72,4 +73,3 @@ function longCalls(client: TransferClient, onMessage: (message: Uint8Array) => v
 }
 
 const LONG_CALL_BYTES = 3 * 1024 * 1024;
-const MESSAGE_BYTES = 256 * 1024;

@@ -1,24 +1,28 @@
 /**
- * Entry point of a director of the isolation suite. It measures heartbeats and small writes while directors exchange
- * long log entries or a snapshot.
+ * Entry point of a director of the isolation suite. It measures heartbeats and small writes while a client transfers,
+ * or directors exchange long log entries or a snapshot.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeId } from '../../../src/base/index.js';
-import { ClusterClient, Director, letHeapGrow, RpcError, type StateMachine } from '../../../src/index.js';
+import { checkOptions, directorDependencies, openStorage } from '../../../src/director/index.js';
+import { Director, implement, letHeapGrow, RpcError, type StateMachine } from '../../../src/index.js';
+import { openNode } from '../../../src/node/index.js';
 import { RaftGroup } from '../../../src/raft/index.js';
 import { serveRequests } from '../../harness/child.js';
 import { PacedCalls } from '../../harness/paced-calls.js';
 import type { Figure } from '../../harness/row.js';
-import type { Isolation } from '../flotilla/endpoint.js';
+import { Echo, echoHandlers } from '../flotilla/echo-service.js';
 import { benchTransport } from '../flotilla/transport.js';
 import type { TlsMaterial } from '../types.js';
+import { DIRECTOR_PAUSE_MS } from './sizes.js';
+import { rewire, wiringOf } from './wiring.js';
 
 export interface MixedDirectorStart {
   readonly id: string;
   readonly listen: string;
   readonly dataDir: string;
   readonly tls: TlsMaterial;
-  readonly isolation: Isolation;
+  readonly system: string;
   readonly peers?: string;
   readonly join?: string;
 }
@@ -26,15 +30,25 @@ export interface MixedDirectorStart {
 let director: Director | undefined;
 let calls: PacedCalls | undefined;
 let entries = 0;
+let isProposing = false;
+let proposing: Promise<unknown> | undefined;
 
 letHeapGrow();
 
 serveRequests({
   /** Resolves when the process can start a director. */
   ready: () => undefined,
-  start: async ({ isolation, ...options }: MixedDirectorStart) => {
-    const groups = [{ id: GROUP, machine: growingMachine() }];
-    director = await Director.start({ ...options, groups, network: { isolation }, transport: benchTransport() });
+  /** Does what `Director.start` does, with the transport of the system. */
+  start: async ({ system, ...options }: MixedDirectorStart) => {
+    const wiring = wiringOf(system);
+    const checked = checkOptions({
+      ...{ ...options, network: { isolation: wiring.isolation }, transport: benchTransport() },
+      ...{ groups: [{ id: GROUP, machine: growingMachine() }], services: [implement(Echo, echoHandlers)] },
+    });
+    const runtime = await rewire(await openNode(checked.node), wiring, options.tls);
+    const storage = await openStorage(options.dataDir, runtime, checked.settings.raft.persistence);
+    director = Director.assemble(await directorDependencies(checked, runtime, storage));
+    await director.begin();
   },
   leader: () => started().status().groups[0]?.leader ?? '',
   /** Lets `id` lead the user's group, if this director leads it. Returns whether `id` leads now. */
@@ -56,7 +70,7 @@ serveRequests({
         control: () => metadata.get('key', { consistency: 'linearizable' }),
         data: () => metadata.put('key', VALUE),
       },
-      PAUSE_MS,
+      DIRECTOR_PAUSE_MS,
     );
     await sleep(warmupMs);
     calls.measure();
@@ -64,7 +78,12 @@ serveRequests({
   endCalls: (): Promise<Figure[]> => calls?.stop() ?? Promise.resolve([]),
   /** Proposes entries of 1 MB from now on, two at a time. */
   sendEntries: () => {
-    for (let i = 0; i < 2; i += 1) void proposeEntries();
+    isProposing = true;
+    proposing = Promise.all([proposeEntries(), proposeEntries()]);
+  },
+  stopEntries: async () => {
+    isProposing = false;
+    await proposing;
   },
   entries: () => entries,
   /** Takes a snapshot of the user's group with so many bytes. */
@@ -82,17 +101,12 @@ serveRequests({
     while (group.appliedIndex === 0 && performance.now() < endMs) await sleep(5);
     if (group.appliedIndex === 0) throw new Error(`the snapshot was not installed within ${INSTALL_MS} ms`);
   },
-  addDirector: async ({ tls, id }: { readonly tls: TlsMaterial; readonly id: string }) => {
-    const { host, port } = started().address;
-    await using client = await ClusterClient.connect({ directors: [`${host}:${port}`], tls });
-    await client.admin.addDirector(id);
-  },
 });
 
 /** Goes on after a change of the leader, which is counted elsewhere. */
-async function proposeEntries(): Promise<never> {
+async function proposeEntries(): Promise<void> {
   const entry = Buffer.alloc(ENTRY_BYTES, 0x61);
-  for (;;) {
+  while (isProposing) {
     try {
       await started().group(GROUP).propose(entry);
       entries += 1;
@@ -129,8 +143,6 @@ function started(): Director {
 }
 
 const GROUP = 1;
-/** Long enough that the calls themselves leave the processors free. */
-const PAUSE_MS = 10;
 const ENTRY_BYTES = 1_000_000;
 const INSTALL_MS = 120_000;
 const CHUNK_BYTES = 262_144;

@@ -1,3 +1,4 @@
+import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
@@ -20,4 +21,22 @@ export async function freeUdpPorts(count: number): Promise<number[]> {
   const ports = sockets.map((socket) => socket.address().port);
   for (const socket of sockets) socket.close();
   return ports;
+}
+
+/**
+ * Finds ports of loopback that are free for TCP and for UDP. They are below those that systems give to outgoing connections, so
+ * they stay free for a process that starts later.
+ */
+export async function freeLowPorts(count: number): Promise<number[]> {
+  const ports = new Set<number>();
+  while (ports.size < count) {
+    const port = randomInt(20_000, 32_768);
+    const [server, socket] = [createServer().listen(port, '127.0.0.1'), createSocket('udp4').bind(port, '127.0.0.1')];
+    const outcomes = await Promise.allSettled([once(server, 'listening'), once(socket, 'listening')]);
+    await Promise.all([once(server.close(), 'close'), once(socket.close(), 'close')]);
+    const failure = outcomes.find((outcome) => outcome.status === 'rejected');
+    if (failure === undefined) ports.add(port);
+    else if ((failure.reason as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw failure.reason;
+  }
+  return [...ports];
 }

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { findValue } from '../../../benches/harness/row.js';
 import { rpcSuite } from '../../../benches/suites/rpc.js';
 import { runBench, smokeRows } from './run-bench.js';
 
@@ -25,7 +26,7 @@ describe('npm run bench -- rpc', () => {
   });
 
   it('isolation measures small calls beside transfers, and draws them', async () => {
-    const { rows } = await smokeRows(
+    const { rows, outcome } = await smokeRows(
       'isolation',
       '--datagram',
       '1350',
@@ -39,18 +40,25 @@ describe('npm run bench -- rpc', () => {
     expect(metrics('upload', 'flotilla')).to.include.members(['dataP99Ms', 'controlP99Ms', 'bulkMBs']);
     expect(metrics('download', 'single-stream')).to.include.members(['dataP99Ms', 'bulkMBs']);
     expect(metrics('lossy-upload', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
+    if (!outcome.stdout.includes('skipped: TCP')) {
+      // No call is faster than the round trip of the link.
+      expect(findValue(rows, 'lossy-upload', 'http2', 'dataP50Ms')).to.be.at.least(20);
+    }
     expect(metrics('calls-3MiB', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
     expect(metrics('download-alone', 'http2')).to.include('bulkMBs').and.not.include('dataP99Ms');
     expect(metrics('download', 'http2')).to.include.members(['dataP99Ms', 'bulkMBs']);
   });
 
-  it('isolation measures heartbeats and small writes of directors beside long entries and a snapshot', async () => {
-    const names = ['directors-entries-1MB', 'directors-snapshot-100MB'];
-    const { rows } = await smokeRows('isolation', '--system', 'flotilla', '--case', names.join(','));
+  it('isolation measures heartbeats, small writes and calls of directors beside an upload, long entries and a snapshot', async () => {
+    const names = ['directors-upload', 'directors-entries-1MB', 'directors-snapshot-100MB'];
+    const rows = [
+      ...(await smokeRows('isolation', '--system', 'single-tcp', '--case', names.slice(0, 2).join())).rows,
+      ...(await smokeRows('isolation', '--system', 'sockets', '--case', 'directors-snapshot-100MB')).rows,
+    ];
     const metrics = (name: string) => rows.filter((row) => row.case === name).map((row) => row.metric);
-    for (const name of names) expect(metrics(name)).to.include.members(['controlP99Ms', 'dataP99Ms', 'leaderChanges']);
-    expect(metrics('directors-entries-1MB')).to.include('bulkMBs');
-    expect(metrics('directors-snapshot-100MB')).to.include.members(['snapshotSeconds', 'bulkMBs']);
+    for (const name of names)
+      expect(metrics(name)).to.include.members(['controlP99Ms', 'dataP99Ms', 'callP99Ms', 'bulkMBs', 'leaderChanges']);
+    expect(metrics('directors-snapshot-100MB')).to.include('snapshotSeconds');
   }).timeout(300_000);
 
   it('an unknown suite and a wrong flag exit with 2 and say what is allowed', async () => {

@@ -32,6 +32,11 @@ describe('the command line of the benches', () => {
     expect(options?.systems).to.deep.equal(['y']);
   });
 
+  it('takes another name of a system', () => {
+    const suites = { rpc: { ...SUITES.rpc, aliases: { z: 'x' } } };
+    expect(parseBenchArguments(['rpc', '--system', 'z,y'], suites)?.systems).to.deep.equal(['x', 'y']);
+  });
+
   it('the smoke size is small unless a flag says otherwise', () => {
     expect(parseBenchArguments(['rpc', '--smoke'], SUITES)).to.include({ seconds: 0.2, rounds: 1, calls: 5_000 });
     expect(parseBenchArguments(['rpc', '--smoke', '--seconds', '1.5'], SUITES)).to.include({ seconds: 1.5, rounds: 1 });
