@@ -265,7 +265,7 @@ export class QuicConnection implements Connection {
     this.buffers.countHidden(upkeep.receivedBytes, this.reader.readBytes, this.sender.sentBytes);
     if (native === undefined || !this.usable) return;
     this.findStoppedStreams(native);
-    if (upkeep.wantsToSend(native, nowMs, this.initiator)) this.requestTurn();
+    if (upkeep.wantsToSend(native, nowMs, this)) this.requestTurn();
   }
 
   /** Closes the connection if the peer's certificate has expired or was put on the deny list. */

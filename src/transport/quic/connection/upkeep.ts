@@ -72,10 +72,10 @@ export class ConnectionUpkeep {
    * Releases stopped streams, and after a silence makes quiche send a packet that the peer must answer. Returns whether
    * quiche has something to send.
    */
-  wantsToSend(native: NativeConnection, nowMs: number, isInitiator: boolean): boolean {
+  wantsToSend(native: NativeConnection, nowMs: number, { initiator, streams }: QuicConnection): boolean {
     this.countLosses(native, nowMs);
-    const isSwept = this.stopped.size > 0 && this.stopped.sweep(native);
-    return (isInitiator && this.keepAlive(native, nowMs)) || isSwept;
+    const isSwept = this.stopped.size > 0 && this.stopped.sweep(native, streams);
+    return (initiator && this.keepAlive(native, nowMs)) || isSwept;
   }
 
   /** quiche makes an object with all its statistics, so this asks rarely. */

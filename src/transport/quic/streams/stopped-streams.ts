@@ -23,11 +23,16 @@ export class StoppedStreams {
     this.sweeps.set(id, 0);
   }
 
-  /** Has quiche release streams, and returns whether something has to be sent for that. */
-  sweep(native: NativeConnection): boolean {
+  /**
+   * Has quiche release streams, and returns whether something has to be sent for that.
+   *
+   * @param open the streams that are still in use. This side may go on writing to them, so they must not get a FIN
+   */
+  sweep(native: NativeConnection, open: ReadonlyMap<number, unknown>): boolean {
     let hasToSend = false;
     this.stuck = 0;
     for (const [id, survived] of this.sweeps) {
+      if (open.has(id)) continue;
       if (isReleased(native, id)) {
         this.sweeps.delete(id);
         continue;
