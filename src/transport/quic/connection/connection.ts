@@ -345,7 +345,7 @@ export class QuicConnection implements Connection {
 
   /** quiche has no event for a stream that the peer has stopped, so all streams are checked now and then. */
   private findStoppedStreams(native: NativeConnection): void {
-    if (!this.upkeep.isStopScanDue(this.streams.size)) return;
+    if (!this.upkeep.isStopScanDue(this)) return;
     this.hasReceived = false;
     this.writer.checkAllStopped(native);
     if (this.confirmed) this.session?.save(native);

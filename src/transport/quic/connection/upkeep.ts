@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Clock, LIMITS } from '../../../base/index.js';
+import { CLOSE_CODES, type Clock, LIMITS, type Timer } from '../../../base/index.js';
 import type { CloseReason } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
@@ -16,6 +16,9 @@ export class ConnectionUpkeep {
   receivedBytes = 0;
   private lastKeepAliveMs = 0;
   private stopScanMs = 0;
+  /** The value of `received` at the last look for stopped streams. */
+  private stopScanReceived = 0;
+  private stopScanTimer: Timer | undefined;
   private countedLost = 0;
   private countedUnreadable = 0;
   private lossesMs: number;
@@ -60,12 +63,27 @@ export class ConnectionUpkeep {
   /**
    * Whether it is time to look for streams that the peer has stopped. quiche certainly still knows the code of a
    * STOP_SENDING in the turn in which it arrived; later it may have forgotten the stream. A look costs 0.2 us per
-   * stream, so a connection with many streams does it only every 10 ms.
+   * stream, so a connection with many streams does it only every 10 ms. If no further packet brings a turn by then, a timer does.
    */
-  isStopScanDue(streams: number): boolean {
-    if (streams > STOP_SCAN_STREAMS && this.lastReceivedMs - this.stopScanMs < STOP_SCAN_MS) return false;
+  isStopScanDue(connection: QuicConnection): boolean {
+    if (connection.streams.size > STOP_SCAN_STREAMS && this.lastReceivedMs - this.stopScanMs < STOP_SCAN_MS) {
+      if (this.stopScanTimer === undefined && this.received !== this.stopScanReceived) this.scanLater(connection);
+      return false;
+    }
     this.stopScanMs = this.lastReceivedMs;
+    this.stopScanReceived = this.received;
+    this.stopScanTimer?.cancel();
+    this.stopScanTimer = undefined;
     return true;
+  }
+
+  private scanLater(connection: QuicConnection): void {
+    const { endpoint } = connection;
+    const scan = (): void => {
+      this.stopScanMs = Number.NEGATIVE_INFINITY;
+      if (connection.usable) endpoint.schedule(connection);
+    };
+    this.stopScanTimer = endpoint.clock.setTimer(STOP_SCAN_MS, scan, { unref: true });
   }
 
   /**

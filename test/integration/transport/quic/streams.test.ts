@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { LIMITS } from '../../../../src/base/index.js';
 import type { Connection } from '../../../../src/transport/index.js';
+import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import {
   closeEndpoints,
   connect,
@@ -100,6 +101,35 @@ describe('a QUIC stream', () => {
     await until('the stop', () => accepted[0]?.streams[0]?.stoppedCode !== undefined);
     expect(accepted[0]?.streams[0]?.stoppedCode).to.equal(88);
   });
+
+  it('can still be written to long after this side has stopped reading', async () => {
+    const [connection, accepted] = await pair(() => {});
+    const watched = openStream(connection);
+    write(watched, 'before');
+    await until('the data', () => accepted[0]?.streams[0]?.size === 6);
+    watched.stream?.stop(88);
+    const quic = connection as QuicConnection;
+    await until('the reset that answers the stop', () => quic.native?.streamFinished(watched.stream?.id ?? 0) === true);
+    quic.housekeep(quic.endpoint.clock.nowMs());
+    write(watched, ' and after');
+    watched.stream?.end();
+    await until('the end', () => accepted[0]?.streams[0]?.fin === true);
+    expect(accepted[0]?.streams[0]?.text()).to.equal('before and after');
+  });
+
+  for (const how of ['stop', 'reset'] as const) {
+    it(`tells the peer of a ${how} among many streams, also right after another one and with no packet after it`, async () => {
+      const [connection, accepted] = await pair(() => {}, { keepAliveMs: 0 });
+      const streams = Array.from({ length: 40 }, () => openStream(connection));
+      for (const watched of streams) write(watched, 'question');
+      await until('the data', () => accepted[0]?.streams.filter(({ size }) => size > 0).length === streams.length);
+      for (const [at, watched] of streams.slice(0, 5).entries()) {
+        const other = accepted[0]?.streams.find(({ stream }) => stream?.id === watched.stream?.id);
+        watched.stream?.[how](88);
+        await until(`${how} ${at}`, () => (how === 'stop' ? other?.stoppedCode : other?.resetCode) !== undefined);
+      }
+    });
+  }
 
   it('tells the peer its stop code while the peer is sending', async () => {
     const [connection, accepted] = await pair((own) => {
