@@ -22,6 +22,7 @@ import type { CallHost, ServerHost, StoppableCall } from './host.js';
 import { IncomingStream } from './incoming-stream.js';
 import { ServerLane } from './lane.js';
 import type { ServedMethod } from './method-table.js';
+import type { RequestMemory } from './options.js';
 import { overloaded } from './overloaded.js';
 import { UnaryCalls } from './unary-calls.js';
 
@@ -309,12 +310,17 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     const heldBytes = call.messageBytes + bytes;
     const change = heldBytes - (heldBytes % COUNTED_BYTES) - call.countedBytes;
     if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
-    else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
+    else if (change > 0 && !this.takeMemory(memory, change)) {
       counters.refusedOverload++;
       throw overloaded(`${identity.id} has no memory left for messages of this certificate`, limits.retryAfterMs);
     }
     call.messageBytes = heldBytes;
     call.countedBytes += change;
+  }
+
+  private takeMemory(memory: RequestMemory, bytes: number): boolean {
+    const take = (): boolean => memory.take(this.peerCalls.fingerprint, bytes);
+    return take() || this.server.heldReplies.giveWay(bytes, take);
   }
 
   private kindOf(served: ServedMethod): CallKind {

@@ -26,11 +26,11 @@ export class BufferBudget {
   /**
    * Counts a message whose call begins. Returns false when there is no memory left for messages of this peer.
    *
-   * @param isOptional the caller can do without. It is refused long before others are, and when there is no room
+   * @param isOptional the caller can do without. It is refused long before others are, and when there is no room. Here, too, no
+   * peer gets more than is left
    */
   take(fingerprint: string, bytes: number, isOptional = false): boolean {
-    const total = this.requests.total + bytes;
-    if (isOptional && (total > this.bytesMax * OPTIONAL_SHARE || this.usedBytes + total > this.bytesMax)) return false;
+    if (isOptional && !this.hasSpare(fingerprint, bytes)) return false;
     if (!this.requests.take(fingerprint, bytes)) return false;
     this.makeRoom();
     return true;
@@ -59,6 +59,12 @@ export class BufferBudget {
 
   get isFull(): boolean {
     return this.usedBytes + this.requests.total > this.bytesMax;
+  }
+
+  private hasSpare(fingerprint: string, bytes: number): boolean {
+    const total = this.requests.total + bytes;
+    const isFair = total + this.requests.of(fingerprint) <= this.bytesMax * OPTIONAL_SHARE;
+    return isFair && this.usedBytes + total <= this.bytesMax;
   }
 
   private largest(): BufferAccount | undefined {

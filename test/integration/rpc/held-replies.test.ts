@@ -5,11 +5,13 @@ import { defineService, implement, serviceClient, unary } from '../../../src/rpc
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import type { Connection, Endpoint } from '../../../src/transport/index.js';
+import type { MemoryConnection } from '../../../src/transport/memory/connection.js';
+import { BufferBudget } from '../../../src/transport/quic/buffer-budget.js';
 import { endpoint as quicEndpoint } from '../transport/quic/support.js';
 import { framesOf, hello, preamble, RawClient, request } from './raw-peer.js';
 import { failureOf, MemoryWorld, onBothTransports, type World } from './world.js';
 
-const Files = defineService('files', { read: unary<number, Uint8Array>() });
+const Files = defineService('files', { read: unary<number, Uint8Array>(), store: unary<Uint8Array, number>() });
 const LONG = 3_000_000;
 /** With a priority, the channel does not move later calls to the bulk connection. */
 const ON_LANE = { priority: 'data' } as const;
@@ -123,6 +125,49 @@ describe('a held reply', () => {
     });
   }
 
+  it('is freed when the cancellation of its call has overtaken the request', async () => {
+    const client = node.client();
+    await world.run(client.read(1));
+    // As if the packet with the request were lost, and sent again.
+    const lanes = [...(node.main as MemoryConnection).streams.values()].filter(({ id }) => id !== 0);
+    for (const lane of lanes) lane.pause();
+    const abort = new AbortController();
+    const failure = failureOf(client.read(LONG, { signal: abort.signal }));
+    await world.pass(10);
+    abort.abort();
+    await world.run(failure);
+    await world.pass(10);
+    expect(node).to.include({ runs: 1 });
+    for (const lane of lanes) lane.resume();
+    await world.pass(100);
+    expect(node).to.include({ runs: 2, holds: 1, heldBytes: 0, fetches: 0, onMain: 0 });
+  });
+
+  describe('of a client that never fetches', () => {
+    let other: ReturnType<Node['client']>;
+    beforeEach(async () => {
+      // Messages may take 3 MB of this, and held replies 750 KB.
+      node.budget = new BufferBudget(4_000_000);
+      const identity = testIdentity('client', 'c2');
+      const endpoint = world.network.createEndpoint({ identity });
+      other = node.client({ identity, endpoint, bulkEndpoint: endpoint });
+      const { raw, lane } = await hold();
+      for (let id = 2; id <= 10; id += 1) raw.send(lane, request('files.read', id, 100_000));
+      await world.until('all replies', () => node.runs === 10);
+    });
+
+    it('leaves memory for those of others', async () => {
+      expect(await world.run(other.read(100_000))).to.have.length(100_000);
+      expect(node).to.include({ fetches: 1 });
+    });
+
+    it('is sent on the connection of its call when a request needs its memory, and no more of them than that', async () => {
+      const { onMain } = node;
+      expect(await world.run(other.store(Buffer.alloc(2_750_000)))).to.equal(2_750_000);
+      expect(node.onMain).to.equal(onMain + 2);
+    });
+  });
+
   it('is sent on the connection of its call when nobody fetches it', async () => {
     await hold();
     await world.pass(LIMITS.heldReplyMsMax + 10);
@@ -185,6 +230,9 @@ class Node {
   holds = 0;
   heldBytes = 0;
   hasMemory = true;
+  budget: BufferBudget | undefined;
+  /** The newest main connection. */
+  main: Connection | undefined;
   /** Streams for replies on the main connection, and for fetches on the bulk connection. */
   onMain = 0;
   fetches = 0;
@@ -208,19 +256,22 @@ class Node {
         context.setHeader('size', String(size));
         return contentOf(size);
       },
+      store: ({ length }) => length,
     });
     const requestMemory = {
-      take: (_: string, bytes: number) => {
-        if (!this.hasMemory) return false;
+      take: (peer: string, bytes: number, isOptional?: boolean) => {
+        if (!this.hasMemory || this.budget?.take(peer, bytes, isOptional) === false) return false;
         this.holds += 1;
         this.heldBytes += bytes;
         return true;
       },
-      give: (_: string, bytes: number) => {
+      give: (peer: string, bytes: number) => {
+        this.budget?.give(peer, bytes);
         this.heldBytes -= bytes;
       },
     };
     const onAccept = (connection: Connection): void => {
+      this.main = connection;
       const openStream = connection.openStream.bind(connection);
       connection.openStream = (...wanted) => {
         this.onMain += 1;

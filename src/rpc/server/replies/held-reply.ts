@@ -12,6 +12,7 @@ import { noReplyStream, openReplyStream } from './reply-stream.js';
  */
 export class HeldReply implements StoppableCall {
   readonly deadlineMs: number;
+  readonly sizeBytes: number;
   readonly token: Buffer;
   readonly fingerprint: string;
   private readonly host: CallHost;
@@ -32,6 +33,7 @@ export class HeldReply implements StoppableCall {
     this.callId = callId;
     this.deadlineMs = deadlineMs;
     this.frame = frame;
+    this.sizeBytes = frame.length;
     this.token = heldReplies.newToken();
     this.fingerprint = host.peerCalls.fingerprint;
     this.timer = patientTimer(clock, LIMITS.heldReplyMsMax, () => this.sendHere());
