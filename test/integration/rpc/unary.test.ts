@@ -9,7 +9,7 @@ import {
   serviceClient,
   unary,
 } from '../../../src/rpc/index.js';
-import { failureOf, Gate, onBothTransports, onceBegun } from './world.js';
+import { failureOf, Gate, MemoryWorld, onBothTransports, onceBegun } from './world.js';
 
 const Demo = defineService('demo', {
   echo: unary<unknown, unknown>({ idempotent: true }),
@@ -401,5 +401,20 @@ onBothTransports('unary calls', (world) => {
     const client = serviceClient(Codes, world().channel());
     for (const code of RPC_CODES) expect((await errorOf(client.fail(code))).code).to.equal(code);
     expect((await errorOf(client.fail('NONSENSE'))).code).to.equal('UNKNOWN');
+  });
+});
+
+describe('unary calls one after the other', () => {
+  it('go on over one connection after their ids have come round', async () => {
+    const world = new MemoryWorld({ latencyMs: 0.01 });
+    let connections = 0;
+    world.serve(implement(Demo, new Server().handlers), { onAccept: () => (connections += 1) });
+    const client = serviceClient(Demo, world.channel());
+    await world.run(async () => {
+      // This method is not idempotent, so no retry hides a failure.
+      for (let i = 0; i < 66_000; i += 1) if ((await client.later(i)) !== i) expect.fail(`the reply to call ${i}`);
+    });
+    expect(connections).to.equal(1);
+    await world.close();
   });
 });

@@ -27,6 +27,16 @@ function leaderOf(directors: readonly Director[], id: number): Director | undefi
   return directors.find((director) => director.group(id).leadership.isLeading);
 }
 
+class FailingOnce extends ListMachine {
+  willFail = false;
+
+  override snapshot(): AsyncIterable<Uint8Array> {
+    if (!this.willFail) return super.snapshot();
+    this.willFail = false;
+    throw new Error('a test');
+  }
+}
+
 describe('groups of users without work, in virtual time', () => {
   it('send nothing, and keep their leaders', async () => {
     const { cluster, directors, isQuiet } = await quietCluster('silence');
@@ -36,6 +46,26 @@ describe('groups of users without work, in virtual time', () => {
     await cluster.clock.advance(60_000);
     expect([sent(), terms()]).to.deep.equal(before);
     expect(isQuiet()).to.equal(true);
+  });
+
+  it('repeat a snapshot that has failed, although nothing wakes them', async () => {
+    const cluster = new SimulatedCluster('snapshot', { raft: { snapshot: { logEntries: 100 } } });
+    const machines: FailingOnce[] = [];
+    const directors = await cluster.directors(3, () => {
+      const machine = new FailingOnce();
+      machines.push(machine);
+      return [{ id: 1, machine }];
+    });
+    const groups = directors.map((director) => groupOf(director, 1));
+    const taken = () => groups.map(({ counters }) => counters.snapshotsTaken);
+    await cluster.run((groups[0] as RaftGroup).propose(COMMAND));
+    for (const machine of machines) machine.willFail = true;
+    while (machines.some(({ willFail }) => willFail)) await cluster.run((groups[0] as RaftGroup).propose(COMMAND));
+    const before = taken();
+    await cluster.until(() => groups.every((group) => group.status().isQuiet));
+    expect(taken(), 'when they have become quiet').to.deep.equal(before);
+    await cluster.clock.advance(10_000);
+    expect(taken()).to.deep.equal(before.map((count) => count + 1));
   });
 
   it('are quiet without a director that is gone, and tell it everything when it is back', async () => {
