@@ -43,7 +43,7 @@ export class ChunkPacker {
       this.skipping -= 1;
       return { ...chunk, isCompressed: false, bytes: plain };
     }
-    const packed = await this.zip.deflate(plain);
+    const packed = (await this.isPromising(plain)) ? await this.zip.deflate(plain) : plain;
     if (packed.length <= plain.length * WORTHWHILE) {
       this.nextSkip = SKIPPED_CHUNKS_MIN;
       return { ...chunk, isCompressed: true, bytes: packed };
@@ -51,6 +51,12 @@ export class ChunkPacker {
     this.skipping = this.nextSkip;
     this.nextSkip = Math.min(2 * this.nextSkip, SKIPPED_CHUNKS_MAX);
     return { ...chunk, isCompressed: false, bytes: plain };
+  }
+
+  /** After an attempt in vain, the beginning of a long chunk has to shrink before all of it is tried. */
+  private async isPromising(plain: Uint8Array): Promise<boolean> {
+    if (this.nextSkip === SKIPPED_CHUNKS_MIN || plain.length < 2 * SAMPLE_BYTES) return true;
+    return (await this.zip.deflate(plain.subarray(0, SAMPLE_BYTES))).length <= SAMPLE_BYTES * WORTHWHILE;
   }
 }
 
@@ -94,6 +100,7 @@ function checksumsOf(plain: Uint8Array): { readonly whole: number; readonly chec
 
 const FAST = { level: zlib.constants.Z_BEST_SPEED };
 const WORTHWHILE = 0.8;
+const SAMPLE_BYTES = 16 * 1024;
 const SKIPPED_CHUNKS_MIN = 15;
 const SKIPPED_CHUNKS_MAX = 240;
 /** The longest chunk that is decompressed for a peer. Twice the largest value of `raft.snapshot.chunkBytes`. */

@@ -58,8 +58,10 @@ export function encodeBegin({ clusterId, group, from, message }: TransferBegin):
   return bytes;
 }
 
-export function encodeChunk(chunk: TransferChunk): Buffer {
-  const bytes = Buffer.allocUnsafe(CHUNK_HEAD_BYTES + chunk.bytes.length);
+/** @param spare an earlier frame that nobody needs any more; its memory is used if it is long enough */
+export function encodeChunk(chunk: TransferChunk, spare?: Buffer): Buffer {
+  const size = CHUNK_HEAD_BYTES + chunk.bytes.length;
+  const bytes = spare !== undefined && spare.length >= size ? spare.subarray(0, size) : Buffer.allocUnsafe(size);
   bytes[0] = CHUNK;
   bytes[1] = chunk.isCompressed ? 1 : 0;
   bytes.writeUInt32LE(chunk.checksum, 2);

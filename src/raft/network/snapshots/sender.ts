@@ -180,12 +180,16 @@ export class SnapshotSender {
     // With a low limit on bytes per second, a large chunk would take so long that the transfer seemed to make no
     // progress.
     const chunkBytes = Math.max(CHUNK_BYTES_MIN, Math.min(host.transfer.chunkBytes, host.transfer.bytesPerSecond / 4));
+    // The channel copies a frame before it asks for the next. New memory for each would start the garbage collector, which
+    // stops the leader for a millisecond or two, twenty times a second.
+    let frame: Buffer | undefined;
     for await (const { bytes: plain, checksum } of inChunks(this.read(stored, offset), Math.floor(chunkBytes))) {
       const chunk = await packer.pack(plain, offset, checksum);
       offset += plain.length;
       host.counters.snapshotBytes += plain.length;
       host.counters.snapshotBytesSent += chunk.bytes.length;
-      yield encodeChunk(chunk);
+      frame = encodeChunk(chunk, frame);
+      yield frame;
       idle.restart();
       const waitMs = host.throttle.reserve(chunk.bytes.length);
       if (waitMs >= 1) await pause(host.clock, waitMs, this.ending.signal);

@@ -119,6 +119,25 @@ describe('the chunks of a snapshot', () => {
     await new ChunkPacker(useless, 100).pack(Buffer.alloc(99), 0);
     expect(tried).to.equal(3);
   });
+
+  it('are then tried by a sample, and compressed again when that shrinks', async () => {
+    const tried: number[] = [];
+    const noting: ChunkDeflate = {
+      ...threadedDeflate,
+      deflate: (plain) => {
+        tried.push(plain.length);
+        return zlib.deflateRawSync(plain);
+      },
+    };
+    const packer = new ChunkPacker(noting, 100);
+    const noise = new Prng('noise').bytes(100_000);
+    for (let count = 0; count < 47; count += 1) await packer.pack(noise, 0);
+    expect(tried.splice(0)).to.deep.equal([100_000, 16_384]);
+    for (let count = 0; count < 2; count += 1) {
+      expect((await packer.pack(Buffer.alloc(100_000), 0)).isCompressed).to.equal(true);
+    }
+    expect(tried).to.deep.equal([16_384, 100_000, 100_000]);
+  });
 });
 
 describe('a throttle', () => {
