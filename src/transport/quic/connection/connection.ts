@@ -265,7 +265,7 @@ export class QuicConnection implements Connection {
     this.buffers.countHidden(upkeep.receivedBytes, this.reader.readBytes, this.sender.sentBytes);
     if (native === undefined || !this.usable) return;
     this.findStoppedStreams(native);
-    if (upkeep.wantsToSend(native, nowMs, this.initiator)) this.requestTurn();
+    if (upkeep.wantsToSend(native, nowMs, this)) this.requestTurn();
   }
 
   /** Closes the connection if the peer's certificate has expired or was put on the deny list. */
@@ -345,7 +345,7 @@ export class QuicConnection implements Connection {
 
   /** quiche has no event for a stream that the peer has stopped, so all streams are checked now and then. */
   private findStoppedStreams(native: NativeConnection): void {
-    if (!this.upkeep.isStopScanDue(this.streams.size)) return;
+    if (!this.upkeep.isStopScanDue(this)) return;
     this.hasReceived = false;
     this.writer.checkAllStopped(native);
     if (this.confirmed) this.session?.save(native);
