@@ -10,8 +10,8 @@ import { leaderReply } from './leader-reply.js';
 import type { MetadataStore } from './metadata-store.js';
 import { type ReplyReader, ReplyRoom } from './reply-room.js';
 import type { RequestGuard } from './request-guard.js';
-import { WatchPulse } from './watch-pulse.js';
-import { watchStream } from './watch-stream.js';
+import { WatchPulse } from './watches/watch-pulse.js';
+import { watchStream } from './watches/watch-stream.js';
 
 export interface MetadataHandlersDependencies {
   readonly store: MetadataStore;

@@ -6,8 +6,8 @@ import { type AskedConsistency, consistencyUnder } from '../read-policy.js';
 import type { MetadataStore } from './metadata-store.js';
 import type { ReplyReader } from './reply-room.js';
 import type { AdmittedRequest, MetadataUser, RequestGuard } from './request-guard.js';
-import { WatchPulse } from './watch-pulse.js';
-import { watchStream } from './watch-stream.js';
+import { WatchPulse } from './watches/watch-pulse.js';
+import { watchStream } from './watches/watch-stream.js';
 
 export interface LocalBackendDependencies {
   readonly store: MetadataStore;

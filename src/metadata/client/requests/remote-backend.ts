@@ -24,10 +24,10 @@ import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-code
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
 import { isRefusedForRoom } from '../watch-limit.js';
+import { WatchSilence } from '../watches/watch-silence.js';
 import { Attempt } from './attempt.js';
 import { CommandBatcher } from './command-batcher.js';
 import { type DirectorLink, DirectorLinks } from './director-links.js';
-import { WatchSilence } from './watch-silence.js';
 
 export interface RemoteBackendDependencies {
   /** The directors that the rest of the client knows. Those that are asked name the others. */

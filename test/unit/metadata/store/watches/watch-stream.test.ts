@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { prefixRange } from '../../../../src/metadata/index.js';
-import { WatchPulse } from '../../../../src/metadata/store/watch-pulse.js';
-import { watchStream } from '../../../../src/metadata/store/watch-stream.js';
-import { MetadataCluster } from '../../../support/metadata-cluster.js';
+import { prefixRange } from '../../../../../src/metadata/index.js';
+import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-pulse.js';
+import { watchStream } from '../../../../../src/metadata/store/watches/watch-stream.js';
+import { MetadataCluster } from '../../../../support/metadata-cluster.js';
 
 describe('a watch reads many changes only when its client has taken what was sent before', () => {
   for (const isPast of [true, false]) {

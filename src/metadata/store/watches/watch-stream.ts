@@ -1,11 +1,11 @@
-import { LIMITS, RpcError } from '../../base/index.js';
-import type { MetadataWatchRequest } from '../backend.js';
-import type { KvWatch } from '../machine/watch.js';
-import type { KvRequest } from '../protocol/command.js';
-import { isLongerThanKeys, RESERVED_PREFIX } from '../protocol/key-value.js';
-import type { WatchMessage } from '../protocol/watch-codec.js';
-import type { MetadataStore } from './metadata-store.js';
-import type { ReplyReader } from './reply-room.js';
+import { LIMITS, RpcError } from '../../../base/index.js';
+import type { MetadataWatchRequest } from '../../backend.js';
+import type { KvWatch } from '../../machine/watch.js';
+import type { KvRequest } from '../../protocol/command.js';
+import { isLongerThanKeys, RESERVED_PREFIX } from '../../protocol/key-value.js';
+import type { WatchMessage } from '../../protocol/watch-codec.js';
+import type { MetadataStore } from '../metadata-store.js';
+import type { ReplyReader } from '../reply-room.js';
 import type { WatchPulse } from './watch-pulse.js';
 
 export interface WatchStreamOptions {

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { WatchPulse } from '../../../../src/metadata/store/watch-pulse.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-pulse.js';
+import { SimulatedClock } from '../../../../../src/testing/index.js';
 
 describe('the pulse of watches', () => {
   it('comes to each of thousands once in an interval, in several turns of the event loop', async () => {

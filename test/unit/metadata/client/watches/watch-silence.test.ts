@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { WatchSilence } from '../../../../src/metadata/client/requests/watch-silence.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
+import { WatchSilence } from '../../../../../src/metadata/client/watches/watch-silence.js';
+import { SimulatedClock } from '../../../../../src/testing/index.js';
 
 describe('the silence of a director towards watches', () => {
   let clock: SimulatedClock;

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/index.js';
+import type { Clock, Timer } from '../../../base/index.js';
 
 /** Calls all watches of a director in regular intervals, so that thousands of them need one timer. */
 export class WatchPulse {
