@@ -133,6 +133,15 @@ export const LIMITS = {
   kvSessionBytesMax: 1 * MiB,
   /** Most bytes of stored replies of all client sessions. Beyond this only short replies are stored. */
   kvSessionsBytesMax: 128 * MiB,
+  /**
+   * Places for watches on shared streams at one director. No certificate gets more of them than are left. The watch of a key takes
+   * one, that of a range four, and each takes another one for every 256 bytes of its first key and its end.
+   */
+  kvWatchesMax: 100_000,
+  /** Most requests in one message with which a client starts and cancels watches. */
+  kvWatchRequestsMax: 256,
+  /** Longest such message. */
+  kvWatchRequestsBytesMax: 16 * KiB,
   /** Length of a chunk of a metadata snapshot. A chunk with one large record can be longer. */
   kvSnapshotChunkBytes: 256 * KiB,
   /** Longest record of the write-ahead log with several entries. A longer entry gets a record of its own. */
@@ -162,6 +171,7 @@ export function checkLimits(limits: { readonly [K in keyof Limits]: number }): v
     [limits.kvKeyBytesMax + limits.kvValueBytesMax < limits.kvReplyBytesMax, 'a key and a value fit into a reply'],
     [limits.kvCommandBytesMax < limits.messageBytesDefault, 'kvCommandBytesMax < messageBytesDefault'],
     [limits.kvReplyBytesMax < limits.messageBytesDefault, 'kvReplyBytesMax < messageBytesDefault'],
+    [3 * limits.kvKeyBytesMax < limits.kvWatchRequestsBytesMax, 'a range fits into the requests for watches'],
     [limits.kvLeaseTtlMsMin < limits.kvLeaseTtlMsMax, 'kvLeaseTtlMsMin < kvLeaseTtlMsMax'],
     [limits.walRecordBytes <= limits.walFlushBytes, 'walRecordBytes <= walFlushBytes'],
     [limits.walFlushBytes < limits.walRecordBytesMax, 'walFlushBytes < walRecordBytesMax'],

@@ -278,7 +278,7 @@ export class ClusterRuntime implements ClusterParts {
       }),
       access: implementAccess({ records: this.access, contact: this.contact, ticketKeys, clock, ending }),
       metadata: implementMetadata({
-        ...{ store: this.metadata, guard: this.guard, clock },
+        ...{ store: this.metadata, guard: this.guard, access: this.deps.access, clock },
         addressOf: (director) => this.addressText(director),
         directors: () => this.directory.addresses,
         ending,

@@ -24,7 +24,7 @@ export interface MetadataBackend {
   executeShared?(put: SharedPut, timeoutMs: number, priority: WritePriority): void;
   /** Reads a range. Resolves with the bytes of the reply, which may be an error answer. */
   range(request: Uint8Array, consistency: AskedConsistency, timeoutMs: number, settle: CommandSettle): void;
-  /** Yields the messages of a watch. Throws when the watch breaks, and may throw when `signal` is aborted. */
+  /** Yields the messages of a watch; read them at once. Throws when the watch breaks, and may throw when `signal` is aborted. */
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage>;
   close(): Promise<void>;
 }

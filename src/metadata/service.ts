@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { defineService, serverStream, unary } from '../rpc/index.js';
+import { bidiStream, defineService, serverStream, unary } from '../rpc/index.js';
 
 const watchStartSchema = v.object({
   from: v.string(),
@@ -35,7 +35,8 @@ export interface LeaderReply {
  * - `executeAll` takes a list (`encodeByteList`) of puts (see `countPuts`) and returns the list of their replies. At
  *   the leader they share a log entry. After an error some of the puts may have been executed
  * - `range` takes one byte for the consistency (its index in `CONSISTENCIES`), then an encoded request for a range
- * - `watch` streams messages of `encodeWatchMessage`
+ * - `watchMany` carries all watches of a client: messages of `encodeWatchRequests` in, and of `encodeWatchDeliveries` out
+ * - `watch` streams the messages of one watch (`encodeWatchMessage`). Earlier versions have only this method
  * - `leader` returns who leads, and all directors
  *
  * A director that needed the leader for a reply names it in the header `flotilla-leader: HOST:PORT`, so that clients
@@ -47,6 +48,7 @@ export const MetadataService = defineService('flotilla.metadata', {
   range: { ...unary<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true },
   watch: { ...serverStream<WatchStart, Uint8Array>({ idempotent: true, input: watchStartSchema }), forUsers: true },
   leader: unary<LeaderRequest, LeaderReply>({ idempotent: true }),
+  watchMany: { ...bidiStream<Uint8Array, Uint8Array>({ idempotent: true }), forUsers: true },
 });
 
 export const LEADER_HEADER = 'flotilla-leader';

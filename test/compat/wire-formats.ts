@@ -8,6 +8,7 @@ import {
 } from '../../src/gossip/core/codec/exchange-codec.js';
 import { decodeRequest } from '../../src/metadata/protocol/command-codec.js';
 import { decodeReply } from '../../src/metadata/protocol/reply-codec.js';
+import { decodeWatchDeliveries, decodeWatchRequests } from '../../src/metadata/protocol/shared-watch-codec.js';
 import { decodeWatchMessage } from '../../src/metadata/protocol/watch-codec.js';
 import { toPlain } from '../../src/observability/index.js';
 import { decodeConfig } from '../../src/raft/core/membership/config-codec.js';
@@ -21,6 +22,7 @@ import * as gossipDatagram from '../fuzz/targets/gossip-datagram.js';
 import * as gossipExchange from '../fuzz/targets/gossip-exchange.js';
 import * as metadataCommand from '../fuzz/targets/metadata-command.js';
 import * as metadataReply from '../fuzz/targets/metadata-reply.js';
+import * as metadataWatches from '../fuzz/targets/metadata-watches.js';
 import * as raftConfig from '../fuzz/targets/raft-config.js';
 import * as raftHello from '../fuzz/targets/raft-hello.js';
 import * as raftMessages from '../fuzz/targets/raft-messages.js';
@@ -45,6 +47,7 @@ const FORMATS: Readonly<Record<string, WireFormat>> = {
   },
   'metadata-command': { examples: metadataCommand.seeds, decoders: [decodeRequest] },
   'metadata-reply': { examples: metadataReply.seeds, decoders: [decodeReply, decodeWatchMessage] },
+  'metadata-watches': { examples: metadataWatches.seeds, decoders: [decodeWatchRequests, decodeWatchDeliveries] },
   'raft-config': { examples: raftConfig.seeds, decoders: [decodeConfig] },
   'raft-hello': { examples: raftHello.seeds, decoders: [decodeHello] },
   'raft-messages': { examples: raftMessages.seeds, decoders: [readMessages] },

@@ -20,7 +20,7 @@ import {
   RequestGuard,
 } from '../../src/metadata/index.js';
 import { RpcChannel, RpcServer } from '../../src/node/standalone.js';
-import { type AccessPolicy, ALL_RIGHTS, CallingPeer, ChannelPool } from '../../src/rpc/index.js';
+import { type AccessPolicy, ALL_RIGHTS, CallingPeer, ChannelPool, type Implementation } from '../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../src/transport/memory/endpoint.js';
 import { type FakeGroup, FakeRaft } from './fake-raft.js';
@@ -29,6 +29,7 @@ import { testMetadataOptions } from './options.js';
 export interface TestDirector {
   readonly address: SocketAddress;
   readonly group: FakeGroup;
+  readonly server: RpcServer;
   readonly store: MetadataStore;
   /** `director.metadata`. */
   readonly metadata: Metadata;
@@ -47,6 +48,15 @@ export interface TestClient {
   readonly channels: ChannelPool;
 }
 
+export interface MetadataClusterOptions {
+  readonly directors?: number;
+  /** How many of the directors, from the last one, lack the method `watchMany`, like those of version 0.2. Default 0. */
+  readonly earlier?: number;
+  readonly seed?: string;
+  /** What clients may do. Default: everything. */
+  readonly access?: AccessPolicy;
+}
+
 /** Clients, and directors that share a log without Raft, on a simulated clock and network. */
 export class MetadataCluster {
   readonly clock = new SimulatedClock({ startMs: 1_000 });
@@ -60,11 +70,10 @@ export class MetadataCluster {
   private readonly addresses = new Map<NodeId, string>();
   private clients = 0;
 
-  /** @param options.access what clients may do. Default: everything */
-  constructor(options: { readonly directors?: number; readonly seed?: string; readonly access?: AccessPolicy } = {}) {
+  constructor(options: MetadataClusterOptions = {}) {
     this.access = options.access ?? ALL_RIGHTS;
     this.random = new Prng(options.seed ?? 'metadata cluster');
-    for (let count = options.directors ?? 3; count > 0; count -= 1) this.addDirector();
+    for (let count = options.directors ?? 3; count > 0; count -= 1) this.addDirector(count <= (options.earlier ?? 0));
     this.raft.elect(this.directors[0]?.group);
   }
 
@@ -87,13 +96,13 @@ export class MetadataCluster {
   }
 
   /** A client that begins with the directors in `known`. Default: all of them. */
-  connect(known: readonly TestDirector[] = this.directors): TestClient {
+  connect(known: readonly TestDirector[] = this.directors, messageBytesMax?: number): TestClient {
     this.clients += 1;
     const identity = testIdentity('client', `c${this.clients}`);
     const endpoint = this.network.createEndpoint({ identity });
     const { clock, random } = this;
     const open = (target: ConstructorParameters<typeof RpcChannel>[0]['target']) =>
-      new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger });
+      new RpcChannel({ endpoint, target, identity, clock, random, logger: silentLogger, messageBytesMax });
     const channels = new ChannelPool(open, clock);
     const directors = known.map(({ address }) => address);
     const backend = new RemoteBackend({ directors: () => directors, channels, clock, random, logger: silentLogger });
@@ -137,7 +146,7 @@ export class MetadataCluster {
     for (const director of this.directors) await director.stop();
   }
 
-  private addDirector(): void {
+  private addDirector(isEarlier: boolean): void {
     const identity = testIdentity('director', `d${this.directors.length + 1}`);
     let endpoint = this.network.createEndpoint({ identity });
     const { address } = endpoint;
@@ -167,12 +176,12 @@ export class MetadataCluster {
     const guard = new RequestGuard({ machine, random });
     const services = [
       implementMetadata({
-        ...{ store, guard, clock },
+        ...{ store, guard, clock, access },
         addressOf: (node) => this.addresses.get(node),
         directors: () => [...this.addresses.values()],
         ending: ending.signal,
       }),
-    ];
+    ].map((served) => (isEarlier ? without(served, 'watchMany') : served));
     const server = new RpcServer({ identity, services, access, clock, random, logger: silentLogger });
     const listen = (): void => endpoint.listen((connection) => server.accept(connection));
     listen();
@@ -180,6 +189,7 @@ export class MetadataCluster {
     this.directors.push({
       address,
       group,
+      server,
       store,
       metadata: new Metadata({ backend, clock, random, logger: silentLogger }),
       silence: () => endpoint.vanish(),
@@ -193,4 +203,9 @@ export class MetadataCluster {
       },
     });
   }
+}
+
+function without({ service, handlers }: Implementation, method: string): Implementation {
+  const methods = Object.fromEntries(Object.entries(service.methods).filter(([name]) => name !== method));
+  return { service: { name: service.name, methods }, handlers };
 }

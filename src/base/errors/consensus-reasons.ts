@@ -214,7 +214,7 @@ export const CONSENSUS_REASONS = {
     againstPeer: false,
     passing: 'no',
     meaning: 'for five seconds the directors had no room for a new watch of this client',
-    remedy: 'close watches, watch one prefix instead of many keys, or raise the limit that the message names',
+    remedy: 'close watches, watch one prefix instead of many keys, or raise the option that the message names',
   },
   KV_REVISION_FUTURE: {
     code: 'OUT_OF_RANGE',

@@ -217,7 +217,7 @@ export function readItem(reader: ByteReader): KeyValue {
 }
 
 /** A newer director may send reasons that this version does not know. */
-function readReason(reader: ByteReader): RpcReason {
+export function readReason(reader: ByteReader): RpcReason {
   const text = reader.text();
   return Object.hasOwn(RPC_REASONS, text) ? (text as RpcReason) : 'APPLICATION';
 }

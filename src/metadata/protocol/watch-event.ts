@@ -9,3 +9,12 @@ export interface WatchEvent {
   /** The previous value, if it was asked for and is still in the history. */
   readonly previous: KeyValue | undefined;
 }
+
+/** What events take from the credit of a watch: the bytes of their keys and values, and 64 more for each. */
+export function eventBytesOf(events: readonly WatchEvent[]): number {
+  let bytes = 0;
+  for (const { key, item, previous } of events) {
+    bytes += 64 + key.length + (item?.value.length ?? 0) + (previous?.value.length ?? 0);
+  }
+  return bytes;
+}

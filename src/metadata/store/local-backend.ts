@@ -61,7 +61,7 @@ export class LocalBackend implements MetadataBackend {
     try {
       yield* watchStream({
         ...{ store, request, signal, pulse: this.pulse, heartbeatMs: HEARTBEAT_MS },
-        ...{ origin: 'user', sendsHeartbeats: false, user: this.user.id },
+        ...{ sendsHeartbeats: false, user: this.user.id },
       });
     } finally {
       unlink();

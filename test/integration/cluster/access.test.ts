@@ -115,6 +115,9 @@ describe('rights', () => {
       return error !== undefined && missing(error).join() === 'FORBIDDEN,call:text.count';
     });
     expect(missing(await ended)).to.deep.equal(['FORBIDDEN', 'watch:x/*']);
+    expect(audited.map(({ who, right, result }) => `${who} ${right} ${result}`)).to.include(
+      'client:changing watch:x/* denied',
+    );
     await operator.admin.setAccess('client:changing', undefined);
     await until(async () => (await count({ text: 'a' }).catch(() => undefined)) !== undefined);
   });

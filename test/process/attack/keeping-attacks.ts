@@ -1,6 +1,8 @@
 /** Attacks with long requests that a director keeps for as long as it serves them. */
 import { WatchRequest } from '../../../src/etcd/messages/watch.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
+import { prefixRange } from '../../../src/metadata/index.js';
+import { encodeWatchRequests } from '../../../src/metadata/protocol/shared-watch-codec.js';
 import { FRAME } from '../../../src/rpc/wire/frame.js';
 import { frame, framesOf, message, open, type RawStream } from '../../integration/rpc/raw-peer.js';
 import { type Attack, holdsWithin, pause } from './attack.js';
@@ -96,6 +98,23 @@ export const endingWatches: Attack = {
       await pause(500);
       await target.endAttack();
     }
+    return this.expected;
+  },
+};
+
+export const sharedWatches: Attack = {
+  name: '200,000 watches on streams that nobody reads',
+  expected: GOES_ON,
+  async run(target) {
+    const start = { type: 'start', fromRevision: 1, withPrevious: true, creditBytes: 2 ** 50 } as const;
+    const requests = Array.from({ length: 50_000 }, (_, id) => ({ ...start, id, range: prefixRange(`a${id}`) }));
+    const frames = encodeWatchRequests(requests).map((bytes) => frame(FRAME.MESSAGE, 0, 1, message(bytes)));
+    for (const client of await connections(target, 'collector', 'd1', 4, 65_536)) {
+      const watches = client.open();
+      client.send(watches, open('flotilla.metadata.watchMany', 1), ...frames);
+      watches.stream.pause();
+    }
+    await pause(4_000);
     return this.expected;
   },
 };

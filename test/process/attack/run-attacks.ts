@@ -20,7 +20,14 @@ import { hostileFragments } from './fragment-attacks.js';
 import { forgedDeath, inventedMembers } from './gossip-attacks.js';
 import type { HonestReport } from './honest-client.js';
 import { forgedTicket, stolenSession } from './identity-attacks.js';
-import { endingWatches, longEtcdWatches, longMessages, longWatches, waitingRequests } from './keeping-attacks.js';
+import {
+  endingWatches,
+  longEtcdWatches,
+  longMessages,
+  longWatches,
+  sharedWatches,
+  waitingRequests,
+} from './keeping-attacks.js';
 import { countingWrites, leaseKeys, leaseLists, lockQueue } from './lease-attacks.js';
 import { longReads, longTransactions, oldWatches, repeatedReads, unreadEvents } from './metadata-attacks.js';
 import { deletedKeys, endlessSteps, oddRanges, watchedDelete } from './range-attacks.js';
@@ -57,6 +64,7 @@ export const ATTACKS: readonly Attack[] = [
   waitingRequests,
   longMessages,
   endingWatches,
+  sharedWatches,
   garbageFlood,
   silentStrangers,
   hostileFragments,

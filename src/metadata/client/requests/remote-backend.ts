@@ -1,30 +1,19 @@
 import {
   type Clock,
   formatAddress,
-  IdleTimer,
   type Logger,
-  linkSignals,
   type Random,
   RpcError,
   type SocketAddress,
   type Timer,
 } from '../../../base/index.js';
 import { type CommandSettle, callOptionsFor, type WritePriority } from '../../../raft/index.js';
-import {
-  type CallOptions,
-  type Carrier,
-  type ChannelPool,
-  type Headers,
-  type MethodRef,
-  methodRef,
-  silenceLimitMs,
-} from '../../../rpc/index.js';
+import { type CallOptions, type ChannelPool, type Headers, type MethodRef, methodRef } from '../../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
-import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-codec.js';
+import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
-import { isRefusedForRoom } from '../watch-limit.js';
-import { WatchSilence } from '../watches/watch-silence.js';
+import { RemoteWatches } from '../watches/remote-watches.js';
 import { Attempt } from './attempt.js';
 import { CommandBatcher } from './command-batcher.js';
 import { type DirectorLink, DirectorLinks } from './director-links.js';
@@ -56,8 +45,7 @@ export class RemoteBackend implements MetadataBackend {
     const leader = headers[LEADER_HEADER];
     if (leader !== undefined) this.links.follow(leader);
   };
-  private readonly silence: WatchSilence;
-  private warnedOfWatchesAtMs = Number.NEGATIVE_INFINITY;
+  private readonly watches: RemoteWatches;
   private checkTimer: Timer | undefined;
   private isAskingForLeader = false;
   private askedForDirectorsAtMs = Number.NEGATIVE_INFINITY;
@@ -66,7 +54,10 @@ export class RemoteBackend implements MetadataBackend {
 
   constructor(deps: RemoteBackendDependencies) {
     this.deps = deps;
-    this.silence = new WatchSilence(deps.clock);
+    this.watches = new RemoteWatches({
+      ...{ clock: deps.clock, logger: deps.logger, ended: this.ended.signal },
+      onDirectorFailed: (link, error) => this.onDirectorFailed(link, error),
+    });
     this.knownDirectors = deps.directors();
     this.links = new DirectorLinks(this.knownDirectors, deps.channels, deps.clock, deps.random);
     const usual = (priority: WritePriority) => this.optionsOf(priority, USUAL_TIMEOUT_MS);
@@ -109,54 +100,10 @@ export class RemoteBackend implements MetadataBackend {
     );
   }
 
-  async *watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncGenerator<WatchMessage, void, undefined> {
+  watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
     const link = this.links.near;
     this.askForDirectors(link, this.deps.clock.nowMs());
-    const silent = new AbortController();
-    const onSilence = (sinceMs: number): void => {
-      silent.abort(RpcError.of('CONNECTION_LOST', `director ${link.address} has gone silent`));
-      link.onSilence('it has gone silent', sinceMs);
-    };
-    // All that the director sends shows that it is alive. Without that, a busy director would be left by its watches.
-    let carrier: Carrier = link.channel;
-    const onCarrier = (own: Carrier): void => {
-      carrier = own;
-    };
-    const { clock } = this.deps;
-    const starting = new IdleTimer(clock, CONNECT_TIMEOUT_MS, onSilence, () => carrier.heardMs);
-    const listener = { waitingSinceMs: 0, onSilence };
-    let stopListening: (() => void) | undefined;
-    const { range, fromRevision, withPrevious } = request;
-    const start = {
-      from: range.from,
-      ...(range.to === undefined ? {} : { to: range.to }),
-      ...(fromRevision === undefined ? {} : { fromRevision }),
-      withPrevious,
-    };
-    const ending = linkSignals(signal, silent.signal, this.ended.signal);
-    const options = { priority: 'data', signal: ending.signal, timeoutMs: 0, onCarrier } as const;
-    try {
-      for await (const bytes of link.channel.serverStream(WATCH, start, options)) {
-        listener.waitingSinceMs = Number.POSITIVE_INFINITY; // While the reader is busy with the message, the director is not silent.
-        const message = decodeWatchMessage(bytesOf(bytes));
-        if (message.type === 'started') {
-          starting.stop();
-          stopListening ??= this.silence.add(carrier, silenceLimitMs(message.heartbeatMs), listener);
-        }
-        yield message;
-        listener.waitingSinceMs = clock.nowMs();
-      }
-      if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${link.address} ended the watch`);
-    } catch (thrown) {
-      const error = RpcError.from(silent.signal.aborted ? silent.signal.reason : thrown);
-      if (isRefusedForRoom(error)) this.warnOfWatches(link, error);
-      this.onDirectorFailed(link, error);
-      throw error;
-    } finally {
-      ending.unlink();
-      starting.stop();
-      stopListening?.();
-    }
+    return this.watches.watch(link, request, signal);
   }
 
   async close(): Promise<void> {
@@ -171,17 +118,6 @@ export class RemoteBackend implements MetadataBackend {
     if (this.ended.signal.aborted) return;
     this.addKnownDirectors();
     this.links.onFailure(link, error);
-  }
-
-  /** Watches that have begun, and those of locks and elections, wait for room without an error. So the log has to tell. */
-  private warnOfWatches(link: DirectorLink, { reason, message }: RpcError): void {
-    const nowMs = this.deps.clock.nowMs();
-    if (nowMs - this.warnedOfWatchesAtMs < WARN_MS) return;
-    this.warnedOfWatchesAtMs = nowMs;
-    this.deps.logger.warn(
-      { director: link.address, reason, cause: message },
-      'a director has no room for another watch',
-    );
   }
 
   private newBatcher(priority: WritePriority): CommandBatcher {
@@ -316,16 +252,9 @@ export class RemoteBackend implements MetadataBackend {
   }
 }
 
-/** @throws RpcError `PEER_VIOLATION` */
-function bytesOf(message: unknown): Uint8Array {
-  if (message instanceof Uint8Array) return message;
-  throw RpcError.of('PEER_VIOLATION', 'a director’s watch message is not made of bytes');
-}
-
 const EXECUTE = methodRef(MetadataService, 'execute');
 const EXECUTE_ALL = methodRef(MetadataService, 'executeAll');
 const RANGE = methodRef(MetadataService, 'range');
-const WATCH = methodRef(MetadataService, 'watch');
 const LEADER = methodRef(MetadataService, 'leader');
 
 /** A larger put gets a call of its own. */
@@ -338,10 +267,8 @@ const LEADER_WAIT_MS = 400;
 /** Timeout of the question whether a director is alive. A busy director replies sooner. */
 const ALIVE_OPTIONS: CallOptions = { timeoutMs: 1_000, priority: 'control' };
 const CHECK_MS = 100;
-const WARN_MS = 60_000;
 const ASK_FOR_DIRECTORS_MS = 5_000;
 /** When an answer takes longer, the client asks whether the director is alive, and another director who leads. */
 const ASK_AFTER_MS = 250;
-const CONNECT_TIMEOUT_MS = 3_000;
 /** More directors than any cluster has. What a director names beyond them is ignored. */
 const NAMED_MAX = 32;

@@ -1,0 +1,164 @@
+import { type Clock, IdleTimer, type Logger, linkSignals, RpcError } from '../../../base/index.js';
+import { type CallOptions, type Carrier, methodRef, silenceLimitMs } from '../../../rpc/index.js';
+import type { MetadataWatchRequest } from '../../backend.js';
+import { checkWatchedRange } from '../../protocol/check-watched-range.js';
+import { decodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
+import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-codec.js';
+import { MetadataService } from '../../service.js';
+import type { DirectorLink } from '../requests/director-links.js';
+import { isRefusedForRoom } from '../watch-limit.js';
+import { SharedStream } from './shared-stream.js';
+import { WatchSilence } from './watch-silence.js';
+
+export interface RemoteWatchesDependencies {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Ends all watches with its reason. */
+  readonly ended: AbortSignal;
+  onDirectorFailed(link: DirectorLink, error: RpcError): void;
+}
+
+/** Makes the calls that carry the watches of a client: one for each director, or one for each watch where they cannot share it. */
+export class RemoteWatches {
+  private readonly deps: RemoteWatchesDependencies;
+  private readonly silence: WatchSilence;
+  private readonly streams = new Map<DirectorLink, SharedStream>();
+  /** Until when new watches at a director get streams of their own. It may have been upgraded by then. */
+  private readonly apartUntilMs = new WeakMap<DirectorLink, number>();
+  private warnedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(deps: RemoteWatchesDependencies) {
+    this.deps = deps;
+    this.silence = new WatchSilence(deps.clock);
+  }
+
+  /** The messages of a watch at one director. Ask for the first one at once. @throws RpcError `KV_RESERVED`, `KV_TOO_LARGE` */
+  watch(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
+    // A request that is too long would end the stream for all watches.
+    checkWatchedRange(request.range);
+    const isApart = this.deps.clock.nowMs() < (this.apartUntilMs.get(link) ?? Number.NEGATIVE_INFINITY);
+    return isApart ? this.watchApart(link, request, signal) : this.streamTo(link).watch(request, signal);
+  }
+
+  private async *watchApart(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal) {
+    const { range, fromRevision, withPrevious } = request;
+    const start = {
+      from: range.from,
+      ...(range.to === undefined ? {} : { to: range.to }),
+      ...(fromRevision === undefined ? {} : { fromRevision }),
+      withPrevious,
+    };
+    const open = (options: CallOptions) => link.channel.serverStream(WATCH, start, options);
+    const decode = (bytes: Uint8Array) => [{ message: decodeWatchMessage(bytes) }];
+    for await (const deliveries of this.call(link, signal, open, decode)) {
+      for (const { message } of deliveries) yield message;
+    }
+  }
+
+  private streamTo(link: DirectorLink): SharedStream {
+    let stream = this.streams.get(link);
+    if (stream === undefined) {
+      stream = new SharedStream({
+        call: (requests, signal) => this.callShared(link, requests, signal),
+        onWatchFailed: (error) => this.onFailure(link, error),
+        onEnd: () => this.streams.delete(link),
+      });
+      this.streams.set(link, stream);
+    }
+    return stream;
+  }
+
+  private async *callShared(link: DirectorLink, requests: AsyncIterable<Uint8Array>, signal: AbortSignal) {
+    const open = (options: CallOptions) => link.channel.bidiStream(WATCH_MANY, requests, options);
+    try {
+      yield* this.call(link, signal, open, decodeWatchDeliveries);
+    } catch (error) {
+      if (!forbidsSharing(RpcError.from(error))) throw error;
+      this.apartUntilMs.set(link, this.deps.clock.nowMs() + APART_MS);
+      // After this error each watch begins again, with the revision that it has reached.
+      throw RpcError.of('CONNECTION_LOST', `watches cannot share a stream to ${link.address}`, { cause: error });
+    }
+  }
+
+  /** Makes a call and yields its decoded messages. Throws when the call ends or the director falls silent. */
+  private async *call<Delivery extends Pick<WatchDelivery, 'message'>>(
+    link: DirectorLink,
+    signal: AbortSignal,
+    open: (options: CallOptions) => AsyncIterable<unknown>,
+    decode: (bytes: Uint8Array) => readonly Delivery[],
+  ): AsyncGenerator<readonly Delivery[], void, undefined> {
+    const silent = new AbortController();
+    const onSilence = (sinceMs: number): void => {
+      silent.abort(RpcError.of('CONNECTION_LOST', `director ${link.address} has gone silent`));
+      link.onSilence('it has gone silent', sinceMs);
+    };
+    // All that the director sends shows that it is alive. Without that, a busy director would be left by its watches.
+    let carrier: Carrier = link.channel;
+    const onCarrier = (own: Carrier): void => {
+      carrier = own;
+    };
+    const { clock, ended } = this.deps;
+    const starting = new IdleTimer(clock, CONNECT_TIMEOUT_MS, onSilence, () => carrier.heardMs);
+    const listener = { waitingSinceMs: 0, onSilence };
+    let stopListening: (() => void) | undefined;
+    const ending = linkSignals(signal, silent.signal, ended);
+    try {
+      for await (const bytes of open({ priority: 'data', signal: ending.signal, timeoutMs: 0, onCarrier })) {
+        listener.waitingSinceMs = Number.POSITIVE_INFINITY; // While the reader is busy with the message, the director is not silent.
+        const deliveries = decode(bytesOf(bytes));
+        for (const { message } of deliveries) {
+          if (message.type !== 'started' || stopListening !== undefined) continue;
+          starting.stop();
+          stopListening = this.silence.add(carrier, silenceLimitMs(message.heartbeatMs), listener);
+        }
+        yield deliveries;
+        listener.waitingSinceMs = clock.nowMs();
+      }
+      if (!signal.aborted) throw RpcError.of('CONNECTION_LOST', `director ${link.address} ended the watch`);
+    } catch (thrown) {
+      const error = RpcError.from(silent.signal.aborted ? silent.signal.reason : thrown);
+      if (!forbidsSharing(error)) this.onFailure(link, error);
+      throw error;
+    } finally {
+      ending.unlink();
+      starting.stop();
+      stopListening?.();
+    }
+  }
+
+  private onFailure(link: DirectorLink, error: RpcError): void {
+    if (isRefusedForRoom(error)) this.warn(link, error);
+    this.deps.onDirectorFailed(link, error);
+  }
+
+  /** Watches that have begun, and those of locks and elections, wait for room without an error. So the log has to tell. */
+  private warn(link: DirectorLink, { reason, message }: RpcError): void {
+    const nowMs = this.deps.clock.nowMs();
+    if (nowMs - this.warnedAtMs < WARN_MS) return;
+    this.warnedAtMs = nowMs;
+    this.deps.logger.warn(
+      { director: link.address, reason, cause: message },
+      'a director has no room for another watch',
+    );
+  }
+}
+
+/**
+ * Whether the error of a shared stream says that watches need streams of their own: the director is of an earlier version, or a
+ * message is longer than `rpc.messageBytesMax`, which must end only the watch that it is for.
+ */
+function forbidsSharing({ reason }: RpcError): boolean {
+  return reason === 'METHOD_UNKNOWN' || reason === 'MESSAGE_TOO_LARGE';
+}
+
+/** @throws RpcError `PEER_VIOLATION` */
+function bytesOf(message: unknown): Uint8Array {
+  if (message instanceof Uint8Array) return message;
+  throw RpcError.of('PEER_VIOLATION', 'a director’s watch message is not made of bytes');
+}
+
+const WATCH = methodRef(MetadataService, 'watch');
+const WATCH_MANY = methodRef(MetadataService, 'watchMany');
+const APART_MS = 60_000;
+const WARN_MS = 60_000;
+const CONNECT_TIMEOUT_MS = 3_000;

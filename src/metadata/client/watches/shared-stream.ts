@@ -1,0 +1,152 @@
+import { RpcError } from '../../../base/index.js';
+import type { MetadataWatchRequest } from '../../backend.js';
+import { encodeWatchRequests, type WatchDelivery, type WatchRequest } from '../../protocol/shared-watch-codec.js';
+import type { WatchMessage } from '../../protocol/watch-codec.js';
+import { eventBytesOf } from '../../protocol/watch-event.js';
+
+export interface SharedStreamOptions {
+  /** Makes the call. The result ends only with an error, unless `signal` is aborted. */
+  call(requests: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncIterable<readonly WatchDelivery[]>;
+  /** The director has refused or ended a watch, and goes on with the others. */
+  onWatchFailed(error: RpcError): void;
+  /** Called once, when the call has failed or its last watch has ended. No watch may be added then. */
+  onEnd(): void;
+}
+
+/**
+ * The client's side of a stream that carries all its watches at one director. The stream is always read, and each watch has a queue
+ * for its reader. The director sends a watch's events only as far as the reader has taken those before, so the queue stays short, and
+ * a slow reader holds up nobody else.
+ */
+export class SharedStream {
+  private readonly options: SharedStreamOptions;
+  /** The watches that the director knows, or will know. */
+  private readonly inboxes = new Map<number, Inbox>();
+  private readonly ended = new AbortController();
+  private readonly unsent: WatchRequest[] = [];
+  private resumeSending: (() => void) | undefined;
+  private lastId = 0;
+
+  constructor(options: SharedStreamOptions) {
+    this.options = options;
+  }
+
+  /** Yields the messages of a watch. Ask for the first one at once, which starts the watch. */
+  async *watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncGenerator<WatchMessage, void, undefined> {
+    const id = ++this.lastId;
+    const inbox = new Inbox();
+    const cancel = (): void => {
+      if (this.remove(id)) this.send({ type: 'cancel', id });
+      inbox.wake();
+    };
+    this.inboxes.set(id, inbox);
+    this.send({ type: 'start', id, creditBytes: CREDIT_BYTES, ...request });
+    if (id === 1) void this.receive();
+    signal.addEventListener('abort', cancel);
+    try {
+      for (let takenBytes = 0; !signal.aborted; ) {
+        const message = inbox.shift();
+        if (message === undefined) {
+          await inbox.arrival();
+          continue;
+        }
+        if (message.type === 'failed') throw message.error;
+        if (message.type === 'events') takenBytes += eventBytesOf(message.events);
+        if (takenBytes >= CREDIT_BYTES / 2) {
+          this.send({ type: 'credit', id, creditBytes: takenBytes });
+          takenBytes = 0;
+        }
+        yield message;
+        if (message.type === 'compacted') return;
+      }
+    } finally {
+      signal.removeEventListener('abort', cancel);
+      cancel();
+    }
+  }
+
+  private async receive(): Promise<void> {
+    try {
+      for await (const deliveries of this.options.call(this.requests(), this.ended.signal)) {
+        for (const delivery of deliveries) this.deliver(delivery);
+      }
+    } catch (error) {
+      const failed = { type: 'failed', error: RpcError.from(error) } as const;
+      for (const [id, inbox] of this.inboxes) {
+        inbox.push(failed);
+        this.remove(id);
+      }
+    }
+  }
+
+  private deliver({ ids, message }: WatchDelivery): void {
+    if (message.type === 'failed') this.options.onWatchFailed(message.error);
+    for (const id of ids) {
+      // A watch that was cancelled still gets what was on its way.
+      this.inboxes.get(id)?.push(message);
+      if (message.type === 'failed' || message.type === 'compacted') this.remove(id);
+    }
+  }
+
+  /** Returns whether the watch was there. The call ends with the last one. */
+  private remove(id: number): boolean {
+    if (!this.inboxes.delete(id)) return false;
+    if (this.inboxes.size > 0) return true;
+    this.options.onEnd();
+    this.ended.abort();
+    this.resumeSending?.();
+    return true;
+  }
+
+  private send(request: WatchRequest): void {
+    if (this.ended.signal.aborted) return;
+    this.unsent.push(request);
+    this.resumeSending?.();
+    this.resumeSending = undefined;
+  }
+
+  /** Requests that are made together share a message. */
+  private async *requests(): AsyncGenerator<Uint8Array, void, undefined> {
+    while (!this.ended.signal.aborted) {
+      if (this.unsent.length > 0) yield* encodeWatchRequests(this.unsent.splice(0));
+      else {
+        await new Promise<void>((resolve) => {
+          this.resumeSending = resolve;
+        });
+      }
+    }
+  }
+}
+
+/** The messages of one watch that its reader has not taken yet. */
+class Inbox {
+  private readonly messages: WatchDelivery['message'][] = [];
+  private resume: (() => void) | undefined;
+
+  push(message: WatchDelivery['message']): void {
+    const last = this.messages.at(-1);
+    // Messages without events take no credit, so they must not pile up. The next one has a revision that is at least as new.
+    if (message.type === 'events' && last?.type === 'events' && last.events.length === 0) this.messages.pop();
+    this.messages.push(message);
+    this.wake();
+  }
+
+  shift(): WatchDelivery['message'] | undefined {
+    return this.messages.shift();
+  }
+
+  /** Resolves with the next `push` or `wake`. */
+  arrival(): Promise<void> {
+    return new Promise((resolve) => {
+      this.resume = resolve;
+    });
+  }
+
+  wake(): void {
+    this.resume?.();
+    this.resume = undefined;
+  }
+}
+
+/** Events that may be on their way to a reader or wait for it, as `eventBytesOf` counts them. The last message may exceed it. */
+const CREDIT_BYTES = 256 * 1024;

@@ -1,0 +1,146 @@
+/** The messages of a stream that many watches share (`flotilla.metadata.watchMany`). */
+import { ByteReader, ByteWriter, LIMITS, MalformedBytes, RpcError } from '../../base/index.js';
+import type { KeyRange } from './key-value.js';
+import { readReason } from './reply-codec.js';
+import { decodeWatchMessage, encodeWatchMessage, type WatchMessage } from './watch-codec.js';
+
+/** What a client asks for. It chooses the ids, which differ among the watches of a stream. */
+export type WatchRequest =
+  | {
+      readonly type: 'start';
+      readonly id: number;
+      readonly range: KeyRange;
+      readonly fromRevision: number | undefined;
+      readonly withPrevious: boolean;
+      /** The director sends events while this is above 0, and subtracts their `eventBytesOf`. */
+      readonly creditBytes: number;
+    }
+  | { readonly type: 'credit'; readonly id: number; readonly creditBytes: number }
+  | { readonly type: 'cancel'; readonly id: number };
+
+/** One message for one or more watches. After `compacted` and `failed` the director has forgotten them. */
+export interface WatchDelivery {
+  readonly ids: readonly number[];
+  readonly message: WatchMessage | { readonly type: 'failed'; readonly error: RpcError };
+}
+
+/** Encodes requests as one or more messages that keep the limits. Their ranges must pass `checkWatchedRange`. */
+export function encodeWatchRequests(requests: readonly WatchRequest[]): Uint8Array[] {
+  const messages: Uint8Array[] = [];
+  writer.clear();
+  let count = 0;
+  for (const request of requests) {
+    writeRequest(request);
+    if (++count < LIMITS.kvWatchRequestsMax && writer.length < LIMITS.kvWatchRequestsBytesMax / 4) continue;
+    messages.push(writer.copyOut());
+    count = 0;
+  }
+  if (writer.length > 0) messages.push(writer.copyOut());
+  return messages;
+}
+
+/** @throws RpcError `INPUT_INVALID` */
+export function decodeWatchRequests(bytes: Uint8Array): WatchRequest[] {
+  try {
+    if (bytes.length > LIMITS.kvWatchRequestsBytesMax) throw new MalformedBytes('the message is too long');
+    const requests = readAll(bytes, readRequest);
+    if (requests.length > LIMITS.kvWatchRequestsMax) throw new MalformedBytes('the message has too many');
+    return requests;
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    throw RpcError.of('INPUT_INVALID', `the requests for watches are malformed: ${error.message}`);
+  }
+}
+
+/**
+ * Encodes deliveries as one or more messages. Short ones share a message.
+ *
+ * @param bytesMax as in `encodeWatchMessage`
+ */
+export function encodeWatchDeliveries(deliveries: readonly WatchDelivery[], bytesMax?: number): Uint8Array[] {
+  const messages: Uint8Array[] = [];
+  writer.clear();
+  for (const { ids, message } of deliveries) {
+    if (message.type === 'failed') {
+      const { reason, message: text, details } = message.error;
+      writeHead(DELIVERY.failed, ids);
+      for (const field of [reason, text, (details as { right?: string } | undefined)?.right ?? '']) writer.text(field);
+      if (writer.length >= SHARED_BYTES) messages.push(writer.copyOut());
+      continue;
+    }
+    for (const part of encodeWatchMessage(message, bytesMax)) {
+      writeHead(DELIVERY.message, ids);
+      writer.data(part);
+      if (writer.length >= SHARED_BYTES) messages.push(writer.copyOut());
+    }
+  }
+  if (writer.length > 0) messages.push(writer.copyOut());
+  return messages;
+}
+
+/** @throws RpcError `MESSAGE_UNDECODABLE` */
+export function decodeWatchDeliveries(bytes: Uint8Array): WatchDelivery[] {
+  try {
+    return readAll(bytes, (reader) => readDelivery(reader, bytes.length));
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    throw RpcError.of('MESSAGE_UNDECODABLE', `the message for watches is malformed: ${error.message}`);
+  }
+}
+
+function writeRequest(request: WatchRequest): void {
+  writer.byte(REQUEST[request.type]);
+  writer.uint(request.id);
+  if (request.type === 'cancel') return;
+  writer.uint(request.creditBytes);
+  if (request.type === 'credit') return;
+  const { from, to } = request.range;
+  writer.uint(request.fromRevision ?? 0);
+  writer.byte(request.withPrevious ? 1 : 0);
+  writer.latin1(from);
+  writer.byte(to === undefined ? 0 : 1);
+  if (to !== undefined) writer.latin1(to);
+}
+
+function readRequest(reader: ByteReader): WatchRequest {
+  const [code, id] = [reader.byte(), reader.uint()];
+  if (code === REQUEST.cancel) return { type: 'cancel', id };
+  if (code === REQUEST.credit) return { type: 'credit', id, creditBytes: reader.uint() };
+  if (code !== REQUEST.start) throw new MalformedBytes('the type of a request is unknown');
+  const [creditBytes, revision, withPrevious] = [reader.uint(), reader.uint(), reader.byte() === 1];
+  const range = { from: reader.latin1(), to: reader.byte() === 1 ? reader.latin1() : undefined };
+  return { type: 'start', id, range, fromRevision: revision === 0 ? undefined : revision, withPrevious, creditBytes };
+}
+
+function writeHead(code: number, ids: readonly number[]): void {
+  writer.byte(code);
+  writer.uint(ids.length);
+  for (const id of ids) writer.uint(id);
+}
+
+function readDelivery(reader: ByteReader, wholeBytes: number): WatchDelivery {
+  const code = reader.byte();
+  const ids = reader.list(() => reader.uint());
+  if (code === DELIVERY.message) {
+    const part = reader.data();
+    // With a view, one short event that waits for a slow reader would keep those of all other watches in memory.
+    return { ids, message: decodeWatchMessage(part.length < wholeBytes / 2 ? new Uint8Array(part) : part) };
+  }
+  if (code !== DELIVERY.failed) throw new MalformedBytes('the type of a delivery is unknown');
+  const [reason, text, right] = [readReason(reader), reader.text(), reader.text()];
+  const error = RpcError.of(reason, text, right === '' ? {} : { details: { right } });
+  return { ids, message: { type: 'failed', error } };
+}
+
+function readAll<Item>(bytes: Uint8Array, read: (reader: ByteReader) => Item): Item[] {
+  const reader = new ByteReader(bytes);
+  const items: Item[] = [];
+  while (!reader.isAtEnd) items.push(read(reader));
+  return items;
+}
+
+const writer = new ByteWriter(4_096);
+const REQUEST = { start: 1, credit: 2, cancel: 3 } as const;
+const DELIVERY = { message: 1, failed: 2 } as const;
+/** A message takes no further deliveries when it has this length. */
+const SHARED_BYTES = 16 * 1024;

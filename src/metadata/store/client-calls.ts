@@ -1,0 +1,27 @@
+import { RpcError } from '../../base/index.js';
+import type { CallContext } from '../../rpc/index.js';
+import type { ReplyReader } from './reply-room.js';
+
+/** The client of a call, as the reader of its replies. */
+export class CallReader implements ReplyReader {
+  private readonly context: CallContext;
+
+  constructor(context: CallContext) {
+    this.context = context;
+  }
+
+  get user(): string {
+    return this.context.peer.fingerprint;
+  }
+
+  get unsentBytes(): number {
+    return this.context.unsentBytes;
+  }
+}
+
+/** Only this director is closing. So clients get an error after which they try another one, instead of `CLOSED`. */
+export function forClients(error: RpcError): RpcError {
+  if (error.reason !== 'CLOSED') return error;
+  const reason = error.maybeExecuted ? 'PROPOSAL_UNKNOWN' : 'NO_LEADER';
+  return RpcError.of(reason, 'this director is closing; ask another one', { cause: error });
+}

@@ -1,0 +1,196 @@
+import { RpcError } from '../../../base/index.js';
+import type { WatchDelivery } from '../../protocol/shared-watch-codec.js';
+import type { MetadataStore } from '../metadata-store.js';
+import type { ReplyReader } from '../reply-room.js';
+import { DeliveryBatch } from './delivery-batch.js';
+import type { WatchPulse } from './watch-pulse.js';
+import { BYTES_PER_MESSAGE, EVENTS_PER_MESSAGE, WatchReader, type WatchReaderOptions } from './watch-reader.js';
+
+export interface WatchSetOptions {
+  readonly store: MetadataStore;
+  /** Identifies the user. Users take turns when there is much to read. */
+  readonly user: string;
+  /** Ends the wait of `next`. */
+  readonly signal: AbortSignal;
+  /** Half of `heartbeatMs`. All watches may share it. */
+  readonly pulse: WatchPulse;
+  /** The longest time, in milliseconds, in which the caller hears nothing from this director. */
+  readonly heartbeatMs: number;
+  /**
+   * Whether each watch itself has to send something in this time. Otherwise it is silent as long as nothing changes, and
+   * only reports its revision before the history could pass it.
+   */
+  readonly sendsHeartbeats: boolean;
+  /** The caller, if it is on another node. Many events are only read when it has taken most of those before. */
+  readonly receiver?: ReplyReader | undefined;
+}
+
+/** The watches of one stream. They are read in turn, some at a time, and only when the stream asks for more. */
+export class WatchSet {
+  private readonly options: WatchSetOptions;
+  private readonly watches = new Map<number, { readonly reader: WatchReader; readonly stopPulse: () => void }>();
+  /** Watches that may have something to say. The first is next. */
+  private readonly due = new Set<WatchReader>();
+  /** Those that have many changes to read. They wait apart, so that the others need not wait for all of them. */
+  private readonly behind = new Set<WatchReader>();
+  private isTurnOfBehind = false;
+  /** Watches without a revision, which wait for the next contact with the leader, and for the one in progress. */
+  private beginning = new Set<WatchReader>();
+  private asked = new Set<WatchReader>();
+  private isAskingLeader = false;
+  private leaderlessPulses = 0;
+  private resume: (() => void) | undefined;
+  private readonly stopPulse: () => void;
+
+  constructor(options: WatchSetOptions) {
+    this.options = options;
+    this.stopPulse = options.pulse.add(() => this.onPulse());
+    options.signal.addEventListener('abort', this.wake);
+  }
+
+  has(id: number): boolean {
+    return this.watches.has(id);
+  }
+
+  /** Adds a watch whose id no other one has. */
+  add(options: WatchReaderOptions): void {
+    const { store, pulse, sendsHeartbeats } = this.options;
+    const reader = new WatchReader(store, options, this.onDue);
+    this.watches.set(reader.id, { reader, stopPulse: pulse.add(() => reader.onPulse(sendsHeartbeats)) });
+    if (options.request.fromRevision !== undefined) this.onDue(reader);
+    else {
+      this.beginning.add(reader);
+      if (!this.isAskingLeader) void this.askLeader();
+    }
+  }
+
+  /** Like {@link remove}, it ignores an unknown id, because the watch may have ended meanwhile. */
+  addCredit(id: number, bytes: number): void {
+    this.watches.get(id)?.reader.addCredit(bytes);
+  }
+
+  remove(id: number): void {
+    const watch = this.watches.get(id);
+    if (watch === undefined) return;
+    this.watches.delete(id);
+    for (const queue of [this.due, this.behind, this.beginning, this.asked]) queue.delete(watch.reader);
+    watch.stopPulse();
+    watch.reader.close();
+  }
+
+  /**
+   * Waits until a watch has something to say or {@link wake} is called, and reads some of the watches. The result may be empty.
+   *
+   * @throws RpcError `NO_LEADER` when this director has lost contact to the leader, because others may know more
+   */
+  async next(): Promise<readonly WatchDelivery[]> {
+    const { due, behind } = this;
+    if (due.size + behind.size === 0 && !this.options.signal.aborted) {
+      await new Promise<void>((resolve) => {
+        this.resume = resolve;
+      });
+    }
+    if (this.leaderlessPulses >= LEADERLESS_PULSES_MAX) {
+      throw RpcError.of('NO_LEADER', 'this director has lost contact to the leader; others may know more');
+    }
+    this.isTurnOfBehind = behind.size > 0 && (due.size === 0 || !this.isTurnOfBehind);
+    if (this.isTurnOfBehind) return await this.readBehind();
+    if (due.size <= 1) return this.read(due);
+    return await this.inTurn(due.size > FEW_WATCHES, () => this.read(due));
+  }
+
+  /** Runs work of these watches when it is their user's turn. Long work does not use up the time for the short reads of others. */
+  async inTurn<Result>(isLong: boolean, work: () => Result): Promise<Result> {
+    const { store, user } = this.options;
+    return await (isLong ? store.reads.runPart(user, work) : store.reads.run(user, Number.POSITIVE_INFINITY, work));
+  }
+
+  /** Ends the wait of {@link next}, if it waits. */
+  readonly wake = (): void => {
+    this.resume?.();
+    this.resume = undefined;
+  };
+
+  close(): void {
+    for (const id of this.watches.keys()) this.remove(id);
+    this.stopPulse();
+    this.options.signal.removeEventListener('abort', this.wake);
+  }
+
+  private readonly onDue = (reader: WatchReader): void => {
+    if (!this.behind.has(reader)) this.due.add(reader);
+    this.wake();
+  };
+
+  /** A watch without a revision begins after everything that was acknowledged before, at any director. */
+  private async askLeader(): Promise<void> {
+    this.isAskingLeader = true;
+    while (this.beginning.size > 0) {
+      this.asked = this.beginning;
+      this.beginning = new Set();
+      let failure: RpcError | undefined;
+      try {
+        await this.options.store.group.readBarrier('linearizable');
+      } catch (error) {
+        failure = RpcError.from(error);
+      }
+      for (const reader of this.asked) {
+        if (failure === undefined) this.onDue(reader);
+        else reader.fail(failure);
+      }
+    }
+    this.isAskingLeader = false;
+  }
+
+  /** Thousands of watches can have a long history to read, or one revision with thousands of changes. So they wait for a turn. */
+  private async readBehind(): Promise<readonly WatchDelivery[]> {
+    const { store, signal, receiver } = this.options;
+    const [first] = this.behind;
+    const backlog = (first?.backlog ?? 0) * this.behind.size;
+    const inTurn = () => this.inTurn(backlog > EVENTS_PER_MESSAGE, () => this.read(this.behind));
+    if (receiver === undefined) return await inTurn();
+    const bytes = Math.min(backlog * EVENT_BYTES, BYTES_PER_MESSAGE);
+    return (await store.replies.within(receiver, bytes, signal, inTurn)) ?? [];
+  }
+
+  /** Reads the first watches of a queue, for some milliseconds at most. */
+  private read(queue: Set<WatchReader>): readonly WatchDelivery[] {
+    if (this.options.signal.aborted) return [];
+    const batch = new DeliveryBatch();
+    const again: WatchReader[] = [];
+    let changes = 0;
+    for (const reader of queue) {
+      if (changes >= CHANGES_PER_BATCH || batch.bytes >= BYTES_PER_MESSAGE) break;
+      queue.delete(reader);
+      const { backlog } = reader;
+      changes += 1;
+      if (queue === this.due && backlog > FEW_CHANGES) {
+        this.behind.add(reader);
+        continue;
+      }
+      changes += backlog;
+      const message = reader.read(this.options.heartbeatMs);
+      if (message !== undefined) batch.add(reader.id, message);
+      if (message?.type === 'failed' || message?.type === 'compacted') this.remove(reader.id);
+      else if (reader.isDue) again.push(reader);
+    }
+    for (const reader of again) this.due.add(reader);
+    return batch.deliveries;
+  }
+
+  private onPulse(): void {
+    const { leader } = this.options.store.group.leadership;
+    this.leaderlessPulses = leader === undefined ? this.leaderlessPulses + 1 : 0;
+    if (this.leaderlessPulses >= LEADERLESS_PULSES_MAX) this.wake();
+  }
+}
+
+/** To read so many changes takes about as long as to send a message. */
+const FEW_CHANGES = 32;
+const FEW_WATCHES = 32;
+/** A batch takes no further watch when its watches have looked at so many changes. Each of them counts as one more. */
+const CHANGES_PER_BATCH = 2_000;
+/** What a short event takes until it is sent. */
+const EVENT_BYTES = 256;
+/** Number of pulses without a leader after which the watches end. An election is usually over sooner. */
+const LEADERLESS_PULSES_MAX = 6;
