@@ -6,7 +6,7 @@ import { startCalls } from './use/calls.js';
 import { startKeys } from './use/keys.js';
 import { startLocks } from './use/locks.js';
 import { startOldReads } from './use/old-reads.js';
-import { startWatch } from './use/watches.js';
+import { startWatches } from './use/watches.js';
 
 /** A machine with a client that uses everything the cluster offers. */
 export class ClientMachine extends Machine {
@@ -38,7 +38,7 @@ export class ClientMachine extends Machine {
         const user: User = { machine: this, client, random: this.random.fork(`use ${life}`), isAlive };
         startCalls(user);
         startKeys(user);
-        startWatch(user);
+        startWatches(user);
         startLocks(user);
         startOldReads(user);
       },

@@ -114,8 +114,10 @@ async function checkWatches(world: World): Promise<void> {
     for await (const event of watch) truth.push(event);
   })().catch((error: unknown) => world.checks.fail(`the changes cannot be read: ${String(error)}`));
   const problem = (): string | undefined => {
-    for (const { client, afterRevision, events, isOver } of world.watches) {
-      const expected = truth.filter(({ revision }) => revision > afterRevision).map(textOf);
+    for (const { client, prefix, afterRevision, events, isOver } of world.watches) {
+      const expected = truth
+        .filter(({ key, revision }) => revision > afterRevision && key.startsWith(prefix))
+        .map(textOf);
       const known = isOver() ? expected.slice(0, events.length) : expected;
       const wrong = known.findIndex((text, index) => text !== events[index]);
       if (wrong < 0 && events.length === known.length) continue;
