@@ -78,7 +78,7 @@ export const scaleSuite: Suite = {
   describe: ({ rounds, seconds }) =>
     `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; busy-groups: each has 64 writers at its leader; workers: each a process, ` +
     'one client with 256 calls; payload: 64 calls, or as many as make 64 MB; clients: connections of two processes to ten workers; ' +
-    'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, 1,000 for each client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
+    'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, all in one client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
   run: runScale,
 };
 
@@ -195,11 +195,12 @@ async function clients(count: number, options: BenchOptions): Promise<Figure[][]
 
 async function watchers(count: number, options: BenchOptions): Promise<Figure[][]> {
   return await inProcess(async (process) => {
-    const ms = await process.request<number>('watch', count);
+    const [firstMs = 0, ...laterMs] = await process.request<number[]>('watch', count);
     const idle = await process.request<IdleCost>('idle', options.seconds * 1_000);
     return [
       [
-        { metric: 'allToldMs', value: ms, unit: 'ms' },
+        { metric: 'allToldMs', value: firstMs, unit: 'ms' },
+        { metric: 'laterToldMs', value: laterMs.sort((a, b) => a - b)[laterMs.length >> 1] ?? 0, unit: 'ms' },
         { metric: 'idleCpuPercent', value: idle.cpuPercent, unit: '%' },
       ],
     ];

@@ -114,25 +114,25 @@ serveRequests({
       return (clients[next] as ClusterClient).service(Echo).echo(payload);
     }, job);
   },
-  /** Opens `count` watches, and returns how long it takes until all of them have seen one change, in milliseconds. */
-  watch: async (count: number): Promise<number> => {
-    const rpc = { concurrentCallsMax: Math.max(8_192, 2 * count) };
-    const cluster = await Cluster.local({ workers: 0, services: [], rpc, transport: benchTransport() });
+  /** Opens `count` watches, and returns how long it takes until all of them have seen each of ten changes, in milliseconds. */
+  watch: async (count: number): Promise<number[]> => {
+    const cluster = await Cluster.local({ workers: 0, services: [], transport: benchTransport() });
     ({ directors } = cluster);
-    const watches: AsyncIterable<unknown>[] = [];
-    while (watches.length < count) {
-      const { metadata } = await cluster.client();
-      const own = Array.from({ length: Math.min(count - watches.length, CLIENT_WATCHES) }, () => metadata.watch('key'));
-      await Promise.all(own.map((watch) => watch.ready()));
-      watches.push(...own);
-    }
+    const watcher = await cluster.client();
+    const watches = Array.from({ length: count }, () => watcher.metadata.watch('key'));
+    await Promise.all(watches.map((watch) => watch.ready()));
     const { metadata } = await cluster.client();
     // The watches stay open, so that neither this time nor the idle cost after it is that of their end.
-    const seen = watches.map((watch) => watch[Symbol.asyncIterator]().next());
-    const startMs = performance.now();
-    await metadata.put('key', 'value');
-    await Promise.all(seen);
-    return performance.now() - startMs;
+    const readers = watches.map((watch) => watch[Symbol.asyncIterator]());
+    const tookMs: number[] = [];
+    while (tookMs.length < 10) {
+      const seen = readers.map((reader) => reader.next());
+      const startMs = performance.now();
+      await metadata.put('key', 'value');
+      await Promise.all(seen);
+      tookMs.push(performance.now() - startMs);
+    }
+    return tookMs;
   },
   /**
    * Writes 100,000 keys `versions` times. Returns the longest pause of the event loop while the old versions are removed, and
@@ -251,8 +251,6 @@ function sumOf(counter: string): number {
   return directors.reduce((sum, director) => sum + (director.status().counters[counter] ?? 0), 0);
 }
 
-/** Each watch is a stream, of which a connection has `transport.streamsMax`. */
-const CLIENT_WATCHES = 1_000;
 const COMPACTED_KEYS = 100_000;
 /** Longer than `raft.quietAfterMs`. */
 const SETTLE_MS = 2_000;
