@@ -192,12 +192,17 @@ export class WatchHub {
     if (this.collected.length === 0) return;
     const changed = this.collected;
     this.collected = [];
+    const [oldest, newest] = [changed[0]?.revision, changed.at(-1)?.revision];
+    // One entry can change a key a thousand times, and the key can have tens of thousands of watches.
+    const woken = new Set<Set<KvWatch>>();
     for (const { key, revision } of changed) {
-      for (const watch of this.byKey.get(key) ?? []) watch.notify(revision, revision);
+      const watches = this.byKey.get(key);
+      if (watches === undefined || woken.has(watches)) continue;
+      woken.add(watches);
+      for (const watch of watches) watch.notify(revision, newest);
     }
     if (this.byRange.size === 0) return;
     // One entry can change thousands of keys, so each watch looks for the first one in its range.
-    const [oldest, newest] = [changed[0]?.revision, changed.at(-1)?.revision];
     const keys = changed.map(({ key }) => key).sort();
     for (const watch of this.byRange) {
       const first = keys[lowerBound(keys, watch.range.from)];

@@ -175,4 +175,22 @@ describe('metadata/machine: watches', () => {
     const own = kv.machine.watch({ range: prefixRange(''), fromRevision: 1 }, () => undefined, 'cluster');
     expect(poll(own)).to.have.length(2);
   });
+
+  it('of a key are visited once for an entry, however often it changes the key', () => {
+    const kv = new KvHarness();
+    const watches = [1, 100].map((fromRevision) =>
+      kv.machine.watch({ range: singleKey('a'), fromRevision }, () => undefined),
+    );
+    let visits = 0;
+    for (const watch of watches) {
+      poll(watch);
+      const notify = watch.notify.bind(watch);
+      watch.notify = (first, last) => {
+        visits += 1;
+        notify(first, last);
+      };
+    }
+    kv.apply(...Array.from({ length: 100 }, () => put('a', '')));
+    expect([visits, ...watches.map((watch) => poll(watch).length)]).to.deep.equal([2, 100, 1]);
+  });
 });
