@@ -8,6 +8,8 @@ export class WatchPulse {
   private timer: Timer | undefined;
   /** The watches whose turn comes later in this interval. */
   private rest: Iterator<() => void> | undefined;
+  /** How many of them may still be called. `rest` includes watches that are added meanwhile, and so might never end. */
+  private restCount = 0;
 
   constructor(clock: Clock, everyMs: number) {
     this.clock = clock;
@@ -34,13 +36,14 @@ export class WatchPulse {
     this.timer = this.arm();
     if (this.rest !== undefined) return;
     this.rest = this.listeners.values();
+    this.restCount = this.listeners.size;
     this.callSome();
   }
 
   /** Thousands of watches take tens of milliseconds, so some are called in each turn of the event loop. */
   private readonly callSome = (): void => {
     for (let called = 0; called < CALLED_PER_TURN; called += 1) {
-      const next = this.rest?.next();
+      const next = this.restCount-- > 0 ? this.rest?.next() : undefined;
       if (next === undefined || next.done === true) {
         this.rest = undefined;
         return;

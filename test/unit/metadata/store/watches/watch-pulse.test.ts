@@ -26,4 +26,23 @@ describe('the pulse of watches', () => {
     await clock.advance(1_000);
     expect(new Set(count)).to.deep.equal(new Set([2]));
   });
+
+  it('ends each round, although a client adds watches as fast as they are called', async () => {
+    const clock = new SimulatedClock();
+    const pulse = new WatchPulse(clock, 500);
+    let [beats, replaced] = [0, 0];
+    pulse.add(() => {
+      beats += 1;
+    });
+    const churn = (): void => {
+      const end = pulse.add(() => {
+        end();
+        // Otherwise the simulated time would stand still for ever.
+        if (++replaced < 10_000) churn();
+      });
+    };
+    churn();
+    await clock.advance(1_100);
+    expect([beats, replaced]).to.deep.equal([2, 2]);
+  });
 });
