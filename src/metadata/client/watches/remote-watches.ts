@@ -56,15 +56,20 @@ export class RemoteWatches {
   }
 
   private streamTo(link: DirectorLink): SharedStream {
-    let stream = this.streams.get(link);
-    if (stream === undefined) {
-      stream = new SharedStream({
-        call: (requests, signal) => this.callShared(link, requests, signal),
-        onWatchFailed: (error) => this.onFailure(link, error),
-        onEnd: () => this.streams.delete(link),
-      });
-      this.streams.set(link, stream);
-    }
+    const known = this.streams.get(link);
+    if (known !== undefined) return known;
+    const retire = (): void => {
+      stopFollowing();
+      if (this.streams.get(link) === stream) this.streams.delete(link);
+    };
+    // A replaced connection is about to be closed, or its window is full. Its stream keeps its watches, but takes no new ones.
+    const stopFollowing = link.channel.onReplaced(retire);
+    const stream = new SharedStream({
+      call: (requests, signal) => this.callShared(link, requests, signal),
+      onWatchFailed: (error) => this.onFailure(link, error),
+      onEnd: retire,
+    });
+    this.streams.set(link, stream);
     return stream;
   }
 

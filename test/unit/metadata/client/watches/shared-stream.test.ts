@@ -146,4 +146,22 @@ describe('the watches of one client', () => {
     await cluster.clock.advance(5_000);
     expect(told).to.deep.equal([['1 k'], ['1 k']]);
   });
+
+  it('do not begin on a connection that has been replaced', async () => {
+    const { metadata } = start();
+    const old = metadata.watch('k');
+    await ready([old]);
+    await cluster.clock.advance(3_600_000);
+    const { server } = cluster.leader;
+    expect(server.connectionCount).to.equal(2);
+    const first = metadata.watch('k');
+    await ready([first]);
+    await cluster.run(old.close());
+    const second = metadata.watch('k');
+    await ready([second]);
+    const told = [first, second].map(read);
+    await put('k');
+    await cluster.clock.advance(5_000);
+    expect([server.connectionCount, calls(), told]).to.deep.equal([1, [1], [['1 k'], ['1 k']]]);
+  });
 });
