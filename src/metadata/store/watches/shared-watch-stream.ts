@@ -1,7 +1,7 @@
 import { LIMITS, type Quota, RpcError } from '../../../base/index.js';
 import type { CallPeer } from '../../../rpc/index.js';
 import { checkWatchedRange } from '../../protocol/check-watched-range.js';
-import { isSingleKey, type KeyRange } from '../../protocol/key-value.js';
+import { isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
 import { rangeRight } from '../../protocol/required-rights.js';
 import { decodeWatchRequests, type WatchDelivery, type WatchRequest } from '../../protocol/shared-watch-codec.js';
 import { WatchSet, type WatchSetOptions } from './watch-set.js';
@@ -79,7 +79,7 @@ function start(
   const checkRight = (): void => peer.demand(right);
   checkRight();
   checkWatchedRange(range);
-  const count = placesOf(range);
+  const count = placesOf(withoutReserved(range));
   if (!places.take(user, count)) {
     const message = `this certificate has its share of the director’s ${LIMITS.kvWatchesMax} places for watches`;
     throw RpcError.of('OVERLOADED', message);

@@ -77,4 +77,10 @@ describe('a director’s stream of watches', () => {
     await cluster.run(read());
     expect(order.length).to.be.within(2, 5);
   });
+
+  it('counts the empty key as a range, because the store keeps its watch among those', async () => {
+    const stream = open(encodeWatchRequests([start(1, '')]));
+    while (places.total === 0) await cluster.run(stream.next());
+    expect(places.total).to.equal(4);
+  });
 });
