@@ -146,7 +146,9 @@ export class WatchSet {
   private async readBehind(): Promise<readonly WatchDelivery[]> {
     const { store, signal, receiver } = this.options;
     const [first] = this.behind;
-    const backlog = (first?.backlog ?? 0) * this.behind.size;
+    const ofFirst = first?.backlog ?? 0;
+    // Only one batch is read. Room for more would be taken for longer, and the watches would fall further behind.
+    const backlog = Math.max(ofFirst, Math.min(ofFirst * this.behind.size, CHANGES_PER_BATCH));
     const inTurn = () => this.inTurn(backlog > EVENTS_PER_MESSAGE, () => this.read(this.behind));
     if (receiver === undefined) return await inTurn();
     const bytes = Math.min(backlog * EVENT_BYTES, BYTES_PER_MESSAGE);

@@ -32,6 +32,7 @@ describe('a director’s stream of watches', () => {
       ...{ store: cluster.leader.store, user: 'user', heartbeatMs: 1_000, sendsHeartbeats: false, places },
       ...{ requests: requests(), peer: { demand: () => undefined }, signal: new AbortController().signal },
       pulse: new WatchPulse(cluster.clock, 500),
+      receiver: { user: 'user', unsentBytes: 0 },
     });
   }
 
@@ -82,5 +83,20 @@ describe('a director’s stream of watches', () => {
     const stream = open(encodeWatchRequests([start(1, '')]));
     while (places.total === 0) await cluster.run(stream.next());
     expect(places.total).to.equal(4);
+  });
+
+  it('asks for no more room than a batch takes, however many watches are behind', async () => {
+    const { metadata, store } = cluster.leader;
+    await cluster.run(Promise.all(Array.from({ length: 100 }, () => metadata.put('k', ''))));
+    const asked: number[] = [];
+    const enter = store.replies.enter.bind(store.replies);
+    store.replies.enter = (reader, bytes, ...rest) => {
+      asked.push(bytes);
+      return enter(reader, bytes, ...rest);
+    };
+    const stream = open(encodeWatchRequests(Array.from({ length: 200 }, (_, id) => start(id))));
+    while (asked.length === 0) await cluster.run(stream.next());
+    // The room is taken for a time that grows with its size, so too much of it slows watches down until they never catch up.
+    expect(asked).to.deep.equal([2_000 * 256]);
   });
 });
