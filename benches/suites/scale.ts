@@ -35,6 +35,7 @@ const CASES: Readonly<Record<string, Measure>> = {
   'disk-groups-100': (options) => groupsOnDisk(100, options),
   'journal-groups-1': (options) => groupsOnDisk(1, options, true),
   'journal-groups-100': (options) => groupsOnDisk(100, options, true),
+  'scrape-groups-1000': (options) => scrape(1_000, options),
   'workers-1': (options) => workers(1, 64, options),
   'workers-3': (options) => workers(3, 64, options),
   'workers-10': (options) => workers(10, 64, options),
@@ -86,7 +87,7 @@ export const scaleSuite: Suite = {
     { case: 'clients-1000', metric: 'rps', system: 'flotilla', against: { case: 'clients-100' }, atLeast: 0.7 },
   ],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; busy-groups: each has 64 writers at its leader; workers: each a process, ` +
+    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; busy-groups: each has 64 writers at its leader; scrape-groups: the metrics of one of them, and the longest pause of the event loop meanwhile; workers: each a process, ` +
     'one client with 256 calls; payload: 64 calls, or as many as make 64 MB; clients: connections of two processes to ten workers; ' +
     'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, all in one client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
   run: runScale,
@@ -140,6 +141,19 @@ async function busyGroups(count: number, options: BenchOptions): Promise<Figure[
       return [
         ...figuresOf(load, load.cpuUs, 'writes/s').filter(({ metric }) => GROUP_METRICS.includes(metric)),
         { metric: 'leaderChanges', value: load.leaderChanges, unit: '' },
+      ];
+    });
+  });
+}
+
+async function scrape(count: number, options: BenchOptions): Promise<Figure[][]> {
+  return await inProcess(async (child) => {
+    await child.request('startGroups', { count });
+    return await inRounds(options, async () => {
+      const { bytes, pauseMs } = await child.request<Record<'bytes' | 'pauseMs', number>>('scrape');
+      return [
+        { metric: 'scrapePauseMs', value: pauseMs, unit: 'ms' },
+        { metric: 'scrapeMb', value: bytes / 1e6, unit: 'MB' },
       ];
     });
   });

@@ -3,7 +3,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { monitorEventLoopDelay, performance } from 'node:perf_hooks';
-import { Cluster, ClusterClient, Director, type DirectorOptions, RpcError } from '../../../src/index.js';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Cluster, ClusterClient, Director, type DirectorOptions, formatMetrics, RpcError } from '../../../src/index.js';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { closedLoop, type LoadOptions, type LoadResult, MeasureWindow } from '../../harness/load.js';
 import type { TlsMaterial } from '../types.js';
@@ -56,10 +57,10 @@ serveRequests({
   },
   idle: async (ms: number): Promise<IdleCost> => {
     // Groups are quiet only after a while without work.
-    await new Promise((resolve) => setTimeout(resolve, SETTLE_MS));
+    await sleep(SETTLE_MS);
     const [sentBefore, bytesBefore] = [sumOf('datagramsSent'), sumOf('bytesSent')];
     const [cpuBefore, startMs] = [cpuUs(), performance.now()];
-    await new Promise((resolve) => setTimeout(resolve, ms));
+    await sleep(ms);
     const seconds = (performance.now() - startMs) / 1_000;
     const cpuPercent = (cpuUs() - cpuBefore) / 10_000 / seconds;
     return {
@@ -92,7 +93,7 @@ serveRequests({
           window.record(performance.now() - startMs);
         } catch (error) {
           if (!/^(PROPOSAL|NO_LEADER)/.test(RpcError.from(error).reason)) throw error;
-          await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+          await sleep(RETRY_MS);
           group = leaderOf(id);
         }
       }
@@ -100,6 +101,18 @@ serveRequests({
     const all = Array.from({ length: job.concurrency }, (_, i) => write(1 + Math.floor(i / writers)));
     const load = await window.measure(Promise.all(all), job);
     return { ...load, leaderChanges: sumOfTerms() - termsBefore };
+  },
+  /** Makes the text of `/metrics` of one director. */
+  scrape: async () => {
+    await sleep(SETTLE_MS);
+    const delay = monitorEventLoopDelay({ resolution: 1 });
+    delay.enable();
+    // The monitor notices a pause only between two of its ticks.
+    await sleep(TICKS_MS);
+    const { length: bytes } = await formatMetrics(...directors.slice(0, 1));
+    await sleep(TICKS_MS);
+    delay.disable();
+    return { bytes, pauseMs: delay.max / 1e6 };
   },
   connectClients: async ({ count, director, tls }: ClientsStart) => {
     for (let i = 0; i < count; i += 1)
@@ -258,5 +271,6 @@ function sumOf(counter: string): number {
 const COMPACTED_KEYS = 100_000;
 /** Longer than `raft.quietAfterMs`. */
 const SETTLE_MS = 2_000;
+const TICKS_MS = 10;
 const RETRY_MS = 100;
 const COMMAND = Buffer.alloc(64, 0x61);
