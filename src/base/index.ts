@@ -25,6 +25,7 @@ export {
 export { ByteReader, MalformedBytes } from './bytes/byte-reader.js';
 export { ByteWriter, uintBytes } from './bytes/byte-writer.js';
 export { CRC_FRAME_BYTES, combineCrc32 } from './bytes/combine-crc32.js';
+export { copyBytes } from './bytes/copy-bytes.js';
 export { type Crc32, tableCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
 export { deferred, type Settle } from './deferred.js';

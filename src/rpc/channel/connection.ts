@@ -139,7 +139,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       return;
     }
     call.sentOn(lane, lane.out.length - mark);
-    lane.written(mark, this.calls.size === 1);
+    lane.requested(mark, this.calls.size);
     if (deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(this.calls.earliestMs, nowMs);
     if (options !== undefined) this.observe(call, id, options);
   }

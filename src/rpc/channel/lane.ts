@@ -13,6 +13,8 @@ export class ClientLane implements StreamHandler {
   private readonly owner: ClientConnection;
   /** All bytes that were ever written to the lane. */
   private queuedBytes = 0;
+  /** The requests that wait for the end of this turn. */
+  private gathered = 0;
 
   constructor(stream: Stream, owner: ClientConnection) {
     this.stream = stream;
@@ -32,6 +34,18 @@ export class ClientLane implements StreamHandler {
   written(mark: number, now: boolean): void {
     this.queuedBytes += this.out.end - this.out.start - mark;
     this.stream.flush(now);
+  }
+
+  /**
+   * Like {@link written}, for a request. Requests leave together at the end of the turn, but a lone one at once, and so do those that
+   * are half of all `inProgress`. Otherwise the calls of a busy client travel as one crowd, and client and server wait for each other in
+   * turn. With two halves, each side works on one of them.
+   */
+  requested(mark: number, inProgress: number): void {
+    this.gathered = mark === 0 ? 1 : this.gathered + 1;
+    const now = inProgress === 1 || (this.gathered >= GATHERED_MIN && 2 * this.gathered >= inProgress);
+    if (now) this.gathered = 0;
+    this.written(mark, now);
   }
 
   /** Withdraws the frame at a position. Returns false, and changes nothing, when a part of it was already sent. */
@@ -65,3 +79,6 @@ export class ClientLane implements StreamHandler {
 
   onDrained(): void {}
 }
+
+/** A datagram costs as much as about so many calls in it. */
+const GATHERED_MIN = 16;

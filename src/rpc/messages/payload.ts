@@ -3,7 +3,7 @@
  * compressed payload is `| algorithm u8 | decompressed size u32 | bytes |`, and its frame has the flag COMPRESSED.
  */
 import { constants, deflateRawSync, gunzipSync, gzipSync, inflateRawSync } from 'node:zlib';
-import { RpcError, type SendBuffer } from '../../base/index.js';
+import { copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
 import type { MethodDefinition } from '../service.js';
 import { FLAG } from '../wire/frame.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, joinedMessage } from '../wire/message.js';
@@ -80,8 +80,9 @@ const WORTHWHILE_SHARE = 0.7;
 export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
   const size = encodedBytes(encoded);
   const at = out.reserve(size);
-  encoded.bytes.copy(out.bytes, at, encoded.start, encoded.end);
-  if (encoded.tail !== undefined) out.bytes.set(encoded.tail, at + encoded.end - encoded.start);
+  const { bytes, start, end, tail } = encoded;
+  copyBytes(bytes, start, end, out.bytes, at);
+  if (tail !== undefined) out.bytes.set(tail, at + end - start);
   out.commit(size);
 }
 

@@ -9,7 +9,7 @@ import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { ServerConnection } from './connection.js';
 
 /** When this many bytes of replies are waiting, they are sent at the end of the turn, together with others. */
-const PROMPT_BYTES = 4_096;
+const PROMPT_BYTES = 32 * 1024;
 
 /**
  * The server's side of a lane. It receives requests and sends replies. While a client does not read its replies, its

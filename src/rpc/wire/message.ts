@@ -4,7 +4,7 @@
  * become arrays with a mark before them.
  */
 import { addExtension, type Options, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from 'msgpackr';
-import { LIMITS, RpcError } from '../../base/index.js';
+import { copyBytes, LIMITS, RpcError } from '../../base/index.js';
 import { checkMessage, type MessageFault } from './message-guard.js';
 import { gate, NOT_PLAIN, sendable } from './sendable.js';
 
@@ -170,7 +170,11 @@ export function encodeMessage(value: unknown, name?: string): EncodedMessage {
  */
 export function decodeMessage(bytes: Buffer, start: number, end: number): unknown {
   const dataStart = start + binHeaderBytes(bytes, start, end);
-  if (dataStart > start) return Buffer.from(bytes.subarray(dataStart, end));
+  if (dataStart > start) {
+    const data = Buffer.allocUnsafe(end - dataStart);
+    copyBytes(bytes, dataStart, end, data, 0);
+    return data;
+  }
   const fault = checkMessage(bytes, start, end);
   if (fault !== undefined)
     throw RpcError.of('MESSAGE_UNDECODABLE', `the message cannot be decoded: ${FAULT_TEXT[fault]}`);

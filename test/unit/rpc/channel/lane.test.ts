@@ -1,0 +1,46 @@
+import { expect } from 'chai';
+import { SendBuffer } from '../../../../src/base/index.js';
+import type { ClientConnection } from '../../../../src/rpc/channel/connection.js';
+import { ClientLane } from '../../../../src/rpc/channel/lane.js';
+import type { Stream } from '../../../../src/transport/index.js';
+
+describe('the requests of one turn on a lane', () => {
+  it('leave at once when a call is alone', () => {
+    expect(sentAtOnce({ requests: 1, underWay: 0 })).to.deep.equal([1]);
+  });
+
+  it('wait for the end of the turn when they are few', () => {
+    expect(sentAtOnce({ requests: 15, underWay: 1 })).to.deep.equal([]);
+  });
+
+  it('wait for the end of the turn while the peer has more than them to work on', () => {
+    expect(sentAtOnce({ requests: 99, underWay: 100 })).to.deep.equal([]);
+  });
+
+  it('leave when they are as many as those under way', () => {
+    expect(sentAtOnce({ requests: 350, underWay: 100 })).to.deep.equal([100, 300]);
+  });
+
+  it('cause few attempts to send when the connection takes no bytes', () => {
+    expect(sentAtOnce({ requests: 1_000, underWay: 100, isBlocked: true })).to.deep.equal([100, 300, 700]);
+  });
+});
+
+/** Returns the numbers of the requests after which the lane did not wait for the end of the turn. */
+function sentAtOnce(turn: { requests: number; underWay: number; isBlocked?: boolean }): number[] {
+  const out = new SendBuffer();
+  const sent: number[] = [];
+  let made = 0;
+  const flush = (now: boolean): void => {
+    if (now) sent.push(made);
+    if (now && turn.isBlocked !== true) out.clear();
+  };
+  const stream = { out, trafficClass: 'data', flush, setHandler: () => undefined } as unknown as Stream;
+  const lane = new ClientLane(stream, {} as ClientConnection);
+  for (made = 1; made <= turn.requests; made += 1) {
+    const mark = out.length;
+    out.append(Buffer.of(1));
+    lane.requested(mark, turn.underWay + made);
+  }
+  return sent;
+}
