@@ -127,5 +127,5 @@ function read(pipe: Duplex, onHello: (hello: Hello) => void, connection: () => P
     else connection()?.receive(pipe, type, streamId, value, body);
   });
   pipe.on('data', onChunk);
-  pipe.on('error', () => undefined); // The connection ends with its first pipe.
+  pipe.on('error', () => undefined); // The connection ends with its first pipe. The calls on another one run into their deadlines.
 }

@@ -168,6 +168,15 @@ describe('a held reply', () => {
     });
   });
 
+  it('stays on the bulk connection while it is being fetched, although another request is refused for lack of memory', async () => {
+    node.budget = new BufferBudget(4_000_000);
+    await fetchAs('c1', (await hold()).token);
+    expect(node.heldBytes).to.be.above(0);
+    const failure = failureOf(node.client().store(Buffer.alloc(3_500_000), { timeoutMs: 500 }));
+    expect(await world.run(failure)).to.include({ reason: 'OVERLOADED' });
+    expect(node).to.include({ onMain: 0 });
+  });
+
   it('is sent on the connection of its call when nobody fetches it', async () => {
     await hold();
     await world.pass(LIMITS.heldReplyMsMax + 10);

@@ -182,13 +182,14 @@ export class SnapshotSender {
     const chunkBytes = Math.max(CHUNK_BYTES_MIN, Math.min(host.transfer.chunkBytes, host.transfer.bytesPerSecond / 4));
     // The channel copies a frame before it asks for the next. New memory for each would start the garbage collector, which
     // stops the leader for a millisecond or two, twenty times a second.
-    let frame: Buffer | undefined;
+    let longest: Buffer | undefined;
     for await (const { bytes: plain, checksum } of inChunks(this.read(stored, offset), Math.floor(chunkBytes))) {
       const chunk = await packer.pack(plain, offset, checksum);
       offset += plain.length;
       host.counters.snapshotBytes += plain.length;
       host.counters.snapshotBytesSent += chunk.bytes.length;
-      frame = encodeChunk(chunk, frame);
+      const frame = encodeChunk(chunk, longest);
+      if (frame.length > (longest?.length ?? 0)) longest = frame;
       yield frame;
       idle.restart();
       const waitMs = host.throttle.reserve(chunk.bytes.length);

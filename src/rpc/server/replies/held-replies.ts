@@ -9,8 +9,6 @@ export class HeldReplies {
   private readonly random: Random;
   /** The replies that nobody has asked for yet. */
   private readonly byToken = new Map<string, HeldReply>();
-  /** All replies that take memory, the oldest first. */
-  private readonly all = new Set<HeldReply>();
 
   constructor(random: Random) {
     this.random = random;
@@ -41,11 +39,9 @@ export class HeldReplies {
 
   add(reply: HeldReply): void {
     this.byToken.set(reply.token.toString('latin1'), reply);
-    this.all.add(reply);
   }
 
   remove(reply: HeldReply): void {
-    this.all.delete(reply);
     this.byToken.delete(reply.token.toString('latin1'));
   }
 
@@ -53,17 +49,18 @@ export class HeldReplies {
   claim(token: Buffer, fingerprint: string): HeldReply | undefined {
     const reply = this.byToken.get(token.toString('latin1'));
     if (reply?.fingerprint !== fingerprint) return undefined;
-    this.byToken.delete(token.toString('latin1'));
+    this.remove(reply);
     return reply;
   }
 
   /**
-   * Makes room for a request of `bytes`: sends the oldest replies on the connections of their calls, until `take` succeeds. A client
-   * that does not read them there either risks its connection. Returns false when as many bytes as the request has did not help.
+   * Makes room for a request of `bytes`: sends the oldest replies that nobody has asked for on the connections of their calls, until
+   * `take` succeeds. A client that does not read them there either risks its connection. Replies that are being fetched stay, or a
+   * peer could disturb the transfers of others by asking for too much. Returns false when as many bytes as the request has did not help.
    */
   giveWay(bytes: number, take: () => boolean): boolean {
     let freedBytes = 0;
-    for (const reply of this.all) {
+    for (const reply of this.byToken.values()) {
       freedBytes += reply.sizeBytes;
       reply.sendHere();
       if (take()) return true;

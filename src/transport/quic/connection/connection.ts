@@ -36,7 +36,7 @@ import { ConnectionUpkeep } from './upkeep.js';
  *   `sender.unlimit` if the client has answered a Retry.
  * - *Input and output*: the endpoint calls `receive` for each datagram, and `runTurn` at the end of each turn of the
  *   event loop in which the connection has called `endpoint.schedule`. Datagrams leave in `runTurn` and when the timer
- *   fires; only a lone message and a close leave at once.
+ *   fires; only messages whose sender asks for it and a close leave at once.
  * - *Upkeep*: the endpoint calls `housekeep` about once a second, and `recheckPeer` to see whether the peer's
  *   certificate is still valid.
  * - *Use*: the methods of {@link Connection} may be called at any time.
@@ -217,6 +217,7 @@ export class QuicConnection implements Connection {
     if (next === 'send') this.transmit();
     else if (next === 'again') this.endpoint.schedule(this);
     else if (next === 'wait') this.endpoint.lateAcks.add(this);
+    this.sender.allowBurst();
   }
 
   /** Sends at the end of this turn, together with everything else, or at once. */
@@ -364,12 +365,14 @@ export class QuicConnection implements Connection {
   refuse(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { native } = this;
+    this.sender.allowBurst();
     if (native !== undefined) {
       // During the handshake the peer needs our part of it before it can read the close.
       guarded(this.endpoint.logger, () => this.send(native));
       guarded(this.endpoint.logger, () => native.close(true, reason.code, reasons.peerText(reason.message)));
     }
     this.finish(reason);
+    this.sender.allowBurst();
     // If a probe timer fired before the end of this turn, quiche would send a probe instead of the close.
     if (native !== undefined) guarded(this.endpoint.logger, () => this.send(native));
   }

@@ -57,8 +57,14 @@ export class DatagramSender {
     this.pathBytes = bytes;
   }
 
+  /** The receiver has had time for the last burst, or a close has to leave. Messages that leave at once belong to the burst of their turn. */
+  allowBurst(): void {
+    this.burst = 0;
+  }
+
   /** A timer of quiche has fired. */
   onTimeout(): void {
+    this.allowBurst();
     this.long?.packets.onTimeout();
   }
 
@@ -75,7 +81,6 @@ export class DatagramSender {
     const isLong = this.long?.packets.areAllowed(startMs, connection.heardMs) === true;
     this.slice.begin(startMs, isLong);
     let outcome = this.fill(native);
-    this.burst = 0;
     for (let packets = 0; ; packets += 1) {
       // quiche 0.18 itself sends more than three times what it has received. To stay below the limit, nothing is sent
       // unless a whole datagram is allowed.

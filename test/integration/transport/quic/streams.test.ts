@@ -68,6 +68,23 @@ describe('a QUIC stream', () => {
     });
   }
 
+  it('sends one burst in a turn, however many messages are to leave at once', async () => {
+    const [connection] = await pair(undefined, { socketBufferBytes: 65_536 });
+    const { sender, endpoint: own } = connection as QuicConnection;
+    const watched = openStream(connection);
+    const echoed = () => watched.chunks.reduce((sum, { length }) => sum + length, 0);
+    // This opens the windows, which would be the limit otherwise.
+    write(watched, Buffer.alloc(4_000_000));
+    await until('the first echo', () => echoed() === 4_000_000);
+    const before = sender.sentBytes;
+    for (let i = 0; i < 100; i += 1) {
+      watched.stream?.out.append(Buffer.alloc(10_000));
+      watched.stream?.flush(true);
+    }
+    expect(sender.sentBytes - before).to.be.at.most(own.burstBytes + 20_000);
+    await until('the second echo', () => echoed() === 5_000_000);
+  });
+
   it('delivers one way only when it is unidirectional', async () => {
     const [connection, accepted] = await pair(() => {});
     const stream = connection.openStream(
