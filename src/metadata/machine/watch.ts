@@ -1,6 +1,8 @@
 import { contains, isSingleKey, type KeyRange } from '../protocol/key-value.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
+import { NO_ROW } from './versions/row-pages.js';
 import type { VersionStore } from './versions/version-store.js';
+import type { VersionsFrom } from './versions/versions-from.js';
 
 export interface WatchOptions {
   readonly range: KeyRange;
@@ -26,10 +28,14 @@ export type WatchAnswer =
 /**
  * One watch of this member's state. It holds no events, only the revision that it has reached. So a slow reader costs
  * nothing, and gets `compacted` if it polls too late.
+ *
+ * A watch of a range reads the changes of all keys. A watch of a single key follows the versions of that key, because
+ * thousands of such watches would never catch up if each of them had to skip the changes of all the others.
  */
 export class KvWatch {
   readonly range: KeyRange;
   private readonly hub: WatchHub;
+  private readonly isOfOneKey: boolean;
   private readonly withPrevious: boolean;
   private readonly wake: () => void;
   /** The lowest and the highest first byte that a key in the range can have. */
@@ -43,6 +49,7 @@ export class KvWatch {
   constructor(hub: WatchHub, options: WatchOptions, wake: () => void) {
     this.hub = hub;
     this.range = options.range;
+    this.isOfOneKey = isSingleKey(options.range);
     this.withPrevious = options.withPrevious ?? false;
     this.wake = wake;
     const { from, to } = options.range;
@@ -51,10 +58,11 @@ export class KvWatch {
     this.nextRevision = options.fromRevision;
   }
 
-  /** How many changes `poll` has yet to look at, whether they are in the range or not. */
+  /** How many changes `poll` has yet to look at, at most, whether they are in the range or not. */
   get backlog(): number {
     const { store } = this.hub;
-    return this.isCurrent ? 0 : store.changes.length - store.changesFrom(this.nextRevision);
+    if (this.isCurrent) return 0;
+    return this.unreadVersions()?.count ?? store.changes.length - store.changesFrom(this.nextRevision);
   }
 
   /** Whether the key is in the range. The first byte is enough to exclude most keys. */
@@ -75,28 +83,10 @@ export class KvWatch {
     if (this.isCurrent) this.nextRevision = Math.max(this.nextRevision, store.revision + 1);
     if (this.nextRevision <= store.compactRevision)
       return { type: 'compacted', oldestRevision: store.compactRevision + 1 };
-    const { changes } = store;
-    const events: WatchEvent[] = [];
-    let bytes = 0;
-    const first = store.changesFrom(this.nextRevision);
-    for (let at = first; at < changes.length; ) {
-      const revision = store.revisionOf(changes.at(at));
-      for (; at < changes.length && store.revisionOf(changes.at(at)) === revision; at += 1) {
-        const change = changes.at(at);
-        const key = store.nameOf(change);
-        if (!this.concerns(key)) continue;
-        const event = this.eventOf(key, revision, change);
-        const keyBytes = event.previous === undefined ? 0 : Buffer.byteLength(key);
-        bytes += store.bytesOf(change) + keyBytes + (event.previous?.value.length ?? 0);
-        events.push(event);
-      }
-      this.nextRevision = revision + 1;
-      if (events.length < eventsMax && bytes < bytesMax && at - first < CHANGES_PER_POLL) continue;
-      return { type: 'events', events, revision, more: revision < store.revision };
-    }
-    this.nextRevision = Math.max(this.nextRevision, store.revision + 1);
-    this.isCurrent = true;
-    return { type: 'events', events, revision: store.revision, more: false };
+    if (this.nextRevision > store.revision) return this.caughtUp([]);
+    const unread = this.unreadVersions();
+    if (unread !== undefined) return this.readVersions(unread.first, eventsMax, bytesMax);
+    return this.readChanges(eventsMax, bytesMax);
   }
 
   cancel(): void {
@@ -116,11 +106,64 @@ export class KvWatch {
     this.wake();
   }
 
-  private eventOf(key: string, revision: number, change: number): WatchEvent {
+  /** `undefined` for a range, and for a key that has so many that it would take long to find the first one. */
+  private unreadVersions(): VersionsFrom | undefined {
+    if (!this.isOfOneKey) return undefined;
+    return this.hub.store.versionsFrom(this.range.from, this.nextRevision, VERSIONS_SEARCHED_MAX);
+  }
+
+  /** Reads the versions of a single key from `first` on. A key changes at most once in a revision. */
+  private readVersions(first: number, eventsMax: number, bytesMax: number): WatchAnswer {
+    const { store } = this.hub;
+    const events: WatchEvent[] = [];
+    let bytes = 0;
+    for (let change = first; change !== NO_ROW; change = store.newerThan(change)) {
+      const revision = store.revisionOf(change);
+      bytes += this.addEvent(events, store.nameOf(change), revision, change);
+      this.nextRevision = revision + 1;
+      if (events.length < eventsMax && bytes < bytesMax && events.length < CHANGES_PER_POLL) continue;
+      return { type: 'events', events, revision, more: revision < store.revision };
+    }
+    return this.caughtUp(events);
+  }
+
+  /** Reads the changes of all keys. A watch of a single key does so only until it meets that key. */
+  private readChanges(eventsMax: number, bytesMax: number): WatchAnswer {
+    const { store } = this.hub;
+    const { changes } = store;
+    const events: WatchEvent[] = [];
+    let bytes = 0;
+    const first = store.changesFrom(this.nextRevision);
+    for (let at = first; at < changes.length; ) {
+      const revision = store.revisionOf(changes.at(at));
+      for (; at < changes.length && store.revisionOf(changes.at(at)) === revision; at += 1) {
+        const change = changes.at(at);
+        const key = store.nameOf(change);
+        if (!this.concerns(key)) continue;
+        if (this.isOfOneKey) return this.readVersions(change, eventsMax, bytesMax);
+        bytes += this.addEvent(events, key, revision, change);
+      }
+      this.nextRevision = revision + 1;
+      if (events.length < eventsMax && bytes < bytesMax && at - first < CHANGES_PER_POLL) continue;
+      return { type: 'events', events, revision, more: revision < store.revision };
+    }
+    return this.caughtUp(events);
+  }
+
+  private caughtUp(events: readonly WatchEvent[]): WatchAnswer {
+    const { revision } = this.hub.store;
+    this.nextRevision = Math.max(this.nextRevision, revision + 1);
+    this.isCurrent = true;
+    return { type: 'events', events, revision, more: false };
+  }
+
+  /** Returns the bytes that the event counts for. */
+  private addEvent(events: WatchEvent[], key: string, revision: number, change: number): number {
     const { store } = this.hub;
     const item = store.itemOf(change);
     const previous = this.withPrevious ? store.itemBefore(change) : undefined;
-    return { type: item === undefined ? 'delete' : 'put', key, revision, item, previous };
+    events.push({ type: item === undefined ? 'delete' : 'put', key, revision, item, previous });
+    return store.bytesOf(change) + (previous === undefined ? 0 : Buffer.byteLength(key) + previous.value.length);
   }
 }
 
@@ -233,3 +276,8 @@ function lowerBound(sortedKeys: readonly string[], from: string): number {
 const BYTE_MAX = 0xff;
 /** Changes that one `poll` looks at. That takes a few milliseconds. */
 const CHANGES_PER_POLL = 5_000;
+/**
+ * Versions of a key that are searched for the first unread one. Larger: `backlog` takes longer, and thousands of watches are asked
+ * for it in one turn. Smaller: more watches count as far behind, and get a turn of their own for few events.
+ */
+const VERSIONS_SEARCHED_MAX = 100;

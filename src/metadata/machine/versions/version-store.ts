@@ -9,6 +9,7 @@ import { NO_ROW } from './row-pages.js';
 import { compareKeys } from './sorted-map.js';
 import { versionAt } from './version-at.js';
 import { VersionTable } from './version-table.js';
+import { type VersionsFrom, versionsFrom } from './versions-from.js';
 
 /**
  * The keys with their history since the last compaction.
@@ -152,6 +153,16 @@ export class VersionStore {
       else high = middle;
     }
     return low;
+  }
+
+  /** The versions of one key from `revision` on; `undefined` if there are more than `countMax`. */
+  versionsFrom(name: string, revision: number, countMax: number): VersionsFrom | undefined {
+    return versionsFrom(this.keys, this.versions, name, { revision, countMax });
+  }
+
+  /** The next version of the same key; `NO_ROW` for the newest. */
+  newerThan(version: number): number {
+    return this.versions.newerThan(version);
   }
 
   /** All keys that have versions, in key order, each with its number. */

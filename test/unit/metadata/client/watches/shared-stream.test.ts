@@ -28,6 +28,22 @@ describe('the watches of one client', () => {
   };
   const calls = () => cluster.directors.map(({ server }) => server.inFlight);
 
+  it('catch up while the writes go on, after their director has stalled', async () => {
+    const { metadata } = start({ directors: 2 });
+    const watches = Array.from({ length: 900 }, (_, at) => metadata.watch(`k${at}`));
+    await ready(watches);
+    const told = watches.map(read);
+    let written = 0;
+    for (let step = 0; step < 150; step += 1) {
+      cluster.director(1).group.isLagging = true;
+      for (let at = 0; at < 50; at += 1) void cluster.leader.metadata.put(`k${written++ % watches.length}`, '');
+      await cluster.clock.advance(5);
+      cluster.director(1).group.isLagging = step < 100;
+      await cluster.clock.advance(5);
+    }
+    expect(told.flat().length).to.be.within(written - 100, written);
+  });
+
   it('share one call, which ends with the last of them, and an event is sent once for many', async () => {
     const { metadata, endpoint } = start();
     const watches = Array.from({ length: 3_000 }, (_, at) => metadata.watch(at % 2 === 0 ? 'k' : { prefix: 'k' }));
