@@ -8,7 +8,7 @@ export interface MeasuredGroups<Group> {
 
 /**
  * Gives the first groups a label each, and all others one together. Counters and histograms make 160 samples for each label: with one
- * for each of 1,000 groups, a scrape had 13 MB and stopped the director for a second, which cost it its leaderships.
+ * for each of 1,000 groups, a scrape had 13 MB and stopped the director for a second, which is longer than an election timeout.
  *
  * @param all in the order in which they were started, so that no group changes its label while the process runs
  */
