@@ -238,11 +238,20 @@ describe('metadata/machine: rights', () => {
 });
 
 describe('metadata/machine: watches of a long history', () => {
-  it('return after a limited number of changes and say that there is more', async () => {
+  it('of a range return after a limited number of changes and say that there is more', () => {
+    expect(answersUpTo('wantee')).to.deep.equal(['0 5000', '0 10000', '1 12001']);
+  });
+
+  it('of a single key skip the changes of the others', () => {
+    expect(answersUpTo('wanted\u0000')).to.deep.equal(['1 12001']);
+  });
+
+  /** The number of events and the revision of each answer to a watch from the key `wanted`, which was written last. */
+  function answersUpTo(to: string): string[] {
     const kv = new KvHarness();
     for (let at = 0; at < 12; at += 1) kv.apply(...Array.from({ length: 1_000 }, () => put('other', '')));
     kv.apply(put('wanted', ''));
-    const watch = kv.machine.watch({ range: { from: 'wanted', to: 'wanted\u0000' }, fromRevision: 1 }, () => undefined);
+    const watch = kv.machine.watch({ range: { from: 'wanted', to }, fromRevision: 1 }, () => undefined);
     const answers: string[] = [];
     for (let more = true; more; ) {
       const answer = watch.poll(10);
@@ -250,6 +259,6 @@ describe('metadata/machine: watches of a long history', () => {
       answers.push(`${answer.events.length} ${answer.revision}`);
       more = answer.more;
     }
-    expect(answers).to.deep.equal(['0 5000', '0 10000', '1 12001']);
-  });
+    return answers;
+  }
 });
