@@ -65,11 +65,35 @@ export interface GroupView {
 
 /** All groups that the directors know, in the order of their ids. */
 export function groupViews({ answering }: Survey): GroupView[] {
-  const byId = new Map<number, SeenGroup[]>();
-  for (const answer of answering) {
-    for (const group of answer.status.groups) byId.set(group.id, [...(byId.get(group.id) ?? []), { answer, group }]);
+  return reportsByGroup(answering).map(([{ answer, group }]) => {
+    return { group, leader: group.role === 'leader' ? answer : undefined };
+  });
+}
+
+/** What one director says about a group. */
+export interface GroupReport<Answer> {
+  readonly answer: Answer;
+  readonly group: GroupStatus;
+}
+
+/**
+ * The reports about each group, in the order of the groups' ids. The first one is that of the leader, or else the one with the highest
+ * commit index. A leader that was cut off learns late that it was replaced, so the higher term counts.
+ */
+export function reportsByGroup<Answer extends { readonly status: Pick<ClusterStatus, 'groups'> | undefined }>(
+  answers: readonly Answer[],
+): [GroupReport<Answer>, ...GroupReport<Answer>[]][] {
+  const byId = new Map<number, [GroupReport<Answer>, ...GroupReport<Answer>[]]>();
+  for (const answer of answers) {
+    for (const group of answer.status?.groups ?? []) {
+      const reports = byId.get(group.id);
+      if (reports === undefined) byId.set(group.id, [{ answer, group }]);
+      else reports.push({ answer, group });
+    }
   }
-  return [...byId].sort(([a], [b]) => a - b).flatMap(([, seen]) => groupView(seen) ?? []);
+  return [...byId]
+    .sort(([a], [b]) => a - b)
+    .map(([, reports]) => reports.sort((a, b) => rank(b.group) - rank(a.group)));
 }
 
 /**
@@ -83,18 +107,6 @@ export function directorFor({ answering }: Survey, avoided: string | undefined):
   const chosen = usable.find(leads) ?? usable.find(({ status }) => status.groups.length > 0) ?? answering[0];
   if (chosen === undefined) throw RpcError.of('CONNECT_FAILED', 'no director answered');
   return chosen;
-}
-
-interface SeenGroup {
-  readonly answer: AnsweringDirector;
-  readonly group: GroupStatus;
-}
-
-function groupView(seen: SeenGroup[]): GroupView | undefined {
-  // Two directors may both report that they lead: one that was cut off learns only later that it was replaced.
-  const [best] = seen.sort((a, b) => rank(b.group) - rank(a.group));
-  if (best === undefined) return undefined;
-  return { group: best.group, leader: best.group.role === 'leader' ? best.answer : undefined };
 }
 
 function rank({ role, commitIndex, term }: GroupStatus): number {

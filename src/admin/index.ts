@@ -6,6 +6,7 @@ export {
   type GroupView,
   groupViews,
   noDirectorAnswered,
+  reportsByGroup,
   type Survey,
 } from './ask-directors.js';
 export { type AdminOptions, ClusterAdmin, type MembershipChange } from './cluster-admin.js';

@@ -5,7 +5,7 @@ import { EventLog } from '../../../../src/director/dashboard/event-log.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
 
-/** Of all that happens to a cluster, these directors see who leads it. */
+/** These directors see only who leads the cluster. */
 class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
