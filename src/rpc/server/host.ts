@@ -36,8 +36,6 @@ export interface ServerHost {
   readonly inFlight: number;
   /** `inFlight`, but at most 65,535, as it is sent with every reply. */
   readonly load: number;
-  /** Returns how many calls the present one represents in `handlerLatency`, or 0 when it is not measured. */
-  sampleTimes(): number;
   /** Counts a call that was answered with an error. */
   countFailure(trafficClass: TrafficClass): void;
   /** Stops the calls of connections that have ended. */

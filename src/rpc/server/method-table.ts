@@ -3,6 +3,7 @@ import { chainServer } from '../interceptor.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { MethodCalls, type MethodLatency } from '../method-calls.js';
 import { type AnyMethod, type CallContext, INTERNAL_PREFIX, methodName, type UntypedHandler } from '../service.js';
+import { HandlerTimer } from './handler-timer.js';
 import type { ServerOptions } from './options.js';
 
 /** A method that the server offers. */
@@ -20,6 +21,7 @@ export interface ServedMethod {
   readonly compression: CompressionPolicy;
   /** The calls so far. */
   readonly calls: MethodCalls;
+  readonly timer: HandlerTimer;
   /** The handler. Those of users' services have all interceptors around them. */
   readonly handler: UntypedHandler;
 }
@@ -48,6 +50,7 @@ export class MethodTable {
           name: fullName,
           definition,
           calls: new MethodCalls(fullName),
+          timer: new HandlerTimer(),
           compression: policy,
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,

@@ -47,15 +47,14 @@ export class RpcServer implements ServerHost {
     violations: 0,
   };
   /**
-   * How long the handlers of unary calls took, by traffic class, including calls that were given up. Of the handlers that
-   * return no promise, one call in sixteen is measured, and counts sixteen times.
+   * How long the handlers of unary calls took, by traffic class, including calls that were given up. Every call counts. Beyond
+   * a thousand calls per second of a method whose handler returns no promise, the times are those of a sample.
    */
   readonly handlerLatency = new ClassLatency();
   readonly places: CallPlaces;
   readonly stopper: CallStopper;
   readonly heldReplies: HeldReplies;
   draining = false;
-  private unmeasured = 0;
   private readonly open = new Set<ServerConnection>();
   private readonly idleWaiters = new IdleWaiters();
 
@@ -154,13 +153,6 @@ export class RpcServer implements ServerHost {
     return count;
   }
 
-  /** Reading the clock costs as much as a handler that answers at once, so only some of those are measured. */
-  sampleTimes(): number {
-    const isTaken = this.unmeasured === 0;
-    this.unmeasured = (this.unmeasured + 1) % CALLS_PER_SAMPLE;
-    return isTaken ? CALLS_PER_SAMPLE : 0;
-  }
-
   countFailure(trafficClass: TrafficClass): void {
     this.counters.callsFailed++;
     this.counters[FAILED[trafficClass]]++;
@@ -178,7 +170,6 @@ export class RpcServer implements ServerHost {
 }
 
 const LINGER_POLL_MS = 10;
-const CALLS_PER_SAMPLE = 16;
 const FAILED = { control: 'controlCallsFailed', data: 'dataCallsFailed', bulk: 'bulkCallsFailed' } as const;
 const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;
 

@@ -19,8 +19,6 @@ import { sendLongReply } from './replies/send-long-reply.js';
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
   private readonly host: CallHost;
-  /** How long the last measured handler took that answered at once. */
-  private quickMs = 0;
 
   constructor(host: CallHost) {
     this.host = host;
@@ -70,12 +68,12 @@ export class UnaryCalls {
           : handler(checked, call);
       if (definition.output !== undefined) output = checkOutput(definition.output, output);
     } catch (error) {
-      call.durationMs = this.measureSome(lane, call);
+      this.measureQuick(lane, call);
       this.fail(lane, call, error);
       return;
     }
     if (!isThenable(output)) {
-      call.durationMs = this.measureSome(lane, call);
+      this.measureQuick(lane, call);
       this.succeed(lane, call, output);
       return;
     }
@@ -95,29 +93,24 @@ export class UnaryCalls {
   /** Sends the answer of a handler that did not answer at once. */
   answered(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, value: unknown): void {
     this.host.forget(call.callId, stoppable);
-    call.durationMs = this.measure(lane, call, 1);
+    this.record(lane, call, this.host.server.clock.nowMs() - call.startedMs);
     this.succeed(lane, call, value);
   }
 
   failed(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, error: unknown): void {
     this.host.forget(call.callId, stoppable);
-    call.durationMs = this.measure(lane, call, 1);
+    this.record(lane, call, this.host.server.clock.nowMs() - call.startedMs);
     this.fail(lane, call, error);
   }
 
-  /** Measures some of the handlers that answer at once. The others are taken to last as long as the last measured one. */
-  private measureSome(lane: ServerLane, call: ServerCall): number {
-    const times = this.host.server.sampleTimes();
-    if (times > 0) this.quickMs = this.measure(lane, call, times);
-    return this.quickMs;
+  /** Records the time of a handler that has answered at once. */
+  private measureQuick(lane: ServerLane, call: ServerCall): void {
+    this.record(lane, call, call.served.timer.durationMs(call.startedMs, this.host.server.clock));
   }
 
-  /** Returns how long the handler took. */
-  private measure({ trafficClass }: ServerLane, call: ServerCall, times: number): number {
-    const { handlerLatency, clock } = this.host.server;
-    const durationMs = clock.nowMs() - call.startedMs;
-    handlerLatency[trafficClass].record(durationMs, times);
-    return durationMs;
+  private record({ trafficClass }: ServerLane, call: ServerCall, durationMs: number): void {
+    call.durationMs = durationMs;
+    this.host.server.handlerLatency[trafficClass].record(durationMs);
   }
 
   private succeed(lane: ServerLane, call: ServerCall, output: unknown): void {

@@ -6,6 +6,7 @@ import { failureOf, MemoryWorld } from './world.js';
 const Demo = defineService('demo', {
   wait: unary<{ ms: number; fails?: boolean; filler?: Buffer }, string>(),
   now: unary<{ fails?: boolean }, string>(),
+  block: unary<{ ms: number }, void>(),
   count: serverStream<Record<string, never>, number>(),
 });
 
@@ -80,16 +81,25 @@ describe('the time of unary handlers at the server in virtual time', () => {
     expect(world.rpc.handlerLatency.data.snapshot().p50Ms).to.be.within(350, 450);
   });
 
-  it('is taken of one in sixteen handlers that return no promise, which stands for all of them', async () => {
+  it('is counted for each handler that returns no promise, in the class of its call', async () => {
     const demo = serviceClient(Demo, world.channel());
-    for (let call = 0; call < 32; call++) {
-      await world.run(async () => {
-        if (call % 2 === 0) await demo.now({});
-        else await failureOf(demo.now({ fails: true }));
-      });
+    await world.run(() => demo.now({}, { priority: 'control' }));
+    await world.run(() => demo.now({}));
+    await world.run(() => failureOf(demo.now({ fails: true })));
+    const { control, data } = world.rpc.handlerLatency;
+    expect([control.count, data.count]).to.deep.equal([1, 2]);
+  });
+
+  it('is each method’s own, also for rare calls beside thousands of another method', async () => {
+    const demo = serviceClient(Demo, world.channel());
+    for (let round = 0; round < 3; round++) {
+      await world.run(Promise.all(Array.from({ length: 999 }, () => demo.now({}))));
+      await world.run(() => demo.block({ ms: 20 }));
     }
-    expect(world.rpc.handlerLatency.data.count).to.equal(32);
-    expect(world.rpc.counters.dataCallsFailed).to.equal(16);
+    const latencyOf = (name: string) => world.rpc.methods.latencies().find(({ method }) => method === name)?.latency;
+    expect(latencyOf('demo.block')).to.include({ count: 3, sumMs: 60 });
+    expect(latencyOf('demo.now')).to.include({ count: 2_997, sumMs: 0 });
+    expect(world.rpc.handlerLatency.data).to.include({ count: 3_000, sumMs: 60 });
   });
 
   it('leaves streams out', async () => {
@@ -116,6 +126,7 @@ function implementDemo(world: MemoryWorld) {
       if (fails === true) throw new Error('asked to');
       return 'done';
     },
+    block: ({ ms }) => world.clock.standStill(ms),
     count: async function* () {
       yield 1;
       await new Promise<void>((resolve) => world.clock.setTimer(10_000, resolve));
