@@ -1,19 +1,19 @@
 import { type Clock, type FlotillaError, RpcError, rejectAtCaller, type Settle, type Timer } from '../../base/index.js';
 import { type ClusterCallOptions, MethodCalls, type MethodRef } from '../../rpc/index.js';
-import type { WorkerLink } from '../workers/link.js';
+import { isAnswer } from '../workers/health.js';
+import type { Attempt, WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcome.js';
 import { type AttemptHandler, CallRetries } from './retries.js';
 
 /**
  * One unary call of a cluster client, with all its attempts. It usually has one attempt at a time: the main attempt. An
- * extra attempt at another worker runs beside it when the call is hedged and late, or when the worker of the main
- * attempt has fallen silent. The first result wins.
+ * extra attempt at another worker runs beside it when the call is hedged and late, or when the workers of all its
+ * attempts are silent. The first result wins, or the first error that no retry can change.
  *
  * While nothing goes wrong, a call costs this object and the promise behind `settleWith`.
  */
-export class ClusterCall implements Settle, AttemptHandler {
-  /** The index of the call in the list of its worker's link. Only the link uses it. */
+export class ClusterCall implements Settle, Attempt, AttemptHandler {
   linkIndex = -1;
   private readonly env: CallEnvironment;
   private readonly method: MethodRef;
@@ -27,8 +27,9 @@ export class ClusterCall implements Settle, AttemptHandler {
   private lazyRetries: CallRetries | undefined = undefined;
   private settled = false;
   private mainRuns = false;
-  private extraRuns = false;
-  /** The error of a main attempt that failed while the extra attempt was running. */
+  /** The workers of the extra attempts that are running. */
+  private extras: readonly WorkerLink[] = NONE;
+  /** The error of a main attempt that failed while an extra attempt was running. */
   private mainError: RpcError | undefined = undefined;
   private hedge: Hedge | undefined = undefined;
 
@@ -55,7 +56,9 @@ export class ClusterCall implements Settle, AttemptHandler {
     const { env } = this;
     const afterMs = this.options?.hedgeAfterMs;
     if (this.options !== undefined && afterMs !== undefined) {
-      this.hedge = new Hedge(env.clock, this.options, afterMs, () => this.sendExtra('hedges'));
+      this.hedge = new Hedge(env.clock, this.options, afterMs, () => {
+        if (this.extras.length === 0) this.sendExtra('hedges');
+      });
       this.options = this.hedge.options;
     }
     const { options } = this;
@@ -91,8 +94,8 @@ export class ClusterCall implements Settle, AttemptHandler {
     link.removeCall(this);
     recordFailure(this.env, link, error);
     if (this.settled) return;
-    // An error that no retry can change ends the call at once. Otherwise the extra attempt may still succeed.
-    if (this.extraRuns && error.retryable) this.mainError = error;
+    // An extra attempt may still succeed. `CLOSED` says that the link was given up.
+    if (this.extras.length > 0 && (error.retryable || error.reason === 'CLOSED')) this.mainError = error;
     else this.retries().retry(error, link, true);
   }
 
@@ -101,38 +104,57 @@ export class ClusterCall implements Settle, AttemptHandler {
   }
 
   giveUp(error: RpcError | FlotillaError): void {
-    this.fail(this.extraRuns && error instanceof RpcError ? error.asMaybeExecuted() : error);
+    this.fail(this.isRunning() && error instanceof RpcError ? error.asMaybeExecuted() : error);
   }
 
-  /** Sends the call to another worker as well, if it may be executed twice: its worker has fallen silent. */
+  /** Sends the call to another worker as well, if it only waits for silent ones. */
   rescue(): void {
-    this.sendExtra('rescues');
+    if (this.mainRuns && this.link?.isSilent === false) return;
+    if (this.extras.every(({ isSilent }) => isSilent)) this.sendExtra('rescues');
   }
 
-  /** Starts the extra attempt, if the call may be executed twice and another worker is in good health. */
+  private isRunning(): boolean {
+    return this.mainRuns || this.extras.length > 0;
+  }
+
+  /** Starts an extra attempt, if the call may be executed twice and another worker is in good health. */
   private sendExtra(why: 'rescues' | 'hedges'): void {
-    const { link } = this;
-    // Once the main attempt has failed, `CallRetries` decides when and where the next one is sent.
-    if (this.settled || this.extraRuns || this.env.closed || !this.mainRuns || link === undefined) return;
-    const other = this.retries().pickExtraWorker(link, why);
+    // Once all attempts have failed, `CallRetries` decides when and where the next one is sent.
+    if (this.settled || this.env.closed || !this.isRunning()) return;
+    const other = this.retries().pickExtraWorker(this.link as WorkerLink, this.extras, why);
     if (other === undefined) return;
-    this.extraRuns = true;
-    other.countStart();
-    other.channel.begin(this.method, this.input, this.retries().attemptOptions(), {
+    const end = (): void => {
+      other.removeCall(extra);
+      this.extras = this.extras.filter((link) => link !== other);
+    };
+    const extra: Attempt & Settle = {
+      linkIndex: -1,
+      rescue: () => this.rescue(),
       resolve: (value) => {
+        end();
         recordSuccess(this.env, other);
-        this.extraRuns = false;
         this.succeed(value, other);
       },
       reject: (error) => {
+        end();
         recordFailure(this.env, other, error);
-        this.extraRuns = false;
-        this.retries().extraFailed(error);
-        const { mainError } = this;
-        this.mainError = undefined;
-        if (mainError !== undefined && !this.settled) this.retries().retry(mainError, this.link, true);
+        if (!this.settled) this.extraFailed(error, other);
       },
-    });
+    };
+    this.extras = [...this.extras, other];
+    other.countStart();
+    other.addCall(extra);
+    other.channel.begin(this.method, this.input, this.retries().attemptOptions(), extra);
+  }
+
+  private extraFailed(error: RpcError, link: WorkerLink): void {
+    const { mainError } = this;
+    this.retries().extraFailed(error, link);
+    if (!error.retryable && isAnswer(error)) this.retries().retry(error, link, true);
+    else if (!this.isRunning() && mainError !== undefined) {
+      this.mainError = undefined;
+      this.retries().retry(mainError, this.link, true);
+    }
   }
 
   private send(link: WorkerLink, options: ClusterCallOptions | undefined): void {
@@ -177,6 +199,8 @@ export class ClusterCall implements Settle, AttemptHandler {
     return this.lazyRetries;
   }
 }
+
+const NONE: readonly WorkerLink[] = [];
 
 /**
  * The timer that starts the extra attempt of a hedged call ("The Tail at Scale", Dean and Barroso 2013), and the signal

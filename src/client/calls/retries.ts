@@ -31,6 +31,8 @@ export class CallRetries {
   /** Whether a worker has refused the call as 0-RTT data. Later attempts wait for the handshake. */
   private waitsForHandshake = false;
   private retries = 0;
+  /** The number of extra attempts so far. */
+  private extras = 0;
   /** The workers where the call has failed. The list is cleared when every worker is allowed again. */
   private failedAt: WorkerLink[] | undefined = undefined;
   /**
@@ -119,21 +121,26 @@ export class CallRetries {
     this.attemptAgain(error);
   }
 
-  /** The extra attempt has failed. */
-  extraFailed({ maybeExecuted }: RpcError): void {
+  /** An extra attempt has failed. */
+  extraFailed({ maybeExecuted }: RpcError, link: WorkerLink): void {
     if (maybeExecuted) this.maybeExecuted = true;
+    this.failedAt = [...(this.failedAt ?? []), link];
   }
 
   /**
-   * Picks a worker that gets the call as well, because the worker of `link` is silent or slow. Returns `undefined` when
-   * the call may not be executed twice, no other worker is in good health, or the retry budget is used up.
+   * Picks a worker that gets the call as well, because those of its attempts are silent or slow. Returns `undefined` when
+   * the call may not be executed twice or has had its extra attempts, no other worker is in good health, or the retry budget
+   * is used up.
    */
-  pickExtraWorker(link: WorkerLink, why: 'rescues' | 'hedges'): WorkerLink | undefined {
+  pickExtraWorker(main: WorkerLink, extras: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
     const { env } = this;
-    if (!this.isIdempotent()) return undefined;
+    // Without a limit, a call that makes its worker hang would go on to all the others.
+    if (!this.isIdempotent() || this.extras >= Math.max(1, env.attemptsMax - 1) || env.budget.tokens < 1)
+      return undefined;
     const route = env.router.route(this.method.name, this.filter);
-    const extra = env.router.pick(route, this.options, [...(this.failedAt ?? []), link]);
+    const extra = env.router.pick(route, this.options, [...(this.failedAt ?? []), main, ...extras]);
     if (extra === undefined || extra.usability < USABILITY.alive || !env.budget.withdraw()) return undefined;
+    this.extras += 1;
     env.counters[why] += 1;
     return extra;
   }

@@ -2,8 +2,15 @@ import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/i
 import type { NodeChannel } from '../../rpc/index.js';
 import { hash32 } from '../balancing/consistent-hash.js';
 import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
-import type { ClusterCall } from '../calls/cluster-call.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
+
+/** An attempt of a unary call that is in progress at a worker. */
+export interface Attempt {
+  /** The index of the attempt in the list of its worker's link. Only the link uses it. */
+  linkIndex: number;
+  /** Called again and again while the worker is silent. */
+  rescue(): void;
+}
 
 /**
  * One running instance of a worker as this client sees it: its registry record, the channel to it, and the figures that
@@ -35,7 +42,7 @@ export class WorkerLink implements Candidate {
   /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */
   readonly knownSinceMs: number;
   /** The unary calls in progress, in no particular order. */
-  private readonly unaryCalls: ClusterCall[] = [];
+  private readonly unaryCalls: Attempt[] = [];
   private readonly onUsable: () => void;
 
   /** @param onUsable called when `usability` has risen, so that calls that wait for a worker try again */
@@ -53,6 +60,11 @@ export class WorkerLink implements Candidate {
 
   get latencyMs(): number {
     return this.channel.latencyEwmaMs;
+  }
+
+  /** Whether the worker leaves this client's pings unanswered, or has failed for the cluster. */
+  get isSilent(): boolean {
+    return this.suspected || this.liveness === 'failed';
   }
 
   /** The same instance has registered with other tags, methods or another state. */
@@ -89,12 +101,12 @@ export class WorkerLink implements Candidate {
     this.outstanding -= 1;
   }
 
-  addCall(call: ClusterCall): void {
+  addCall(call: Attempt): void {
     call.linkIndex = this.unaryCalls.length;
     this.unaryCalls.push(call);
   }
 
-  removeCall(call: ClusterCall): void {
+  removeCall(call: Attempt): void {
     const last = this.unaryCalls.pop();
     if (last === undefined || last === call) return;
     this.unaryCalls[call.linkIndex] = last;
@@ -106,7 +118,7 @@ export class WorkerLink implements Candidate {
     if (this.suspected === suspected) return;
     this.suspected = suspected;
     this.refreshUsability();
-    if (suspected) this.rescueCalls();
+    this.rescueCalls();
   }
 
   /**
@@ -117,10 +129,12 @@ export class WorkerLink implements Candidate {
     if (this.liveness === liveness) return;
     this.liveness = liveness;
     this.refreshUsability();
-    if (liveness === 'failed') this.rescueCalls();
+    this.rescueCalls();
   }
 
-  private rescueCalls(): void {
+  /** Lets the calls of a silent worker look for another one. */
+  rescueCalls(): void {
+    if (!this.isSilent) return;
     for (const call of [...this.unaryCalls]) call.rescue();
   }
 

@@ -29,8 +29,8 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
     const sinceMs = togetherSinceMs(world, [worker, machine, ...majority.directors]);
     return Math.max(sinceMs, majority.sinceMs) < startedMs - TOLD_MS && worker.hasJoined;
   });
-  // A call is sent to a second worker when the first one is silent, and to no third one as long as both may answer.
-  return present.length - healthy.length < 2 ? healthy[0] : undefined;
+  // A call is sent to a second and a third worker when those before are silent, and to no fourth one (`retry.attemptsMax`).
+  return present.length - healthy.length < 3 ? healthy[0] : undefined;
 }
 
 /** The time in which a client connects to a worker again: `reconnect.maxMs` and a handshake. */

@@ -192,6 +192,8 @@ describe('the workers of a cluster client', () => {
       } else {
         other.fail('OVERLOADED');
         silent.lose();
+        expect(other.calls, 'both have failed, so the call pauses').to.have.lengthOf(0);
+        await cluster.clock.runUntil(() => other.calls.length > 0, 1_000);
         other.answer('third');
         expect(await call).to.equal('third');
       }

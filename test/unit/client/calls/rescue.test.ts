@@ -1,0 +1,132 @@
+import { expect } from 'chai';
+import { nodeId, RpcError } from '../../../../src/base/index.js';
+import type { Options } from '../../../../src/config/index.js';
+import { errorOf, type FakeChannel, FakeCluster, GET } from '../fake-cluster.js';
+
+/** A cluster with one idempotent call in progress, at the worker `first`. */
+function calling(workers: number, settings: Options = {}) {
+  const cluster = new FakeCluster({ workers, settings });
+  const result = cluster.client.unary(GET, {}, { timeoutMs: 60_000 });
+  const first = cluster.holder();
+  const holders = () => [...cluster.channels.values()].filter(({ calls }) => calls.length > 0);
+  const besides = (...known: FakeChannel[]): FakeChannel => {
+    const others = holders().filter((channel) => !known.includes(channel));
+    expect(others, 'further workers with the call').to.have.lengthOf(1);
+    return others[0] as FakeChannel;
+  };
+  /** The worker stops answering, and the client's ping shows it. */
+  const silence = async (channel: FakeChannel): Promise<void> => {
+    channel.silent = true;
+    await cluster.clock.runUntil(() => channel.pings.length > 0, 1_000);
+    channel.pings.shift()?.settle.reject(RpcError.of('DEADLINE', 'no answer'));
+  };
+  return { cluster, result, first, holders, besides, silence };
+}
+
+describe('an idempotent call at a silent worker', () => {
+  it('goes to a third worker when the second one is silent too', async () => {
+    const { cluster, result, first, besides, silence } = calling(3);
+    await silence(first);
+    const second = besides(first);
+    await silence(second);
+    besides(first, second).answer('third');
+    expect(await result).to.equal('third');
+    expect(cluster.client.stats()).to.include({ rescues: 2, retries: 0 });
+  });
+
+  it('does so also after the first worker has lost it', async () => {
+    const { result, first, besides, silence } = calling(3);
+    await silence(first);
+    const second = besides(first);
+    first.lose();
+    await silence(second);
+    besides(second).answer('third');
+    expect(await result).to.equal('third');
+  });
+
+  it('goes to no further worker while one of its workers is well', async () => {
+    const { cluster, first, holders, silence } = calling(3);
+    await silence(first);
+    await cluster.clock.advance(2_000);
+    expect(holders()).to.have.lengthOf(2);
+  });
+
+  for (const [attemptsMax, workers] of [
+    [1, 2],
+    [3, 3],
+    [4, 4],
+  ] as const) {
+    it(`silences at most ${workers} workers with ${attemptsMax} as retry.attemptsMax, if the call is the cause`, async () => {
+      const { cluster, holders, silence } = calling(6, { retry: { attemptsMax } });
+      for (let round = 0; round < 6; round++) {
+        for (const channel of holders()) if (!channel.silent) await silence(channel);
+      }
+      await cluster.clock.advance(500);
+      expect(holders()).to.have.lengthOf(workers);
+    });
+  }
+
+  it('goes to a worker that appears later', async () => {
+    const { cluster, result, first, silence } = calling(1);
+    await silence(first);
+    await cluster.clock.advance(500);
+    cluster.add('w2');
+    await cluster.clock.advance(100);
+    cluster.channel('w2').answer('new');
+    expect(await result).to.equal('new');
+  });
+
+  it('goes elsewhere when its worker was silent before it was sent, and has been removed since', async () => {
+    const { cluster, first, silence } = calling(1);
+    await silence(first);
+    const late = cluster.client.unary(GET, 'late');
+    cluster.remove('w1');
+    cluster.add('w2');
+    await cluster.clock.advance(100);
+    const other = cluster.channel('w2');
+    while (other.calls.length > 0) other.answer('new');
+    expect(await late).to.equal('new');
+  });
+
+  it('goes to a third worker when the second one refuses it', async () => {
+    const { cluster, result, first, besides, silence } = calling(3);
+    await silence(first);
+    const second = besides(first);
+    second.fail('OVERLOADED');
+    await cluster.clock.advance(100);
+    const third = besides(first);
+    expect(third).not.to.equal(second);
+    third.answer('third');
+    expect(await result).to.equal('third');
+  });
+
+  it('waits for the retry budget', async () => {
+    const { cluster, result, first, holders, besides, silence } = calling(2, {
+      retry: { budget: { tokensMax: 1, tokensPerSuccess: 1 } },
+    });
+    cluster.env.budget.withdraw();
+    await silence(first);
+    await cluster.clock.advance(500);
+    expect(holders()).to.deep.equal([first]);
+    cluster.env.budget.deposit();
+    await cluster.clock.advance(100);
+    besides(first).answer('paid');
+    expect(await result).to.equal('paid');
+  });
+
+  it('ends with the error that the second worker’s handler throws', async () => {
+    const { result, first, besides, silence } = calling(3);
+    await silence(first);
+    besides(first).fail('APPLICATION');
+    expect(await errorOf(result)).to.include({ reason: 'APPLICATION', maybeExecuted: true });
+  });
+
+  it('waits for the second worker when the connection to the first one is given up', async () => {
+    const { cluster, result, first, besides } = calling(2, { retry: { attemptsMax: 1 } });
+    cluster.table.setLiveness(nodeId(String(first.target.id)), 'failed');
+    const second = besides(first);
+    await first.close();
+    second.answer('second');
+    expect(await result).to.equal('second');
+  });
+});
