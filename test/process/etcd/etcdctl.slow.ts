@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { until } from '../cli/flotilla.js';
@@ -91,14 +91,17 @@ describe('etcdctl with `flotilla up --directors 3 --etcd`', () => {
   });
 
   it('holds a lock alone, while the leader is killed', async () => {
-    const script = 'set -C; : > held || exit 9; sleep 0.2; rm held';
+    const script =
+      'set -C; : > held || exit 9; until [ -e go ]; do sleep 0.05; done; sleep 0.2; rm held; echo >> turns';
     const holders = Array.from({ length: 6 }, () => etcdctl('lock', 'job', '--', 'sh', '-c', script));
     const ended = Promise.allSettled(holders);
-    await cluster.killLeader();
-    // A client that loses its connection may fail, but never because another one holds the lock.
+    // As with etcd, a write that is on its way to a leader that dies has no known outcome, and etcdctl gives up. So all
+    // six stand in line first. Only the first one's release can meet the dead leader; its lease then frees the lock.
+    await until(async () => (await etcdctl('get', '--prefix', '--keys-only', 'job/')).match(/^job/gm)?.length === 6);
+    await cluster.killLeader(() => writeFileSync(join(cluster.sandbox.dir, 'go'), ''));
     const failures = (await ended).flatMap((end) => (end.status === 'rejected' ? [String(end.reason)] : []));
-    expect(failures.filter((failure) => /File exists/.test(failure))).to.deep.equal([]);
-    expect(failures.length).to.be.lessThan(3);
+    expect(failures.filter((failure) => !/KV\/DeleteRange.*code = Unavailable/.test(failure))).to.deep.equal([]);
+    expect(readFileSync(join(cluster.sandbox.dir, 'turns'), 'utf8')).to.have.lengthOf(6);
   });
 });
 

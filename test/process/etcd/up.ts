@@ -92,13 +92,14 @@ export class EtcdUp {
   }
 
   /** Kills the director that leads. Resolves when `up` has started it again. */
-  async killLeader(): Promise<void> {
+  async killLeader(onKilled?: () => void): Promise<void> {
     const leader = await this.leader();
     const starts = (): number => this.up?.stdout.split(`ready role=director id=${leader} `).length ?? 0;
     const before = starts();
     const pids = execFileSync('ps', ['-o', 'pid=,args=', '--ppid', String(this.up?.child.pid)]).toString();
     const pid = new RegExp(`^ *(\\d+) .* director --id ${leader} `, 'm').exec(pids)?.[1];
     process.kill(Number(pid), 'SIGKILL');
+    onKilled?.();
     await until(() => starts() > before);
   }
 
