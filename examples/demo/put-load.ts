@@ -13,12 +13,15 @@ export async function putLoad(cluster: DemoCluster, durationMs: number, screen: 
   screen.print(`${CONCURRENCY} calls of ${PAYLOAD_BYTES} bytes in progress for ${duration(durationMs)}`);
   const load = startLoad(cluster);
   const startMs = performance.now();
-  for (let before = 0, elapsedMs = 0; elapsedMs < durationMs; ) {
+  /** The moments of the last second. A plain line, which is printed once a second, tells the rate since the line before. */
+  const marks = [{ elapsedMs: 0, answered: 0 }];
+  for (let elapsedMs = 0; elapsedMs < durationMs; ) {
     await wait(Math.min(PROGRESS_MS, durationMs - elapsedMs));
-    const intervalMs = performance.now() - startMs - elapsedMs;
-    elapsedMs += intervalMs;
-    const rate = ((load.answered - before) / intervalMs) * 1000;
-    before = load.answered;
+    elapsedMs = performance.now() - startMs;
+    marks.push({ elapsedMs, answered: load.answered });
+    if (marks.length > 1_000 / PROGRESS_MS + 1) marks.shift();
+    const [first = { elapsedMs: 0, answered: 0 }] = marks;
+    const rate = ((load.answered - first.answered) / (elapsedMs - first.elapsedMs)) * 1000;
     screen.progress(`${(elapsedMs / 1000).toFixed(1)} s: ${count(rate)} calls/s`);
   }
   const figures = await load.stop();
