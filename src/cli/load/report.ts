@@ -18,7 +18,7 @@ export interface LoadReport {
   readonly unsent: number;
   /** Attempts that followed a failed one. */
   readonly retries: number;
-  /** Calls that were also sent to a second worker, because the first one had stopped answering. */
+  /** How often a call was sent to one more worker, because those that had it had stopped answering. */
   readonly rescues: number;
   /** Successful calls per second. */
   readonly throughput: number;

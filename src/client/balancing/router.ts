@@ -17,6 +17,8 @@ export interface Route<L extends RoutedWorker = RoutedWorker> {
   readonly filter: Filter;
   version: number;
   links: readonly L[];
+  /** Until then, {@link Router.pickAlive} takes it that none of `links` is in good health. */
+  noneAliveUntilMs: number;
 }
 
 /**
@@ -88,6 +90,24 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
     return strategy.pick(route.links, context);
   }
 
+  /**
+   * Like {@link pick}, but only among the workers in good health. That there is none is remembered for a moment, because
+   * thousands of calls at silent workers may ask in one turn.
+   */
+  pickAlive(
+    route: Route<L>,
+    options: ClusterCallOptions | undefined,
+    excluded: readonly L[],
+    nowMs: number,
+  ): L | undefined {
+    if (nowMs < route.noneAliveUntilMs) return undefined;
+    const link = this.pick(route, options, excluded);
+    if (link?.usability === USABILITY.alive) return link;
+    if (!route.links.some(({ usability }) => usability === USABILITY.alive))
+      route.noneAliveUntilMs = nowMs + NONE_ALIVE_MS;
+    return undefined;
+  }
+
   /** Returns a method's definition as the workers advertise it, for callers that only know its name. */
   advertised(name: string): MethodRef | undefined {
     const { links, version } = this.route(name, undefined);
@@ -110,6 +130,7 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
         route.filter(record.tags) &&
         (route.method === '' || record.methods.some((method) => method.name === route.method)),
     );
+    route.noneAliveUntilMs = 0;
     route.version = this.version;
   }
 }
@@ -123,8 +144,10 @@ interface MethodRoutes<L extends RoutedWorker> {
 }
 
 function newRoute<L extends RoutedWorker>(method: string, filterText: string | undefined): Route<L> {
-  return { method, filterText, filter: parseFilter(filterText ?? ''), version: -1, links: [] };
+  return { method, filterText, filter: parseFilter(filterText ?? ''), version: -1, links: [], noneAliveUntilMs: 0 };
 }
 
 /** The most methods that are cached, and the most filters per method. A cache that is full is cleared. */
 const ROUTES_MAX = 1_000;
+/** Shorter than the time after which calls at silent workers ask again. */
+const NONE_ALIVE_MS = 50;

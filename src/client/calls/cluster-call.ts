@@ -1,6 +1,5 @@
 import { type Clock, type FlotillaError, RpcError, rejectAtCaller, type Settle, type Timer } from '../../base/index.js';
 import { type ClusterCallOptions, MethodCalls, type MethodRef } from '../../rpc/index.js';
-import { isAnswer } from '../workers/health.js';
 import type { Attempt, WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
 import { recordFailure, recordSuccess } from './outcome.js';
@@ -9,7 +8,7 @@ import { type AttemptHandler, CallRetries } from './retries.js';
 /**
  * One unary call of a cluster client, with all its attempts. It usually has one attempt at a time: the main attempt. An
  * extra attempt at another worker runs beside it when the call is hedged and late, or when the workers of all its
- * attempts are silent. The first result wins, or the first error that no retry can change.
+ * attempts are silent. The first result wins.
  *
  * While nothing goes wrong, a call costs this object and the promise behind `settleWith`.
  */
@@ -94,9 +93,12 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     link.removeCall(this);
     recordFailure(this.env, link, error);
     if (this.settled) return;
-    // An extra attempt may still succeed. `CLOSED` says that the link was given up.
-    if (this.extras.length > 0 && (error.retryable || error.reason === 'CLOSED')) this.mainError = error;
-    else this.retries().retry(error, link, true);
+    if (this.extras.length === 0 || isFinal(error)) {
+      this.retries().retry(error, link, true);
+      return;
+    }
+    this.retries().failedBesideOthers(error, link);
+    this.mainError = error;
   }
 
   attempt(link: WorkerLink): void {
@@ -109,8 +111,12 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
 
   /** Sends the call to another worker as well, if it only waits for silent ones. */
   rescue(): void {
-    if (this.mainRuns && this.link?.isSilent === false) return;
-    if (this.extras.every(({ isSilent }) => isSilent)) this.sendExtra('rescues');
+    if (!this.expectsAnswer()) this.sendExtra('rescues');
+  }
+
+  /** Whether an attempt is running at a worker that is not silent. */
+  private expectsAnswer(): boolean {
+    return (this.mainRuns && this.link?.isSilent === false) || this.extras.some(({ isSilent }) => !isSilent);
   }
 
   private isRunning(): boolean {
@@ -121,7 +127,8 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
   private sendExtra(why: 'rescues' | 'hedges'): void {
     // Once all attempts have failed, `CallRetries` decides when and where the next one is sent.
     if (this.settled || this.env.closed || !this.isRunning()) return;
-    const other = this.retries().pickExtraWorker(this.link as WorkerLink, this.extras, why);
+    const running = this.mainRuns ? [this.link as WorkerLink, ...this.extras] : this.extras;
+    const other = this.retries().pickExtraWorker(running, why);
     if (other === undefined) return;
     const end = (): void => {
       other.removeCall(extra);
@@ -150,7 +157,8 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
   private extraFailed(error: RpcError, link: WorkerLink): void {
     const { mainError } = this;
     this.retries().extraFailed(error, link);
-    if (!error.retryable && isAnswer(error)) this.retries().retry(error, link, true);
+    // The error may be that worker's own, such as a method that it lacks. So a worker that is only slow has the last word.
+    if (isFinal(error) && !this.expectsAnswer()) this.retries().retry(error, link, true);
     else if (!this.isRunning() && mainError !== undefined) {
       this.mainError = undefined;
       this.retries().retry(mainError, this.link, true);
@@ -198,6 +206,11 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     this.lazyRetries ??= new CallRetries(env, method, options, filter, startedAtMs, timeoutMs, this);
     return this.lazyRetries;
   }
+}
+
+/** Whether no other attempt would end better. `CLOSED` only says that the link to one worker was given up. */
+function isFinal({ retryable, reason }: RpcError): boolean {
+  return !retryable && reason !== 'CLOSED';
 }
 
 const NONE: readonly WorkerLink[] = [];

@@ -33,7 +33,7 @@ export interface CallEnvironment {
 export interface CallCounters {
   /** The number of attempts that followed a failed one. */
   retries: number;
-  /** The number of idempotent calls that were sent to a second worker because the first had stopped answering. */
+  /** How often an idempotent call was sent to one more worker, because those that had it had stopped answering. */
   rescues: number;
   /** The number of calls that were sent to a second worker because they had no answer after `hedgeAfterMs`. */
   hedges: number;

@@ -1,7 +1,6 @@
 import { FlotillaError, REASONS, RpcError } from '../../base/index.js';
 import { backoffMs, type ClusterCallOptions, type MethodRef } from '../../rpc/index.js';
 import type { Route } from '../balancing/router.js';
-import { USABILITY } from '../balancing/strategy.js';
 import type { WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
 import { noWorker } from './no-worker.js';
@@ -31,8 +30,10 @@ export class CallRetries {
   /** Whether a worker has refused the call as 0-RTT data. Later attempts wait for the handshake. */
   private waitsForHandshake = false;
   private retries = 0;
-  /** The number of extra attempts so far. */
+  /** The number of extra attempts so far, without those that cost no worker anything. */
   private extras = 0;
+  /** Until then, no worker of `failedAt` gets an extra attempt. */
+  private sparedUntilMs = 0;
   /** The workers where the call has failed. The list is cleared when every worker is allowed again. */
   private failedAt: WorkerLink[] | undefined = undefined;
   /**
@@ -121,25 +122,39 @@ export class CallRetries {
     this.attemptAgain(error);
   }
 
-  /** An extra attempt has failed. */
-  extraFailed({ maybeExecuted }: RpcError, link: WorkerLink): void {
-    if (maybeExecuted) this.maybeExecuted = true;
+  /** An attempt has failed while others are running, so nothing is decided yet. */
+  failedBesideOthers(failure: RpcError, link: WorkerLink): void {
+    const { env } = this;
+    const error = connectionLost(failure, link.record.id);
+    if (error.maybeExecuted) this.maybeExecuted = true;
     this.failedAt = [...(this.failedAt ?? []), link];
+    const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(env.backoff, this.retries, env.random.float()));
+    this.sparedUntilMs = Math.max(this.sparedUntilMs, env.clock.nowMs() + pauseMs);
+  }
+
+  /** An extra attempt has failed. */
+  extraFailed(error: RpcError, link: WorkerLink): void {
+    if (costNothing(error)) this.extras -= 1;
+    this.failedBesideOthers(error, link);
   }
 
   /**
    * Picks a worker that gets the call as well, because those of its attempts are silent or slow. Returns `undefined` when
-   * the call may not be executed twice or has had its extra attempts, no other worker is in good health, or the retry budget
+   * the call may not be executed twice or has had its attempts, no other worker is in good health, or the retry budget
    * is used up.
+   *
+   * @param running the workers of the attempts that are running
    */
-  pickExtraWorker(main: WorkerLink, extras: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
-    const { env } = this;
-    // Without a limit, a call that makes its worker hang would go on to all the others.
-    if (!this.isIdempotent() || this.extras >= Math.max(1, env.attemptsMax - 1) || env.budget.tokens < 1)
+  pickExtraWorker(running: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
+    const { env, options, failedAt } = this;
+    if (!this.isIdempotent() || (this.extras > 0 && !this.hasAttemptsLeft(false)) || env.budget.tokens < 1)
       return undefined;
+    const nowMs = env.clock.nowMs();
     const route = env.router.route(this.method.name, this.filter);
-    const extra = env.router.pick(route, this.options, [...(this.failedAt ?? []), main, ...extras]);
-    if (extra === undefined || extra.usability < USABILITY.alive || !env.budget.withdraw()) return undefined;
+    let extra = env.router.pickAlive(route, options, [...running, ...(failedAt ?? [])], nowMs);
+    if (failedAt !== undefined && nowMs >= this.sparedUntilMs)
+      extra ??= env.router.pickAlive(route, options, running, nowMs);
+    if (extra === undefined || !env.budget.withdraw()) return undefined;
     this.extras += 1;
     env.counters[why] += 1;
     return extra;
@@ -183,9 +198,14 @@ export class CallRetries {
     });
   }
 
-  /** With `waitForReady`, attempts that cost no worker anything are not limited. */
+  /**
+   * All extra attempts but the first count too: a call that makes its worker hang must not go on to all the others. With
+   * `waitForReady`, attempts that cost no worker anything are not limited.
+   */
   private hasAttemptsLeft(isFree: boolean): boolean {
-    return this.retries + 1 < this.env.attemptsMax || (isFree && this.options?.waitForReady === true);
+    return (
+      this.retries + Math.max(1, this.extras) < this.env.attemptsMax || (isFree && this.options?.waitForReady === true)
+    );
   }
 
   private isIdempotent(): boolean {

@@ -203,9 +203,7 @@ export class LinkSet {
 
   /** Calls that found no other worker when theirs fell silent, or no retry budget, may have better luck now. */
   private rescueCalls(): void {
-    const links = this.links();
-    if (!links.some(({ usability }) => usability === USABILITY.alive)) return;
-    for (const link of [...links, ...this.retired]) link.rescueCalls();
+    for (const link of [...this.linksById.values(), ...this.retired]) link.rescueCalls();
   }
 
   /** When all other workers have failed or left, an ejected one is better than none. */

@@ -91,7 +91,7 @@ export const retrySchema = v.strictObject({
     integer(
       { min: 1, max: 10 },
       {
-        what: 'Attempts for an idempotent call, including the first one; 1 turns retries off.',
+        what: 'Attempts for an idempotent call, including the first one; 1 turns retries off. One hedge or rescue is not counted.',
         larger: 'calls survive more simultaneous failures, but add load to a cluster in trouble',
         smaller: 'callers see more failures',
       },

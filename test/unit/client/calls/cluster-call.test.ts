@@ -134,6 +134,16 @@ describe('a call of a cluster client', () => {
     expect((await result).reason).to.equal('INPUT_INVALID');
   });
 
+  it('waits for a worker that is only slow when its hedge fails for good', async () => {
+    const cluster = new FakeCluster({ workers: 2 });
+    const result = cluster.client.unary(GET, {}, { hedgeAfterMs: 50 });
+    const first = cluster.holder();
+    await cluster.clock.advance(50);
+    [...cluster.channels.values()].find((channel) => channel !== first)?.fail('METHOD_UNKNOWN');
+    first.answer('slow');
+    expect(await result).to.equal('slow');
+  });
+
   it('says maybeExecuted when only its second attempt may have been', async () => {
     for (const second of ['running', 'lost', 'refused'] as const) {
       const cluster = new FakeCluster({ workers: 2 });

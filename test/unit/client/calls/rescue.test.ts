@@ -51,18 +51,19 @@ describe('an idempotent call at a silent worker', () => {
     expect(holders()).to.have.lengthOf(2);
   });
 
-  for (const [attemptsMax, workers] of [
-    [1, 2],
-    [3, 3],
-    [4, 4],
-  ] as const) {
-    it(`silences at most ${workers} workers with ${attemptsMax} as retry.attemptsMax, if the call is the cause`, async () => {
-      const { cluster, holders, silence } = calling(6, { retry: { attemptsMax } });
-      for (let round = 0; round < 6; round++) {
+  for (const attemptsMax of [1, 2, 3]) {
+    it(`silences ${attemptsMax + 1} workers with ${attemptsMax} as retry.attemptsMax, if the call is the cause`, async () => {
+      const { cluster, result, holders, silence } = calling(8, { retry: { attemptsMax } });
+      let error: RpcError | undefined;
+      void errorOf(result).then((ended) => {
+        error = ended;
+      });
+      while (error === undefined && cluster.clock.nowMs() < 60_000) {
         for (const channel of holders()) if (!channel.silent) await silence(channel);
+        await cluster.clock.advance(100);
       }
-      await cluster.clock.advance(500);
-      expect(holders()).to.have.lengthOf(workers);
+      expect(error).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
+      expect(cluster.everyChannel.filter(({ silent }) => silent)).to.have.lengthOf(attemptsMax + 1);
     });
   }
 
@@ -114,12 +115,43 @@ describe('an idempotent call at a silent worker', () => {
     expect(await result).to.equal('paid');
   });
 
-  it('ends with the error that the second worker’s handler throws', async () => {
-    const { result, first, besides, silence } = calling(3);
+  it('goes to an overloaded worker again after the pause that it asks for', async () => {
+    const { cluster, result, first, holders, besides, silence } = calling(2);
     await silence(first);
-    besides(first).fail('APPLICATION');
-    expect(await errorOf(result)).to.include({ reason: 'APPLICATION', maybeExecuted: true });
+    besides(first)
+      .calls.shift()
+      ?.settle.reject(RpcError.of('OVERLOADED', 'busy', { retryAfterMs: 700 }));
+    await cluster.clock.advance(699);
+    expect(holders()).to.deep.equal([first]);
+    await cluster.clock.advance(101);
+    besides(first).answer('at last');
+    expect(await result).to.equal('at last');
   });
+
+  it('loses no attempts to workers that drain', async () => {
+    const { cluster, result, first, besides, silence } = calling(6);
+    await silence(first);
+    for (let refusal = 0; refusal < 4; refusal++) {
+      besides(first).fail('DRAINING');
+      await cluster.clock.advance(100);
+    }
+    besides(first).answer('last');
+    expect(await result).to.equal('last');
+  });
+
+  for (const reason of ['APPLICATION', 'INPUT_INVALID', 'METHOD_UNKNOWN', 'CANCELLED_BY_CALLER'] as const) {
+    it(`ends with ${reason} of the second attempt, and may have been executed by the first`, async () => {
+      for (const isFirstClosed of [false, true]) {
+        const { cluster, result, first, besides, silence } = calling(3);
+        await silence(first);
+        const second = besides(first);
+        if (isFirstClosed) await first.close();
+        second.fail(reason);
+        expect(await errorOf(result)).to.include({ reason, maybeExecuted: true });
+        expect(cluster.client.stats().retries).to.equal(0);
+      }
+    });
+  }
 
   it('waits for the second worker when the connection to the first one is given up', async () => {
     const { cluster, result, first, besides } = calling(2, { retry: { attemptsMax: 1 } });
