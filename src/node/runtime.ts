@@ -158,7 +158,8 @@ export function channelOpener(
   settings: Pick<Settings, 'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'compression'>,
 ): (target: ChannelTarget) => RpcChannel {
   const { endpoint, bulkEndpoint, identity, clock, random, logger } = runtime;
-  const common = { endpoint, bulkEndpoint, identity, clock, random, logger, ...channelSettings(settings) };
+  const allCalls = { count: 0 };
+  const common = { endpoint, bulkEndpoint, identity, clock, random, logger, allCalls, ...channelSettings(settings) };
   const { attemptsMax, backoff, budget } = settings.retry;
   return (target) =>
     new RpcChannel({ target, retry: { attemptsMax, backoff, budget: new RetryBudget(budget) }, ...common });

@@ -15,6 +15,11 @@ export interface Expiring {
   readonly deadlineMs: number;
 }
 
+/** The number of calls in progress in all tables that share it. */
+export interface CallCount {
+  count: number;
+}
+
 export class CallTable<C extends Expiring> {
   /** No call has an earlier deadline. `Infinity` when no call has one. */
   earliestMs = Number.POSITIVE_INFINITY;
@@ -24,6 +29,11 @@ export class CallTable<C extends Expiring> {
   /** 1 for the slot of an abandoned call whose answer has not arrived. */
   private readonly abandoned: number[] = [];
   private count = 0;
+  readonly shared: CallCount;
+
+  constructor(shared: CallCount = { count: 0 }) {
+    this.shared = shared;
+  }
 
   /** The number of calls in progress. */
   get size(): number {
@@ -45,6 +55,7 @@ export class CallTable<C extends Expiring> {
     this.generations[slot] = generation;
     this.slots[slot] = call;
     this.count++;
+    this.shared.count++;
     if (call.deadlineMs < this.earliestMs) this.earliestMs = call.deadlineMs;
     return ((generation << 16) | slot) >>> 0;
   }
@@ -69,6 +80,7 @@ export class CallTable<C extends Expiring> {
     this.slots[slot] = undefined;
     this.free.push(slot);
     this.count--;
+    this.shared.count--;
     return call;
   }
 
@@ -80,6 +92,7 @@ export class CallTable<C extends Expiring> {
     this.slots[slot] = undefined;
     this.abandoned[slot] = 1;
     this.count--;
+    this.shared.count--;
     return call;
   }
 

@@ -276,10 +276,10 @@ export class ConnectionManager {
   }
 
   private open(endpoint: StreamEndpoint, target: ChannelOptions['target']): ClientConnection {
-    const { clock, identity, messageBytesMax, lanes, compression } = this.options;
+    const { clock, identity, messageBytesMax, lanes, compression, allCalls } = this.options;
     const connection = new ClientConnection(this, {
       fetchesReplies: this.options.bulkEndpoint !== undefined,
-      ...{ clock, identity, messageBytesMax, lanes, compression, peerId: target.id },
+      ...{ clock, identity, messageBytesMax, lanes, compression, allCalls, peerId: target.id },
       streamsMax: this.options.connectionStreamsMax,
       unreadStreamsMax: this.options.unreadStreamsMax[endpoint === this.options.endpoint ? 'main' : 'bulk'],
       target: `${target.id ?? target.role} (${formatAddress(target.address)})`,

@@ -46,7 +46,7 @@ import { WithdrawnIds } from './withdrawn-ids.js';
  * the task of {@link ConnectionManager}. The book's page about the wire protocol describes the frames.
  */
 export class ClientConnection implements ConnectionHandler, FrameSink {
-  readonly calls = new CallTable<PendingCall>();
+  readonly calls: CallTable<PendingCall>;
   readonly options: ClientConnectionOptions;
   readonly compression: RequestCompression;
   readonly requests: RequestWriter;
@@ -73,6 +73,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   constructor(owner: ConnectionManager, options: ClientConnectionOptions) {
     this.owner = owner;
     this.options = options;
+    this.calls = new CallTable(options.allCalls);
     this.compression = new RequestCompression(options.compression, () => this.ack?.features ?? []);
     this.requests = new RequestWriter(this.compression);
     this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, this.wearOut);
@@ -139,7 +140,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       return;
     }
     call.sentOn(lane, lane.out.length - mark);
-    lane.requested(mark, this.calls.size);
+    lane.requested(mark, this.calls.size === 1, this.calls.shared.count);
     if (deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(this.calls.earliestMs, nowMs);
     if (options !== undefined) this.observe(call, id, options);
   }

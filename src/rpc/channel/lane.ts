@@ -40,10 +40,13 @@ export class ClientLane implements StreamHandler {
    * Like {@link written}, for a request. Requests leave together at the end of the turn, but a lone one at once, and so do those that
    * are half of all `inProgress`. Otherwise the calls of a busy client travel as one crowd, and client and server wait for each other in
    * turn. With two halves, each side works on one of them.
+   *
+   * @param isAlone whether the connection has no other call
+   * @param inProgress the calls of the client on all its connections. Those to several servers are in several parts already.
    */
-  requested(mark: number, inProgress: number): void {
+  requested(mark: number, isAlone: boolean, inProgress: number): void {
     this.gathered = mark === 0 ? 1 : this.gathered + 1;
-    const now = inProgress === 1 || (this.gathered >= GATHERED_MIN && 2 * this.gathered >= inProgress);
+    const now = isAlone || (this.gathered >= GATHERED_MIN && 2 * this.gathered >= inProgress);
     if (now) this.gathered = 0;
     this.written(mark, now);
   }

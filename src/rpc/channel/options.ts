@@ -3,6 +3,7 @@ import type { ConnectTarget, Endpoint, StreamEndpoint, TrafficClass } from '../.
 import type { ClientInterceptor } from '../interceptor.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import type { BackoffOptions, RetryBudget } from '../retry.js';
+import type { CallCount } from './call-table.js';
 
 /**
  * How failed calls are repeated. That is only done if the method is idempotent or the call was certainly not executed.
@@ -59,6 +60,8 @@ export interface ChannelOptions {
    * connection at `LIMITS.connectionStreamsMax`.
    */
   readonly connectionStreamsMax: number;
+  /** Counts the calls of all channels of a client, which decides when requests leave. Default: each connection counts its own. */
+  readonly allCalls?: CallCount | undefined;
   readonly interceptors?: readonly ClientInterceptor[] | undefined;
 }
 
@@ -69,6 +72,7 @@ export interface ClientConnectionOptions {
   readonly messageBytesMax: number;
   readonly lanes: number;
   readonly compression: CompressionPolicy;
+  readonly allCalls: CallCount | undefined;
   /** Whether the node has a bulk endpoint, over which it can fetch long replies. */
   readonly fetchesReplies: boolean;
   /** After this number of calls with their own stream, the connection should be replaced. */

@@ -53,6 +53,7 @@ class Pair {
 
   check(): void {
     expect(this.table.size).to.equal(this.waiting.size);
+    expect(this.table.shared.count).to.equal(this.waiting.size);
     let earliestMs = Number.POSITIVE_INFINITY;
     for (const [id, call] of this.waiting) {
       expect(this.table.get(id)).to.equal(call);

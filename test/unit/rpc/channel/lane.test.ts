@@ -21,13 +21,17 @@ describe('the requests of one turn on a lane', () => {
     expect(sentAtOnce({ requests: 350, underWay: 100 })).to.deep.equal([100, 300]);
   });
 
+  it('wait while other servers have more than them to work on, unless a call is alone on its connection', () => {
+    expect(sentAtOnce({ requests: 85, underWay: 0, elsewhere: 170 })).to.deep.equal([1]);
+  });
+
   it('cause few attempts to send when the connection takes no bytes', () => {
     expect(sentAtOnce({ requests: 1_000, underWay: 100, isBlocked: true })).to.deep.equal([100, 300, 700]);
   });
 });
 
 /** Returns the numbers of the requests after which the lane did not wait for the end of the turn. */
-function sentAtOnce(turn: { requests: number; underWay: number; isBlocked?: boolean }): number[] {
+function sentAtOnce(turn: { requests: number; underWay: number; elsewhere?: number; isBlocked?: boolean }): number[] {
   const out = new SendBuffer();
   const sent: number[] = [];
   let made = 0;
@@ -40,7 +44,7 @@ function sentAtOnce(turn: { requests: number; underWay: number; isBlocked?: bool
   for (made = 1; made <= turn.requests; made += 1) {
     const mark = out.length;
     out.append(Buffer.of(1));
-    lane.requested(mark, turn.underWay + made);
+    lane.requested(mark, turn.underWay + made === 1, turn.underWay + made + (turn.elsewhere ?? 0));
   }
   return sent;
 }
