@@ -128,7 +128,6 @@ interface LimitedRange {
 /** Writes that add nothing are always accepted, also above a limit that was lowered. */
 function checkPuts({ prefix, limit, usage }: LimitedRange, puts: readonly PutOp[]): void {
   const { expected } = usage;
-  if (expected === undefined) return;
   const { bytesMax = Number.POSITIVE_INFINITY, keysMax = Number.POSITIVE_INFINITY } = limit;
   const { bytes, keys } = usage.growthBy(puts);
   const what = `the keys that begin with ${JSON.stringify(prefix)}`;

@@ -18,7 +18,6 @@ export class KeyUsage {
   /** The state in which the keys are counted, and the first key that is not counted yet. */
   private revision = 0;
   private next: string | undefined;
-  private isCounted = false;
   private isClosed = false;
   /** What writes will add that have been accepted and not executed yet, by key. The oldest come first. */
   private readonly pending = new Map<string, PendingPut>();
@@ -32,9 +31,8 @@ export class KeyUsage {
     this.watch = this.start();
   }
 
-  /** What the range will have when all accepted writes are executed; `undefined` until the keys are counted. */
-  get expected(): { readonly bytes: number; readonly keys: number } | undefined {
-    if (!this.isCounted) return undefined;
+  /** What the range will have when all accepted writes are executed. While its keys are being counted, it may have more. */
+  get expected(): { readonly bytes: number; readonly keys: number } {
     this.forget();
     return { bytes: this.bytes + this.pendingBytes, keys: this.keys + this.pendingKeys };
   }
@@ -79,8 +77,7 @@ export class KeyUsage {
     this.keys = 0;
     this.revision = machine.revision;
     // An empty store has no revision that could be read later.
-    this.isCounted = this.revision === 0;
-    this.next = this.isCounted ? undefined : this.range.from;
+    this.next = this.revision === 0 ? undefined : this.range.from;
     this.clock.setTimer(0, this.countSome, { unref: true });
     const options = { range: this.range, fromRevision: machine.revision + 1, withPrevious: true };
     const watch = this.metadata.watch(options, () => this.follow());
@@ -104,8 +101,7 @@ export class KeyUsage {
     for (const item of items) this.add(item, 1);
     const last = items.at(-1);
     this.next = last === undefined ? undefined : `${last.key}\u0000`;
-    this.isCounted = last === undefined;
-    if (!this.isCounted) this.clock.setTimer(0, this.countSome, { unref: true });
+    if (last !== undefined) this.clock.setTimer(0, this.countSome, { unref: true });
   };
 
   /** Called while an entry is being applied, so it must not throw. */

@@ -91,6 +91,17 @@ describe('a limit for the keys of the metadata with a prefix', () => {
     expect(outcome(put('c', 800)), 'when they must have been refused').to.equal('accepted');
   });
 
+  it('holds for what it shows while the keys are still being counted', async () => {
+    apply(...Array.from({ length: 1_200 }, (_, at) => put(`k${at}`, 1)));
+    await limits.set('k', { keysMax: 400 });
+    const seen: string[] = [];
+    for (let turn = 0; turn < 3; turn += 1) {
+      clock.step();
+      seen.push(`${limits.all[0]?.keys} ${outcome(put('k-new', 1))}`);
+    }
+    expect(seen).to.deep.equal(['500 KV_FULL', '1000 KV_FULL', '1200 KV_FULL']);
+  });
+
   it('knows what the keys have after any changes, compactions and snapshots', async () => {
     const random = new Prng('key limits');
     const any = (max: number): number => random.next() % max;
