@@ -30,10 +30,7 @@ export function exitCodeOf(error: unknown): number {
   return EXIT_FAILED;
 }
 
-/**
- * An error as one line, without a newline at its end: `flotilla: UNAVAILABLE (NO_WORKER): no worker serves a.b; see
- * ...`.
- */
+/** An error as one line without a newline, which begins like `flotilla: UNAVAILABLE (NO_WORKER): no worker serves a.b`. */
 export function errorLine(error: unknown): string {
   return `flotilla: ${oneLine(errorText(error))}`;
 }

@@ -65,7 +65,7 @@ export async function restoreBackup(backup: Buffer, dataDir: string): Promise<Ba
   }
 }
 
-/** Those of `raft.persistence` that the files depend on. */
+/** The options of `raft.persistence` that the files depend on. */
 export interface PersistenceOptions {
   readonly segmentBytes: number;
   readonly journal: boolean;

@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/index.js';
 
 /**
- * Tells how long the handlers of one method take that answer at once. Reading the clock costs as much as such a handler, so
- * only the first thousand calls of each second are all measured. Of the others one in seventeen is, and those between are taken
- * to last as long as the last measured one.
+ * Times the calls of one method whose handler returns no promise. Reading the clock costs as much as such a handler, so
+ * only the first thousand calls of each second are all measured. After them every seventeenth is measured, and the calls between
+ * are taken to last as long as the last measured one.
  */
 export class HandlerTimer {
   private secondEndsMs = Number.NEGATIVE_INFINITY;

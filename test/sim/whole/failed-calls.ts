@@ -29,7 +29,7 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
     const sinceMs = togetherSinceMs(world, [worker, machine, ...majority.directors]);
     return Math.max(sinceMs, majority.sinceMs) < startedMs - TOLD_MS && worker.hasJoined;
   });
-  // A call is sent to a second and a third worker when those before are silent, and to no fourth one (`retry.attemptsMax`).
+  // A call goes on to a second and a third worker when those before are silent. Each takes most of a second, so no more is demanded.
   return present.length - healthy.length < 3 ? healthy[0] : undefined;
 }
 

@@ -18,7 +18,7 @@ export interface CommandHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly sessions: SessionManager;
-  /** Those of low priority have a session of their own, because a session has only so many commands in progress. */
+  /** Commands of low priority have a session of their own, because a session has only so many commands in progress. */
   readonly lowSessions: SessionManager;
 }
 
