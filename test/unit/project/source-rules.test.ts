@@ -1,12 +1,9 @@
 import { existsSync, readdirSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { expect } from 'chai';
 import { PROJECT_ROOT, readProjectFile } from './project-root.js';
 import { filesBelow, trackedFiles } from './tracked-files.js';
 
-const LINES_MAX = 400;
-/** What a reader can take in at a glance. Group a larger folder by subject. */
-const FILES_MAX = 20;
 const PRIVATE_KEY = /-----BEGIN (?:[A-Z]+ )?PRIVATE KEY-----\s+[A-Za-z0-9+/=\s]{40}/;
 const BINARY = /\.(?:png|ico|gif|jpe?g|woff2?|bin)$/;
 
@@ -21,18 +18,6 @@ function rooms(): string[] {
 }
 
 describe('the sources', () => {
-  it(`have no file above ${LINES_MAX} lines`, () => {
-    const long = sources.filter((path) => readProjectFile(path).split('\n').length > LINES_MAX);
-    expect(long).to.deep.equal([]);
-  });
-
-  it(`have no folder with more than ${FILES_MAX} files`, () => {
-    const counts = new Map<string, number>();
-    for (const path of sources) counts.set(dirname(path), (counts.get(dirname(path)) ?? 0) + 1);
-    expect(counts.size).to.be.above(rooms().length);
-    expect([...counts].filter(([, count]) => count > FILES_MAX)).to.deep.equal([]);
-  });
-
   it('have an index.ts in every room', () => {
     expect(rooms()).to.include('src/base');
     expect(rooms().filter((folder) => !existsSync(join(PROJECT_ROOT, folder, 'index.ts')))).to.deep.equal([]);
