@@ -1,15 +1,11 @@
 import { accessSync, constants } from 'node:fs';
 import { join } from 'node:path';
-import {
-  ClusterClient,
-  type ClusterClientOptions,
-  connectDirectors,
-  type DirectorClient,
-  ensureNodeCertificate,
-  OPERATOR,
-  RpcError,
-  type WorkerRecord,
-} from '../index.js';
+import { OPERATOR } from '../access/index.js';
+import type { DirectorClient } from '../admin/index.js';
+import { RpcError } from '../base/index.js';
+import { ensureNodeCertificate } from '../certs/index.js';
+import { ClusterClient, type ClusterClientOptions, connectDirectors } from '../client/index.js';
+import type { WorkerRecord } from '../registry/index.js';
 import { type ConnectFlags, optionsOf } from './input/shared-options.js';
 import { createLogger } from './serving/logging.js';
 

@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { FlotillaError, RpcError } from '../index.js';
+import { FlotillaError, RpcError } from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { VERSION } from '../index.js';
+import { VERSION } from '../node/index.js';
 import { addAccess } from './commands/access.js';
 import { addBackup } from './commands/backup.js';
 import { addCall } from './commands/call.js';

@@ -1,5 +1,5 @@
+import type { DirectorClient, GroupStatus } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import type { DirectorClient, GroupStatus } from '../../index.js';
 import { ProgressLine } from '../output/progress-line.js';
 
 /** Shows on stderr how much of the log a learner has, while `member promote` waits for it to catch up. */

@@ -1,12 +1,15 @@
-import { askDirectors, directorFor, GRACE_MS, groupViews, type Survey } from '../../admin/index.js';
 import {
   type AdminOptions,
+  askDirectors,
   type ClusterAdmin,
   type DirectorClient,
+  directorFor,
+  GRACE_MS,
+  groupViews,
   type MembershipChange,
-  REASONS,
-  RpcError,
-} from '../../index.js';
+  type Survey,
+} from '../../admin/index.js';
+import { REASONS, RpcError } from '../../base/index.js';
 import { CatchUpWatch } from './catch-up-watch.js';
 
 export interface MemberChangeOptions {

@@ -1,6 +1,5 @@
-import type { GroupView, Survey } from '../../admin/index.js';
+import type { GroupMember, GroupStatus, GroupView, Survey } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import type { GroupMember, GroupStatus } from '../../index.js';
 import { type Column, formatTable } from '../output/table.js';
 
 interface Row {

@@ -1,5 +1,4 @@
-import type { Survey } from '../../admin/index.js';
-import type { WaitingGroup } from '../../index.js';
+import type { Survey, WaitingGroup } from '../../admin/index.js';
 
 /** One text for each group in which some director does not take part yet; none when every director runs every group. */
 export function formatWaitingGroups({ answering }: Survey): string[] {

@@ -1,5 +1,4 @@
-import { askDirectors, directorFor, GRACE_MS } from '../../admin/index.js';
-import type { ClusterAdmin } from '../../index.js';
+import { askDirectors, type ClusterAdmin, directorFor, GRACE_MS } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
 import type { ConnectFlags } from '../input/shared-options.js';
 

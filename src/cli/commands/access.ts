@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { type AccessRules, type KeyLimitUse, type NodeRole, nodeId, readCertificate } from '../../index.js';
+import type { AccessRules, KeyLimitUse } from '../../access/index.js';
+import { type NodeRole, nodeId } from '../../base/index.js';
+import { readCertificate } from '../../certs/index.js';
 import { withAdmin } from '../cluster/with-admin.js';
 import { EXIT_FAILED, EXIT_OK, UsageError } from '../failure.js';
 import { sizeInBytes, wholeNumber } from '../input/flags.js';

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
-import { askDirectors, directorFor, GRACE_MS } from '../../admin/index.js';
-import { type BackupHeader, type DirectorClient, FlotillaError, verifyBackup } from '../../index.js';
+import { askDirectors, type DirectorClient, directorFor, GRACE_MS } from '../../admin/index.js';
+import { FlotillaError } from '../../base/index.js';
+import { type BackupHeader, verifyBackup } from '../../director/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';
 import { wholeNumber } from '../input/flags.js';

@@ -1,11 +1,7 @@
 import type { Command } from 'commander';
-import {
-  type ClusterCallOptions,
-  type ClusterClient,
-  type MethodRef,
-  RpcError,
-  type WorkerResult,
-} from '../../index.js';
+import { RpcError } from '../../base/index.js';
+import type { ClusterClient, WorkerResult } from '../../client/index.js';
+import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import { connectClient, connectWithin, findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, UsageError } from '../failure.js';
 import { filter, wholeNumber } from '../input/flags.js';

@@ -1,18 +1,17 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
+import type { DeniedCertificate } from '../../access/index.js';
+import { FlotillaError, RpcError } from '../../base/index.js';
 import {
   addToDenyList,
   type CertificateInfo,
-  type DeniedCertificate,
-  FlotillaError,
   formatInitializedFile,
   initCertificates,
-  RpcError,
   readCertificate,
   readDenyList,
   removeFromDenyList,
-} from '../../index.js';
+} from '../../certs/index.js';
 import { withAdmin } from '../cluster/with-admin.js';
 import { EXIT_OK } from '../failure.js';
 import { hostList, positiveNumber, wholeNumber } from '../input/flags.js';

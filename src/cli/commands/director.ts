@@ -1,5 +1,9 @@
 import type { Command } from 'commander';
-import { Director, ensureNodeCertificate, formatAddress, letHeapGrow, mergeOptions, type Size } from '../../index.js';
+import { formatAddress } from '../../base/index.js';
+import { ensureNodeCertificate } from '../../certs/index.js';
+import { mergeOptions, type Size } from '../../config/index.js';
+import { Director } from '../../director/index.js';
+import { letHeapGrow } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 import { addBackupFlags, type BackupFlags, backupOptions } from '../input/backup-flags.js';
 import {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { AdminOptions, ClusterAdmin, MembershipChange } from '../../index.js';
+import type { AdminOptions, ClusterAdmin, MembershipChange } from '../../admin/index.js';
 import { changeMember } from '../cluster/change-member.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';

@@ -1,6 +1,5 @@
 import type { Command } from 'commander';
-import { noDirectorAnswered } from '../../admin/index.js';
-import type { ClusterMember } from '../../index.js';
+import { type ClusterMember, noDirectorAnswered } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';

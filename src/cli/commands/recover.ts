@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type RecoveryReport, recoverCluster } from '../../index.js';
+import { type RecoveryReport, recoverCluster } from '../../director/index.js';
 import { EXIT_OK } from '../failure.js';
 import { addCerts, addJson, type CommonFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';

@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { FlotillaError, restoreBackup } from '../../index.js';
+import { FlotillaError } from '../../base/index.js';
+import { restoreBackup } from '../../director/index.js';
 import { EXIT_OK } from '../failure.js';
 import { addCerts, addJson, type CommonFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';

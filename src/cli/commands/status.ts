@@ -1,7 +1,16 @@
 import type { Command } from 'commander';
-import { askDirectors, formatVerdict, GRACE_MS, groupViews, problemsOf, type Survey } from '../../admin/index.js';
+import {
+  askDirectors,
+  type BackupStatus,
+  type ClusterStatus,
+  formatVerdict,
+  GRACE_MS,
+  groupViews,
+  type MetadataStatus,
+  problemsOf,
+  type Survey,
+} from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import type { BackupStatus, ClusterStatus, MetadataStatus } from '../../index.js';
 import { formatGroup } from '../cluster/group-table.js';
 import { formatWaitingGroups } from '../cluster/waiting-groups.js';
 import { withDirectors } from '../connect-client.js';

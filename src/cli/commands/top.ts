@@ -1,7 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { noDirectorAnswered } from '../../admin/index.js';
-import type { DirectorClient } from '../../index.js';
+import { type DirectorClient, noDirectorAnswered } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine } from '../failure.js';
 import { positiveNumber } from '../input/flags.js';

@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { formatAddress, initCertificates, parseAddress } from '../../index.js';
+import { formatAddress, parseAddress } from '../../base/index.js';
+import { initCertificates } from '../../certs/index.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, UsageError } from '../failure.js';
 import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from '../input/flags.js';
 import { HTTP_TOKEN, httpMetadata, readToken } from '../input/http-flags.js';

@@ -10,7 +10,7 @@ import {
   repairLog,
   type SegmentInspection,
   type SnapshotInspection,
-} from '../../index.js';
+} from '../../storage/disk/index.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
 import { addCerts, addJson, type JsonFlags } from '../input/shared-options.js';
 import { formatBytes } from '../output/format-bytes.js';

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
-import { ensureNodeCertificate, parseAddress, Worker, workerCertificateId } from '../../index.js';
+import { parseAddress } from '../../base/index.js';
+import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
+import { Worker } from '../../worker/index.js';
 import { address, addressList, httpAddress, reachableAddress, tagList, workerIdentifier } from '../input/flags.js';
 import { HTTP, HTTP_TOKEN, type HttpFlags, httpOption } from '../input/http-flags.js';
 import { addServingNode, type NodeServingFlags, optionsOf } from '../input/shared-options.js';

@@ -1,7 +1,6 @@
 import type { NodeReport, Survey } from '../../admin/index.js';
-import { problemsOf } from '../../admin/index.js';
+import { type ClusterMember, problemsOf } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import type { ClusterMember } from '../../index.js';
 import { type Finding, ok, warning } from './finding.js';
 
 /** Compares what the nodes of a cluster say with each other, and with the clock of this machine. */

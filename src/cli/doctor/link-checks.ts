@@ -1,6 +1,5 @@
-import type { AnsweringDirector, Reach } from '../../admin/index.js';
+import type { AnsweringDirector, ClusterMember, DirectorClient, Reach } from '../../admin/index.js';
 import { messageOf } from '../../base/index.js';
-import type { ClusterMember, DirectorClient } from '../../index.js';
 import { type Finding, ok, warning } from './finding.js';
 
 /** Lets this machine and every director ask all nodes for a sign of life in each traffic class. */

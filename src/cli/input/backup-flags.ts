@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { Duration, Options } from '../../index.js';
+import type { Duration, Options } from '../../config/index.js';
 import { durationText, wholeNumber } from './flags.js';
 
 /** Flags for the group `backup` of the options. They take precedence over those of the file `--config`. */

@@ -2,15 +2,9 @@
  * Parsers for the values of flags. Their errors name the allowed values; commander adds the flag and the given value.
  */
 import { InvalidArgumentError } from 'commander';
-import {
-  type Duration,
-  type FlotillaError,
-  formatAddress,
-  nodeId,
-  parseAddress,
-  parseFilter,
-  type Size,
-} from '../../index.js';
+import { type FlotillaError, formatAddress, nodeId, parseAddress } from '../../base/index.js';
+import { parseFilter } from '../../client/index.js';
+import type { Duration, Size } from '../../config/index.js';
 
 /** A whole number between `min` and `max`. */
 export function wholeNumber(min: number, max: number): (text: string) => number {

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Option } from 'commander';
-import { readDenyList } from '../../index.js';
+import { readDenyList } from '../../certs/index.js';
 import { UsageError } from '../failure.js';
 
 /** The description of the flag `--http-token`. */

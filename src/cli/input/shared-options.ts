@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { loadConfigFile, mergeOptions, type Options } from '../../index.js';
+import { loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
 import { LOG_LEVELS } from '../serving/logging.js';
 import { addressList, identifier, oneOf, wholeNumber, zeroOrNumber } from './flags.js';
 

@@ -1,4 +1,4 @@
-import type { KeySelector } from '../../index.js';
+import type { KeySelector } from '../../metadata/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, UsageError } from '../failure.js';
 import { readBytes } from '../input/read-input.js';

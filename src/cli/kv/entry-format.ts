@@ -1,4 +1,4 @@
-import type { MetadataEntry, MetadataEvent } from '../../index.js';
+import type { MetadataEntry, MetadataEvent } from '../../metadata/index.js';
 
 /** A value for `--json`: text when it is valid UTF-8, otherwise base64. */
 export function valueJson(value: Uint8Array): { readonly value: string } | { readonly base64: string } {

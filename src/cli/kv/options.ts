@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { ReadOptions } from '../../index.js';
+import type { ReadOptions } from '../../metadata/index.js';
 import { oneOf, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 

@@ -1,4 +1,4 @@
-import type { Transaction, TxnCondition, TxnOperation } from '../../index.js';
+import type { Transaction, TxnCondition, TxnOperation } from '../../metadata/index.js';
 import { UsageError } from '../failure.js';
 
 /**

@@ -1,4 +1,4 @@
-import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../../index.js';
+import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../../metadata/index.js';
 import { withDirectors } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, UsageError } from '../failure.js';
 import { print, printJson } from '../output/print.js';

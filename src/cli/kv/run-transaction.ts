@@ -1,4 +1,4 @@
-import type { MetadataEntry, TransactionResult, TxnOperationResult } from '../../index.js';
+import type { MetadataEntry, TransactionResult, TxnOperationResult } from '../../metadata/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';
 import { readJson } from '../input/read-input.js';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { KeySelector } from '../../index.js';
+import type { KeySelector } from '../../metadata/index.js';
 import { UsageError } from '../failure.js';
 
 export interface SelectionFlags {

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { FlotillaError, type Metadata } from '../../index.js';
+import { FlotillaError } from '../../base/index.js';
+import type { Metadata } from '../../metadata/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, UsageError } from '../failure.js';
 import { parseJson } from '../input/read-input.js';

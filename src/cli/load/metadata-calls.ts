@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { ClusterClient } from '../../index.js';
+import type { ClusterClient } from '../../client/index.js';
 
 /** The names under which a load test writes and reads the metadata instead of calling workers. */
 export const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];

@@ -1,5 +1,5 @@
 import { build, type Histogram } from 'hdr-histogram-js';
-import { RpcError } from '../../index.js';
+import { RpcError } from '../../base/index.js';
 
 /** Latencies in milliseconds. */
 export interface Latencies {

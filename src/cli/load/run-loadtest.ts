@@ -1,5 +1,7 @@
 import { setMaxListeners } from 'node:events';
-import { type ClusterClient, type MethodRef, RpcError } from '../../index.js';
+import { RpcError } from '../../base/index.js';
+import type { ClusterClient } from '../../client/index.js';
+import type { MethodRef } from '../../rpc/index.js';
 import { connectClient, findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
 import { readJson } from '../input/read-input.js';

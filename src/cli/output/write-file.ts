@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { rename, rm, writeFile } from 'node:fs/promises';
-import { FlotillaError } from '../../index.js';
+import { FlotillaError } from '../../base/index.js';
 
 /**
  * Writes a file that only its owner can read. After a failure or crash the file has either its old content or all of

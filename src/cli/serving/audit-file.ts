@@ -1,5 +1,6 @@
 import { appendFile } from 'node:fs/promises';
-import type { AuditEntry, Logger } from '../../index.js';
+import type { Logger } from '../../base/index.js';
+import type { AuditEntry } from '../../node/index.js';
 
 /**
  * Returns a function that appends one JSON line to a file for each entry, in order. Only the owner can read a new file. It

@@ -1,6 +1,7 @@
 /** The services of a worker without `--service`: two examples for first calls and load tests. */
 import { setImmediate } from 'node:timers/promises';
-import { defineService, type Implementation, implement, RpcError, unary } from '../../index.js';
+import { RpcError } from '../../base/index.js';
+import { defineService, type Implementation, implement, unary } from '../../rpc/index.js';
 
 /** `echo.echo` returns its input. */
 export const Echo = defineService('echo', { echo: unary<unknown, unknown>({ idempotent: true }) });

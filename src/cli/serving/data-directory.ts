@@ -1,5 +1,5 @@
 import { mkdirSync } from 'node:fs';
-import { FlotillaError } from '../../index.js';
+import { FlotillaError } from '../../base/index.js';
 
 /**
  * Creates a data directory that only its owner can read, unless it exists.

@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { type Implementation, implement, type Service } from '../../index.js';
+import { type Implementation, implement, type Service } from '../../rpc/index.js';
 import { CommandFailure } from '../failure.js';
 import { BUILTIN_SERVICES } from './builtin-services.js';
 

@@ -1,5 +1,6 @@
 import { type LoggerOptions, pino, stdSerializers, stdTimeFunctions } from 'pino';
-import { type Logger, type LogLevel, standardLogger } from '../../index.js';
+import type { Logger } from '../../base/index.js';
+import { type LogLevel, standardLogger } from '../../system/index.js';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
 

@@ -1,5 +1,6 @@
 import { setTimeout } from 'node:timers/promises';
-import { type FlotillaError, formatAddress, type Logger, type SocketAddress, startWatchdog } from '../../index.js';
+import { type FlotillaError, formatAddress, type Logger, type SocketAddress } from '../../base/index.js';
+import { startWatchdog } from '../../system/index.js';
 import { EXIT_OK } from '../failure.js';
 import type { ServingFlags } from '../input/shared-options.js';
 import { print, serveWithoutReader } from '../output/print.js';

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { FlotillaError, formatAddress, parseAddress } from '../../index.js';
+import { FlotillaError, formatAddress, parseAddress } from '../../base/index.js';
 import { CommandFailure } from '../failure.js';
 import { makeDataDirectory } from '../serving/data-directory.js';
 import { freePorts } from './free-ports.js';

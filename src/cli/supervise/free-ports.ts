@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
-import { FlotillaError } from '../../index.js';
+import { FlotillaError } from '../../base/index.js';
 
 /**
  * Finds different UDP ports of `host` that are free at the moment, for nodes that will be restarted there. They are below those that

@@ -1,4 +1,5 @@
-import type { NodeAnswer, NodeStats } from '../../index.js';
+import type { NodeAnswer } from '../../admin/index.js';
+import type { NodeStats } from '../../node/index.js';
 
 /** One node as `flotilla top` shows it. Fields with unknown values are missing. */
 export interface NodeRow {
