@@ -39,7 +39,7 @@ spec:
       securityContext: { runAsUser: 1000, runAsNonRoot: true, fsGroup: 1000 }
       containers:
         - name: director
-          image: flotilla:0.2.0
+          image: flotilla:0.3.0
           env:
             - name: POD
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
