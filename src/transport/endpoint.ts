@@ -17,6 +17,16 @@ export interface Endpoint extends StreamEndpoint {
   datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel;
 }
 
+/**
+ * The endpoint of a director, worker or client. A node enforces deny lists and exports all counters as metrics, so it uses no
+ * endpoint that lacks these members. Both transports of this package have them.
+ */
+export interface NodeEndpoint extends Endpoint {
+  readonly counters: Readonly<EndpointCounters>;
+  readonly trust: { readonly denied: ReadonlySet<string> };
+  denyCertificates(fingerprints: readonly string[]): void;
+}
+
 /** An endpoint whose port belongs to QUIC alone. `transport/thread` implements it in a thread of its own. */
 export interface StreamEndpoint {
   /** The bound address, with the real port. */

@@ -9,7 +9,7 @@ export {
   TRAFFIC_CLASSES,
   type TrafficClass,
 } from './connection.js';
-export type { ConnectTarget, DatagramChannel, Endpoint, StreamEndpoint } from './endpoint.js';
+export type { ConnectTarget, DatagramChannel, Endpoint, NodeEndpoint, StreamEndpoint } from './endpoint.js';
 export type { EndpointCounters } from './endpoint-counters.js';
 export { ClassScheduler } from './scheduling/class-scheduler.js';
 export type { SchedulerOptions } from './scheduling/options.js';
