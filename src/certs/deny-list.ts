@@ -52,7 +52,7 @@ export function readDenyList(dir: string): string[] {
  */
 export function parseDenyList(text: string, file = 'denied.txt'): string[] {
   const entries = text.split(/\r?\n/).map((line, index) => {
-    const entry = line.replace(/#.*$/, '').trim();
+    const entry = line.replace(/#.*/, '').trim();
     return entry === '' ? '' : normalize(entry, `${file}:${index + 1}`);
   });
   return [...new Set(entries.filter((entry) => entry !== ''))];

@@ -38,6 +38,13 @@ describe('deny list', () => {
     expect(readFileSync(join(dir, 'denied.txt'), 'utf8')).to.match(/^# .*\n\S+ # lost\n$/);
   });
 
+  it('removes a fingerprint from a file with Windows line endings', () => {
+    const dir = temporaryDirectory();
+    writeFileSync(join(dir, 'denied.txt'), `# head\r\n${a} # stolen\r\n${b} # lost\r\n`);
+    expect(removeFromDenyList(dir, a)).to.equal(true);
+    expect(readFileSync(join(dir, 'denied.txt'), 'utf8')).to.equal(`# head\r\n${b} # lost\r\n`);
+  });
+
   it('completes a last line that has no end before adding to it', () => {
     const dir = temporaryDirectory();
     writeFileSync(join(dir, 'denied.txt'), a);
