@@ -35,8 +35,9 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
   }
 }
 
+/** Windows reports `EACCES` for a port that is reserved, as Hyper-V does with whole ranges, or bound exclusively. */
 function isInUse(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'EADDRINUSE';
+  return error instanceof Error && 'code' in error && (error.code === 'EADDRINUSE' || error.code === 'EACCES');
 }
 
 const FIRST_PORT = 10_000;
