@@ -34,13 +34,13 @@ export function addTop(program: Command, finish: Finish): void {
 async function runTop(flags: TopFlags): Promise<number> {
   const stop = new StopRequest();
   try {
-    return await withDirectors(flags, (directors) => watch(directors, flags, stop));
+    return await withDirectors(flags, (directors) => watch(directors, flags, stop.signal));
   } finally {
     stop.release();
   }
 }
 
-async function watch(directors: DirectorClient, flags: TopFlags, stop: StopRequest): Promise<number> {
+async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSignal): Promise<number> {
   const rows = new NodeRows();
   const measure = async (): Promise<NodeRow[]> => {
     try {
@@ -49,23 +49,21 @@ async function watch(directors: DirectorClient, flags: TopFlags, stop: StopReque
       throw noDirectorAnswered(error, flags.connect);
     }
   };
-  const ending = new AbortController();
-  void stop.requested.then(() => ending.abort());
-  const pause = () => wait(flags.interval * 1_000, undefined, { signal: ending.signal }).catch(() => undefined);
+  const pause = () => wait(flags.interval * 1_000, undefined, { signal }).catch(() => undefined);
 
   // A failure of the first measurement always ends the command. The live screen shows later failures and goes on.
   let latest = await measure();
   if (flags.once) {
     await pause();
-    if (!stop.isRequested) show(flags, await measure());
+    if (!signal.aborted) show(flags, await measure());
     return EXIT_OK;
   }
   const screen = flags.json ? undefined : new LiveScreen();
   try {
     screen?.show(formatTop(latest));
-    while (!stop.isRequested) {
+    while (!signal.aborted) {
       await pause();
-      if (stop.isRequested) break;
+      if (signal.aborted) break;
       try {
         latest = await measure();
         if (screen === undefined) show(flags, latest);

@@ -10,7 +10,7 @@ import { addServing, optionsOf, type ServingFlags } from '../input/shared-option
 import { print, printError, serveWithoutReader } from '../output/print.js';
 import { loadServices } from '../serving/load-services.js';
 import { type Ready, readyLine } from '../serving/ready-line.js';
-import { StopRequest } from '../serving/stop-request.js';
+import { parentRequest, StopRequest } from '../serving/stop-request.js';
 import { ClusterData } from '../supervise/cluster-data.js';
 import { LocalCluster } from '../supervise/local-cluster.js';
 import { EndedEarly, type ProcessSpec } from '../supervise/managed-process.js';
@@ -90,7 +90,7 @@ async function runCluster(flags: UpFlags, data: ClusterData): Promise<number> {
     cluster.kill();
     data.remove();
   };
-  const stop = new StopRequest({ withParent: flags.exitWithParent, onForce });
+  const stop = new StopRequest({ parent: parentRequest(flags), onForce });
   try {
     const starting = cluster.start();
     const first = await Promise.race([starting, stop.requested]);

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
 import { Worker } from '../../worker/index.js';
+import { EXIT_OK } from '../failure.js';
 import { address, addressList, httpAddress, reachableAddress, tagList, workerIdentifier } from '../input/flags.js';
 import { HTTP, HTTP_TOKEN, type HttpFlags, httpOption } from '../input/http-flags.js';
 import { addServingNode, type NodeServingFlags, optionsOf } from '../input/shared-options.js';
@@ -10,6 +11,7 @@ import { auditFile } from '../serving/audit-file.js';
 import { loadServices } from '../serving/load-services.js';
 import { createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
+import { parentRequest } from '../serving/stop-request.js';
 import type { Finish } from './finish.js';
 
 interface WorkerFlags extends NodeServingFlags, HttpFlags {
@@ -55,13 +57,17 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const options = optionsOf(flags);
   const logger = createLogger({ level: flags.logLevel, base: { role: 'worker', id } });
   const http = httpOption(flags);
-  const services = await loadServices(flags.service);
+  // A service can take any time to load. Signals still have their default effect here, but the parent sends none.
+  const parent = parentRequest(flags);
+  const services = await Promise.race([loadServices(flags.service), ...(parent === undefined ? [] : [parent])]);
+  if (typeof services === 'string') return EXIT_OK;
   const tls = await ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
   const tags = { role: 'worker', ...flags.tags };
   return await serveNode({
     role: 'worker',
     flags,
     logger,
+    parent,
     start: async () => {
       const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
       const own = { id, listen, bulkPort, advertise, join, tls, tags, services, logger, audit, http };

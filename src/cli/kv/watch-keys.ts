@@ -2,6 +2,7 @@ import { withDirectors } from '../connect-client.js';
 import { EXIT_OK } from '../failure.js';
 import type { ConnectFlags, JsonFlags } from '../input/shared-options.js';
 import { print, printError, printJson } from '../output/print.js';
+import { StopRequest } from '../serving/stop-request.js';
 import { eventJson, eventLine } from './entry-format.js';
 import { type SelectionFlags, selectionOf } from './select-keys.js';
 
@@ -12,11 +13,9 @@ export interface WatchFlags extends ConnectFlags, JsonFlags, SelectionFlags {
 /** Runs `kv watch`, which prints changes until a signal ends it. */
 export async function runWatch(prefix: string | undefined, flags: WatchFlags): Promise<number> {
   const keys = selectionOf(prefix, flags);
-  const ending = new AbortController();
-  const onSignal = (): void => ending.abort();
-  for (const signal of SIGNALS) process.once(signal, onSignal);
+  const { signal } = new StopRequest();
   return await withDirectors(flags, async ({ metadata }) => {
-    const watch = metadata.watch(keys, { fromRevision: flags.fromRevision, signal: ending.signal });
+    const watch = metadata.watch(keys, { fromRevision: flags.fromRevision, signal });
     try {
       // This line goes to stderr, because scripts read the changes from stdout.
       printError(`flotilla: watching after revision ${await watch.ready()}`);
@@ -25,10 +24,8 @@ export async function runWatch(prefix: string | undefined, flags: WatchFlags): P
         else print(eventLine(event));
       }
     } catch (error) {
-      if (!ending.signal.aborted) throw error;
+      if (!signal.aborted) throw error;
     }
     return EXIT_OK;
   });
 }
-
-const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;

@@ -78,10 +78,8 @@ async function withProgress(
   onTick: () => void,
   call: () => Promise<unknown>,
 ): Promise<LoadOutcome> {
-  const abort = new AbortController();
-  setMaxListeners(0, abort.signal); // each caller listens while it pauses after a failure
   const stop = new StopRequest();
-  void stop.requested.then(() => abort.abort());
+  setMaxListeners(0, stop.signal); // each caller listens while it pauses after a failure
   const progress = new Progress(process.stderr, record, plan.durationMs);
   const startMs = systemLoadClock.nowMs();
   const timer = setInterval(() => {
@@ -89,7 +87,7 @@ async function withProgress(
     progress.show(systemLoadClock.nowMs() - startMs);
   }, progress.intervalMs);
   try {
-    return await runLoad(plan, { call, record, clock: systemLoadClock, signal: abort.signal });
+    return await runLoad(plan, { call, record, clock: systemLoadClock, signal: stop.signal });
   } finally {
     clearInterval(timer);
     progress.end();

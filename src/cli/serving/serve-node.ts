@@ -6,7 +6,7 @@ import type { ServingFlags } from '../input/shared-options.js';
 import { print, serveWithoutReader } from '../output/print.js';
 import type { SwitchableLogger } from './logging.js';
 import { readyLine } from './ready-line.js';
-import { StopRequest } from './stop-request.js';
+import { parentRequest, StopRequest } from './stop-request.js';
 
 /** A running director or worker. */
 export interface ServingNode {
@@ -25,6 +25,8 @@ export interface ServeOptions<Node extends ServingNode> {
   readonly role: 'director' | 'worker';
   readonly flags: ServingFlags;
   readonly logger: SwitchableLogger;
+  /** The result of `parentRequest`, if the caller has asked for it already. */
+  readonly parent?: Promise<string> | undefined;
   readonly start: () => Promise<Node>;
   /** Further fields of the ready line. */
   readonly ready?: (node: Node) => Readonly<Record<string, string>>;
@@ -45,7 +47,7 @@ export async function serveNode<Node extends ServingNode>(options: ServeOptions<
       logger.warn({ error }, 'the watchdog is not running: a blocked event loop will not be noticed');
     startWatchdog({ stallMs: flags.watchdog * 1_000, onFailure });
   }
-  const stop = new StopRequest({ withParent: flags.exitWithParent });
+  const stop = new StopRequest({ parent: options.parent ?? parentRequest(flags) });
   const starting = options.start();
   const node = await Promise.race([starting, stop.requested]);
   if (typeof node === 'string') {

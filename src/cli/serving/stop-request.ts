@@ -1,66 +1,76 @@
 import { printError } from '../output/print.js';
 
 export interface StopOptions {
-  /** Also stop when the parent process ends, which closes the IPC channel to it. */
-  readonly withParent?: boolean;
-  /** Called before a second signal ends the process at once. */
+  /** The result of {@link parentRequest}, for a process that its parent stops. */
+  readonly parent?: Promise<string> | undefined;
+  /** Called before a second signal ends the process immediately. */
   readonly onForce?: () => void;
 }
 
 /**
- * Waits for a request to stop this process: SIGTERM, SIGINT (Ctrl-C) or SIGHUP. A second signal ends the process at
- * once with exit code 1.
+ * Waits for a request to stop this process: SIGTERM, SIGINT (Ctrl-C), SIGHUP, SIGBREAK (Ctrl-Break on Windows), or that of
+ * its parent. A second signal ends the process immediately with exit code 1.
  */
 export class StopRequest {
   /** Resolves with the signal, or with a text that names another cause. */
   readonly requested: Promise<string>;
-  private resolve: (cause: string) => void = () => undefined;
-  private cause: string | undefined;
+  private readonly controller = new AbortController();
   private readonly onForce: () => void;
-  private readonly onSignal = (signal: NodeJS.Signals): void => this.stop(signal);
+  private readonly hasParent: boolean;
+  private isSignalled = false;
 
-  constructor({ withParent = false, onForce = () => undefined }: StopOptions = {}) {
+  constructor({ parent, onForce = () => undefined }: StopOptions = {}) {
+    const { signal } = this.controller;
     this.onForce = onForce;
-    this.requested = new Promise((resolve) => {
-      this.resolve = resolve;
-    });
-    for (const signal of SIGNALS) process.on(signal, this.onSignal);
-    if (withParent) this.watchParent();
+    this.hasParent = parent !== undefined;
+    this.requested = new Promise((resolve) => signal.addEventListener('abort', () => resolve(String(signal.reason))));
+    for (const name of SIGNALS) process.on(name, this.onSignal);
+    void parent?.then((cause) => this.controller.abort(cause));
   }
 
-  get isRequested(): boolean {
-    return this.cause !== undefined;
+  /** Is aborted by the request. */
+  get signal(): AbortSignal {
+    return this.controller.signal;
   }
 
   /** Gives the signals back their default effect. */
   release(): void {
-    for (const signal of SIGNALS) process.off(signal, this.onSignal);
+    for (const name of SIGNALS) process.off(name, this.onSignal);
   }
 
-  private watchParent(): void {
-    const onParentEnd = (): void => {
-      if (!this.isRequested) this.request('the end of the parent process');
-    };
-    if (process.connected === true) process.once('disconnect', onParentEnd);
-    else onParentEnd();
-    // An open channel would keep this process running.
-    process.channel?.unref();
-  }
-
-  private stop(signal: NodeJS.Signals): void {
-    if (!this.isRequested) {
-      this.request(signal);
-      return;
+  private readonly onSignal = (name: NodeJS.Signals): void => {
+    // Windows sends these keys to every process of the console. The parent receives them too, and stops its children in order.
+    if (this.hasParent && process.platform === 'win32' && (name === 'SIGINT' || name === 'SIGBREAK')) return;
+    // The parent's request is not counted: a service manager signals the parent and its children together.
+    if (this.isSignalled) {
+      printError(`flotilla: ${name} again: ending at once`);
+      this.onForce();
+      process.exit(1);
     }
-    printError(`flotilla: ${signal} again: ending at once`);
-    this.onForce();
-    process.exit(1);
-  }
-
-  private request(cause: string): void {
-    this.cause = cause;
-    this.resolve(cause);
-  }
+    this.isSignalled = true;
+    this.controller.abort(name);
+  };
 }
 
-const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
+/**
+ * Implements `--exit-with-parent`; `undefined` without that flag. Resolves with the cause when the parent process sends
+ * {@link SHUTDOWN} over the IPC channel, or ends, which closes the channel.
+ */
+export function parentRequest({ exitWithParent }: { readonly exitWithParent: boolean }): Promise<string> | undefined {
+  if (!exitWithParent) return undefined;
+  return new Promise((resolve) => {
+    const onEnd = (): void => resolve('the end of the parent process');
+    if (process.connected === true) process.once('disconnect', onEnd);
+    else onEnd();
+    process.on('message', (message) => {
+      if (message === SHUTDOWN) resolve('a request of the parent process');
+    });
+    // An open channel would keep this process running.
+    process.channel?.unref();
+  });
+}
+
+/** The IPC message that drains a child. A signal cannot do that on Windows, where sending one kills the process. */
+export const SHUTDOWN = 'shutdown';
+
+const SIGNALS = ['SIGTERM', 'SIGINT', 'SIGHUP', 'SIGBREAK'] as const;

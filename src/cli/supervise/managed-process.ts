@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { parseReadyLine, type Ready } from '../serving/ready-line.js';
+import { SHUTDOWN } from '../serving/stop-request.js';
 import { RestartBackoff } from './restart-backoff.js';
 
 /** How a process ended: `exit code 1`, `SIGKILL`. */
@@ -57,7 +58,8 @@ export class ManagedProcess {
   async stop(timeoutMs: number): Promise<void> {
     this.isStopping = true;
     clearTimeout(this.restart);
-    this.child?.kill('SIGTERM');
+    // Sending fails only when the channel is closed, and then the process is ending anyway.
+    if (this.child?.connected === true) this.child.send(SHUTDOWN, () => undefined);
     const timer = setTimeout(() => this.kill(), timeoutMs);
     await this.ended;
     clearTimeout(timer);
@@ -128,6 +130,7 @@ function spawnFlotilla(args: readonly string[]): ChildProcess & { readonly stdou
     // --exit-with-parent.
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
     // In a process group of its own the child does not receive Ctrl-C. This process stops its children in order.
+    // On Windows a detached child would lose the console, and with it its log, so there it ignores Ctrl-C instead.
     detached: process.platform !== 'win32',
     windowsHide: true,
   }) as ChildProcess & { readonly stdout: Readable };
