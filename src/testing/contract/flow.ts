@@ -109,7 +109,7 @@ export function flowFacts(current: () => ContractHarness): void {
             received.push(Buffer.from(data.subarray(0, size)));
             if (size < data.length) {
               isReading = true;
-              far.stream?.putBack(data.subarray(size), fin);
+              far.stream?.putBack?.(data.subarray(size), fin);
               isReading = false;
             } else if (fin) fins += 1;
           },
@@ -120,6 +120,7 @@ export function flowFacts(current: () => ContractHarness): void {
     };
     const { connection } = await harness.open();
     const near = opened(connection);
+    if (near.stream.putBack === undefined) return; // optional for custom transports
     const payload = Buffer.from(new Prng('put back').bytes(200_000));
     write(near.stream, payload);
     near.stream.end();

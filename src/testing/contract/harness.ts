@@ -1,13 +1,20 @@
 import assert from 'node:assert/strict';
 import type { PeerIdentity, SocketAddress } from '../../base/index.js';
-import type { Connection, ConnectTarget, Stream, StreamEndpoint, TrafficClass } from '../../transport/index.js';
+import type {
+  Connection,
+  ConnectTarget,
+  Endpoint,
+  Stream,
+  StreamEndpoint,
+  TrafficClass,
+} from '../../transport/index.js';
 import { openRecorded, RecordingConnection, type RecordingStream } from './recording-handlers.js';
 
 /** Two endpoints of the transport under test, with their properties. */
 export interface TransportPair {
   /** The endpoint must not listen yet, and its role must not be `client`. */
-  readonly server: StreamEndpoint;
-  readonly client: StreamEndpoint;
+  readonly server: TestedEndpoint;
+  readonly client: TestedEndpoint;
   readonly serverIdentity: PeerIdentity;
   readonly clientIdentity: PeerIdentity;
   /**
@@ -25,6 +32,9 @@ export interface TransportPair {
   /** Closes both endpoints and releases their resources. Called once after each test. */
   close(): Promise<void>;
 }
+
+/** A transport may lack datagrams; see `TransportLacks`. */
+type TestedEndpoint = StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>;
 
 export type MakePair = () => Promise<TransportPair>;
 
