@@ -3,11 +3,17 @@ import type { Apply } from '../core/effects.js';
 import type { LogEntry, LogIndex, SnapshotMeta, Term } from '../log-entry.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import type { StateMachine } from '../state-machine.js';
-import type { GroupEngine } from './engine.js';
+import type { GroupHost } from './host.js';
 import type { RaftGroupParts } from './parts.js';
 import type { BatchProposer } from './proposals/batch-proposer.js';
 import type { Replies } from './proposals/pending-batch.js';
 import { snapshotInSlices } from './snapshots/snapshot-in-slices.js';
+
+/** The group, which is notified of the state machine's progress. */
+export interface ApplierHost extends GroupHost {
+  entryApplied(entry: LogEntry): void;
+  restored(meta: SnapshotMeta): void;
+}
 
 /**
  * Applies committed entries to the state machine, each once and in order, and passes its replies to the callers of the
@@ -17,7 +23,7 @@ export class Applier {
   /** Index and term of the last entry that the state machine has applied. */
   appliedIndex: LogIndex;
   appliedTerm: Term;
-  private readonly engine: GroupEngine;
+  private readonly host: ApplierHost;
   private readonly parts: RaftGroupParts;
   private readonly machine: StateMachine;
   private readonly snapshots: SnapshotStore;
@@ -32,12 +38,12 @@ export class Applier {
   private reportMs = Number.POSITIVE_INFINITY;
 
   constructor(
-    engine: GroupEngine,
+    host: ApplierHost,
     parts: RaftGroupParts,
     proposer: BatchProposer,
     applied: { readonly index: LogIndex; readonly term: Term },
   ) {
-    this.engine = engine;
+    this.host = host;
     this.parts = parts;
     this.machine = parts.machine;
     this.snapshots = parts.snapshots;
@@ -76,25 +82,25 @@ export class Applier {
       return false;
     }
     if (this.next >= this.entries.length) return false;
-    const { engine } = this;
-    const startMs = engine.nowMs();
+    const { host } = this;
+    const startMs = host.nowMs();
     let nowMs = startMs;
-    while (this.next < this.entries.length && nowMs < startMs + engine.options.applySliceMs) {
+    while (this.next < this.entries.length && nowMs < startMs + host.options.applySliceMs) {
       const entry = this.entries[this.next] as LogEntry;
       this.next += 1;
       if (!this.apply(entry)) return false;
-      nowMs = engine.nowMs();
+      nowMs = host.nowMs();
     }
-    engine.durations.apply.record(nowMs - startMs);
-    engine.core.applied(this.appliedIndex);
+    host.durations.apply.record(nowMs - startMs);
+    host.core.applied(this.appliedIndex);
     if (this.next < this.entries.length) {
-      this.reportProgress(engine.nowMs());
-      engine.wake();
+      this.reportProgress(host.nowMs());
+      host.wake();
       return false;
     }
     this.entries = [];
     this.next = 0;
-    if (this.appliedIndex >= engine.core.commitIndex()) this.reportMs = Number.POSITIVE_INFINITY;
+    if (this.appliedIndex >= host.core.commitIndex()) this.reportMs = Number.POSITIVE_INFINITY;
     return true;
   }
 
@@ -103,19 +109,19 @@ export class Applier {
     if (this.reportMs === Number.POSITIVE_INFINITY) this.reportMs = nowMs + REPORT_MS;
     if (nowMs < this.reportMs) return;
     this.reportMs = nowMs + REPORT_MS;
-    const text = `applying the log: entry ${this.appliedIndex} of ${this.engine.core.commitIndex()}`;
-    this.engine.logger.info({ group: this.parts.id }, text);
+    const text = `applying the log: entry ${this.appliedIndex} of ${this.host.core.commitIndex()}`;
+    this.host.logger.info({ group: this.parts.id }, text);
   }
 
   /** Returns false when the state machine threw. */
   private apply(entry: LogEntry): boolean {
-    const { counters } = this.engine;
+    const { counters } = this.host;
     const batch = this.proposer.shiftBatch(entry);
     let replies: Replies = [];
     if (entry.type === 'commands') {
       const count = byteListCount(entry.data);
       if (count === undefined) {
-        this.engine.logger.error({ index: entry.index }, 'a log entry cannot be decoded and is skipped');
+        this.host.logger.error({ index: entry.index }, 'a log entry cannot be decoded and is skipped');
       } else {
         counters.commandsApplied += count;
         counters.bytesApplied += entry.data.length;
@@ -132,7 +138,7 @@ export class Applier {
     this.appliedIndex = entry.index;
     this.appliedTerm = entry.term;
     if (batch !== undefined) this.proposer.resolve(batch, replies);
-    this.engine.entryApplied(entry);
+    this.host.entryApplied(entry);
     return true;
   }
 
@@ -156,23 +162,23 @@ export class Applier {
         () => {
           this.appliedIndex = meta.index;
           this.appliedTerm = meta.term;
-          this.engine.core.applied(meta.index);
+          this.host.core.applied(meta.index);
           this.proposer.replacedBySnapshot(meta.index);
-          this.engine.restored(meta);
+          this.host.restored(meta);
         },
         (error: unknown) => this.failed(meta.index, error),
       )
       .finally(() => {
         this.restoring = undefined;
-        this.engine.wake();
+        this.host.wake();
       });
   }
 
   private failed(index: LogIndex, error: unknown): void {
-    if (error instanceof FlotillaError) this.engine.fail(error);
+    if (error instanceof FlotillaError) this.host.fail(error);
     else {
       const message = `the state machine threw at entry ${index}: ${String(error)}; it must answer with an error reply instead`;
-      this.engine.fail(new FlotillaError('STATE_MACHINE_FAILED', message, { cause: error }));
+      this.host.fail(new FlotillaError('STATE_MACHINE_FAILED', message, { cause: error }));
     }
   }
 }

@@ -14,12 +14,11 @@ import type { RaftMessage } from '../core/message.js';
 import { RaftCore } from '../core/raft-core.js';
 import { DISK_ROOM } from '../disk-room.js';
 import type { LogEntry, MemberId, SnapshotMeta, Term } from '../log-entry.js';
-import { Applier } from './applier.js';
+import { Applier, type ApplierHost } from './applier.js';
 import { CommitNews } from './commit-news.js';
 import type { GroupCounters, LeadershipCounts } from './counters.js';
 import { diskFullError } from './disk-full.js';
 import type { GroupDurations } from './durations.js';
-import type { GroupHost } from './host.js';
 import { LeadershipLog } from './leadership-log.js';
 import type { LeadershipTracker } from './leadership-tracker.js';
 import { LogWrites } from './log-writes.js';
@@ -49,7 +48,7 @@ export interface EngineParts extends RaftGroupParts {
  * arrive. At the end of the turn the engine carries out their effects together: one write, one message to each member,
  * and one run of the state machine.
  */
-export class GroupEngine implements GroupHost {
+export class GroupEngine implements ApplierHost {
   readonly core: RaftCore;
   readonly options: RaftGroupOptions;
   readonly counters: GroupCounters;

@@ -14,7 +14,6 @@ import { RaftService } from './service.js';
 export interface ForwardingHost {
   readonly clusterId: string;
   readonly clock: Clock;
-  readonly pace: LongPace;
   readonly options: PeerNetworkOptions;
 }
 
@@ -24,6 +23,7 @@ export interface ForwardingHost {
  */
 export async function forwardCommand(
   host: ForwardingHost,
+  pace: LongPace,
   channel: NodeChannel,
   to: NodeId,
   group: GroupId,
@@ -39,7 +39,7 @@ export async function forwardCommand(
     const isLong = command.length > PART_BYTES_MAX;
     const reply = await (isLong
       ? sendParts(
-          host,
+          pace,
           channel,
           [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command],
           options,
@@ -72,7 +72,7 @@ function sendWhole(channel: NodeChannel, input: Uint8Array, options: CallOptions
 }
 
 async function sendParts(
-  { pace }: ForwardingHost,
+  pace: LongPace,
   channel: NodeChannel,
   pieces: readonly Uint8Array[],
   options: CallOptions,

@@ -1,5 +1,6 @@
 import { RpcError } from '../../base/index.js';
-import { messageBytesAt, readMessages } from './decode-messages.js';
+import type { HandoverNote } from '../group/network.js';
+import { type Envelope, messageBytesAt, readMessages } from './decode-messages.js';
 import { FrameQueue } from './frame-queue.js';
 import {
   decodeAlive,
@@ -11,13 +12,31 @@ import {
   PONG_FRAME,
 } from './link-frames.js';
 import { LongAssembly } from './long-assembly.js';
+import type { LongPace } from './long-pace.js';
 import type { PeerNetworkOptions } from './options.js';
-import type { Peer } from './peer.js';
 
 /** The traffic classes that links exist for. Snapshots are `bulk` and have calls of their own. */
 export type LinkClass = 'control' | 'data';
 
 export const LINK_CLASSES: readonly LinkClass[] = ['control', 'data'];
+
+/** Receives the events of a link. `onHello` precedes the other frames. */
+export interface LinkOwner {
+  readonly pace: LongPace;
+  /** The size of the frames that wait to be sent has changed by `bytes`. */
+  count(bytes: number): void;
+  /** @throws RpcError when the peer is rejected; this ends the link */
+  onHello(link: PeerLink, hello: LinkHello): void;
+  /** A frame of any kind arrived. */
+  onHeard(link: PeerLink, bytes: number): void;
+  onMessages(envelopes: readonly Envelope[]): void;
+  onAlive(epoch: number): void;
+  onHandover(note: HandoverNote): void;
+  /** The peer sent a frame that no correct peer sends. It was dropped. */
+  onViolation(what: string): void;
+  /** The link has ended. `error` is `undefined` when both sides had finished. Called once. */
+  onEnd(link: PeerLink, error: RpcError | undefined): void;
+}
 
 /** A stream between two directors that carries frames in both directions. */
 export class PeerLink {
@@ -42,13 +61,13 @@ export class PeerLink {
   pongs = 0;
   /** A newer link has replaced this one. Messages that it still brings are used, and its end is not an error. */
   isRetired = false;
-  private readonly owner: Peer;
+  private readonly owner: LinkOwner;
   private isOver = false;
   private pings = 0;
   /** Most long batches are one message, whose head says how long it is. */
   private readonly long = new LongAssembly((first) => messageBytesAt(first, 0));
 
-  constructor(owner: Peer, trafficClass: LinkClass, isDialed: boolean) {
+  constructor(owner: LinkOwner, trafficClass: LinkClass, isDialed: boolean) {
     this.owner = owner;
     this.trafficClass = trafficClass;
     this.isDialed = isDialed;
@@ -115,7 +134,7 @@ export class PeerLink {
   private onFrame(frame: unknown): void {
     const { owner } = this;
     if (!Buffer.isBuffer(frame) || frame.length === 0) {
-      owner.onViolation(this, 'a frame without bytes');
+      owner.onViolation('a frame without bytes');
       return;
     }
     if (this.hello === undefined) {
@@ -154,13 +173,13 @@ export class PeerLink {
 
   private onAlive(frame: Buffer): void {
     const epoch = decodeAlive(frame);
-    if (epoch === undefined) this.owner.onViolation(this, 'a sign of life that cannot be read');
+    if (epoch === undefined) this.owner.onViolation('a sign of life that cannot be read');
     else this.owner.onAlive(epoch);
   }
 
   private onHandover(frame: Buffer): void {
     const note = decodeHandover(frame);
-    if (note === undefined) this.owner.onViolation(this, 'a reason for a handover that cannot be read');
+    if (note === undefined) this.owner.onViolation('a reason for a handover that cannot be read');
     else this.owner.onHandover(note);
   }
 
@@ -171,8 +190,8 @@ export class PeerLink {
 
   private onBatch(bytes: Buffer, start: number): void {
     const envelopes = readMessages(bytes, start);
-    if (envelopes === undefined) this.owner.onViolation(this, 'a batch that cannot be read');
-    else this.owner.onMessages(this, envelopes);
+    if (envelopes === undefined) this.owner.onViolation('a batch that cannot be read');
+    else this.owner.onMessages(envelopes);
   }
 
   /** The peer has ended its side, because it has a newer link. It still receives the frames that wait here. */

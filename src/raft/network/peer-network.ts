@@ -1,13 +1,5 @@
-import {
-  assert,
-  type Clock,
-  type Logger,
-  type NodeId,
-  type Random,
-  RpcError,
-  type SocketAddress,
-} from '../../base/index.js';
-import { type CallContext, type ChannelPool, type Implementation, implement } from '../../rpc/index.js';
+import { assert, type NodeId, RpcError } from '../../base/index.js';
+import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
 import type { GroupInbox, HandoverNote, RaftNetwork } from '../group/network.js';
 import { GroupTurns } from '../group/turns/group-turns.js';
@@ -21,8 +13,7 @@ import { forwardCommand, receiveParts } from './forwarding.js';
 import { encodeAlive, encodeHandover } from './link-frames.js';
 import { LongPace } from './long-pace.js';
 import { NodeLiveness } from './node-liveness.js';
-import type { PeerNetworkOptions } from './options.js';
-import { Peer } from './peer.js';
+import { type LocalDirector, Peer, type PeerOwner } from './peer.js';
 import { decodeProposal } from './proposal-codec.js';
 import { callingDirector, RaftService } from './service.js';
 import { type ChunkDeflate, threadedDeflate } from './snapshots/chunk-packer.js';
@@ -30,29 +21,7 @@ import { SnapshotReceiver, type SnapshotReceiverHost } from './snapshots/receive
 import { SnapshotSender, type SnapshotSenderHost } from './snapshots/sender.js';
 import { Throttle } from './snapshots/throttle.js';
 
-export interface PeerNetworkParts {
-  /** This director. */
-  readonly node: NodeId;
-  /** Directors of another cluster are refused, whatever their certificates say. At most 255 bytes. */
-  readonly clusterId: string;
-  /**
-   * The channels to the other directors. Their pauses between connection attempts should be at most a second. The owner
-   * of the pool closes it after the network.
-   */
-  readonly channels: ChannelPool;
-  /**
-   * The address of a node. While it is `undefined`, messages to the node are dropped unless the node has dialed this
-   * one.
-   */
-  addressOf(node: NodeId): SocketAddress | undefined;
-  /** The address at which this director listens. Its peers are told. */
-  readonly selfAddress?: SocketAddress | undefined;
-  /** Called whenever a peer says at which address it listens, even when it is the same as before. */
-  readonly onPeerAddress?: ((node: NodeId, address: SocketAddress) => void) | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly options: PeerNetworkOptions;
+export interface PeerNetworkParts extends LocalDirector {
   /** Compresses chunks of snapshots. Default: zlib in its threads. A simulation needs one without threads. */
   readonly deflate?: ChunkDeflate | undefined;
 }
@@ -64,20 +33,11 @@ export interface PeerNetworkParts {
  * Two directors share one stream for each of the classes `control` and `data`. It keeps the order of the messages. All
  * messages that the groups send in one turn of the event loop leave together.
  */
-export class PeerNetwork implements RaftNetwork, AsyncDisposable {
+export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   readonly node: NodeId;
-  readonly clusterId: string;
-  readonly selfAddress: SocketAddress | undefined;
-  readonly channels: ChannelPool;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly options: PeerNetworkOptions;
-  /** A random number that this process chose at its start, so that peers notice a restart. */
   readonly instance: string;
   readonly counters: PeerNetworkCounters = newPeerNetworkCounters();
   readonly pace: LongPace;
-  /** Bytes that wait to be sent, for all peers together. */
   waitingBytes = 0;
   isClosed = false;
   private isDraining = false;
@@ -100,21 +60,16 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     assert(Buffer.byteLength(parts.clusterId) <= 255, 'a cluster id of at most 255 bytes');
     this.parts = parts;
     this.node = parts.node;
-    this.clusterId = parts.clusterId;
-    this.selfAddress = parts.selfAddress;
-    this.channels = parts.channels;
-    this.clock = parts.clock;
-    this.random = parts.random;
-    this.logger = parts.logger;
-    this.options = parts.options;
     this.pace = new LongPace(parts.clock);
     this.turns = new GroupTurns(parts.clock, () => this.flush());
     this.instance = Buffer.from(parts.random.bytes(INSTANCE_BYTES)).toString('hex');
     this.transfers = this.transferHost();
     this.receiver = new SnapshotReceiver(this.transfers);
     this.liveness = new NodeLiveness({
-      ...{ clock: parts.clock, random: parts.random },
-      ...{ intervalMs: parts.options.aliveIntervalMs, silentAfterMs: parts.options.aliveTimeoutMs },
+      clock: parts.clock,
+      random: parts.random,
+      intervalMs: parts.options.aliveIntervalMs,
+      silentAfterMs: parts.options.aliveTimeoutMs,
       tell: (epoch) => this.tellAlive(encodeAlive(epoch)),
       onChange: (node) => {
         for (const inbox of this.groups.values()) inbox.nodeChanged?.(node);
@@ -180,7 +135,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
   }
 
   /** Sends the waiting messages, except heartbeats, which may wait `windowMs` for those of other groups. */
-  flush(windowMs = this.options.heartbeatWindowMs): void {
+  flush(windowMs = this.parts.options.heartbeatWindowMs): void {
     if (this.dirty.length === 0) return;
     const { dirty } = this;
     this.dirty = [];
@@ -223,7 +178,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
       return Promise.reject(RpcError.of('NOT_CONNECTED', why));
     }
     this.counters.proposalsForwarded += 1;
-    return forwardCommand(this, channel, to, group, command, options);
+    return forwardCommand(this.parts, this.pace, channel, to, group, command, options);
   }
 
   /**
@@ -250,15 +205,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     await this.close();
   }
 
-  // For the peers
-
-  addressOf(node: NodeId): SocketAddress | undefined {
-    return this.parts.addressOf(node);
-  }
-
-  onPeerAddress(node: NodeId, address: SocketAddress): void {
-    this.parts.onPeerAddress?.(node, address);
-  }
+  // PeerOwner
 
   deliver(fromNode: NodeId, envelopes: readonly Envelope[]): void {
     for (const { group, from, message } of envelopes) {
@@ -277,14 +224,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     this.groups.get(note.group)?.handoverExplained?.(fromNode, note);
   }
 
-  /** Whether nothing more may wait for a peer for which so many bytes wait already. */
-  isOverBudget(peerBytes: number, isAppend: boolean): boolean {
-    const { peerBytesMax, processBytesMax } = this.options;
-    const reserve = isAppend ? 0 : RESERVE_BYTES;
-    return peerBytes > peerBytesMax + reserve || this.waitingBytes > processBytesMax + reserve;
-  }
-
-  /** Messages to the peer were lost. The groups are told after the present call has returned. */
+  /** The groups are notified after the current call has returned. */
   onLost(peer: Peer): void {
     if (this.lostPeers.size === 0) queueMicrotask(() => this.reportLost());
     this.lostPeers.add(peer);
@@ -293,10 +233,15 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
   // Private
 
   private transferHost(): SnapshotSenderHost & SnapshotReceiverHost {
-    const { clusterId, clock, random, logger, counters } = this;
-    const { snapshot: transfer } = this.options;
+    const { clusterId, clock, random, logger, options } = this.parts;
+    const transfer = options.snapshot;
     return {
-      ...{ clusterId, clock, random, logger, counters, transfer },
+      clusterId,
+      clock,
+      random,
+      logger,
+      counters: this.counters,
+      transfer,
       zip: this.parts.deflate ?? threadedDeflate,
       throttle: new Throttle(clock, transfer.bytesPerSecond),
       channelTo: (node) => this.peer(node).channelTo(),
@@ -308,7 +253,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
   private peer(node: NodeId): Peer {
     let peer = this.peers.get(node);
     if (peer === undefined) {
-      peer = new Peer(this, node);
+      peer = new Peer(this.parts, this, node);
       this.peers.set(node, peer);
     }
     return peer;
@@ -332,7 +277,7 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
     this.mark(peer);
     if (this.isWindowOpen) return;
     this.isWindowOpen = true;
-    this.clock.setTimer(windowMs, () => this.closeWindow(), { unref: true });
+    this.parts.clock.setTimer(windowMs, () => this.closeWindow(), { unref: true });
   }
 
   private closeWindow(): void {
@@ -371,15 +316,10 @@ export class PeerNetwork implements RaftNetwork, AsyncDisposable {
   }
 
   private checkCluster(clusterId: string, { peer }: CallContext): void {
-    if (clusterId === this.clusterId) return;
+    if (clusterId === this.parts.clusterId) return;
     this.counters.refusedCluster += 1;
-    throw RpcError.of('CLUSTER_MISMATCH', `${peer.id} belongs to cluster ${clusterId}, not to ${this.clusterId}`);
+    throw RpcError.of('CLUSTER_MISMATCH', `${peer.id} belongs to cluster ${clusterId}, not to ${this.parts.clusterId}`);
   }
 }
-const INSTANCE_BYTES = 8;
 
-/**
- * Messages other than appends may exceed the limits by this much, so that elections work while appends reach the
- * limits.
- */
-const RESERVE_BYTES = 1024 * 1024;
+const INSTANCE_BYTES = 8;

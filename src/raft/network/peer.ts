@@ -1,27 +1,74 @@
 import {
   assert,
+  type Clock,
   formatAddress,
   isRefusal,
+  type Logger,
   type NodeId,
+  type Random,
   RpcError,
   type SocketAddress,
   sameAddress,
 } from '../../base/index.js';
-import { backoffMs, type ChannelLease, methodRef, type NodeChannel } from '../../rpc/index.js';
+import { backoffMs, type ChannelLease, type ChannelPool, methodRef, type NodeChannel } from '../../rpc/index.js';
 import type { RaftMessage } from '../core/message.js';
 import { traitsOf } from '../core/message-traits.js';
 import type { HandoverNote } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import { ActiveLink } from './active-link.js';
+import type { PeerNetworkCounters } from './counters.js';
 import type { Envelope } from './decode-messages.js';
 import { encodeHello, type LinkHello } from './link-frames.js';
 import type { LongPace } from './long-pace.js';
+import type { NodeLiveness } from './node-liveness.js';
+import type { PeerNetworkOptions } from './options.js';
 import { OutgoingBatch } from './outgoing-batch.js';
 import { OutgoingData } from './outgoing-data.js';
-import { LINK_CLASSES, type LinkClass, PeerLink } from './peer-link.js';
-import type { PeerNetwork } from './peer-network.js';
+import { LINK_CLASSES, type LinkClass, type LinkOwner, PeerLink } from './peer-link.js';
 import { RaftService } from './service.js';
+
+/** The director of this process. */
+export interface LocalDirector {
+  /** This director. */
+  readonly node: NodeId;
+  /** Directors of another cluster are refused, whatever their certificates say. At most 255 bytes. */
+  readonly clusterId: string;
+  /**
+   * The channels to the other directors. Their pauses between connection attempts should be at most a second. The owner
+   * of the pool closes it after the network.
+   */
+  readonly channels: ChannelPool;
+  /**
+   * The address of a node. While it is `undefined`, messages to the node are dropped unless the node has dialed this
+   * one.
+   */
+  addressOf(node: NodeId): SocketAddress | undefined;
+  /** The address at which this director listens. Its peers are told. */
+  readonly selfAddress?: SocketAddress | undefined;
+  /** Called whenever a peer says at which address it listens, even when it is the same as before. */
+  readonly onPeerAddress?: ((node: NodeId, address: SocketAddress) => void) | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly options: PeerNetworkOptions;
+}
+
+/** What all peers of a director share, and where their input goes. */
+export interface PeerOwner {
+  /** A random number that this process chose at its start, so that peers notice a restart. */
+  readonly instance: string;
+  readonly counters: PeerNetworkCounters;
+  readonly pace: LongPace;
+  readonly liveness: Pick<NodeLiveness, 'onAlive'>;
+  readonly isClosed: boolean;
+  /** Bytes that wait to be sent, for all peers together. */
+  waitingBytes: number;
+  deliver(fromNode: NodeId, envelopes: readonly Envelope[]): void;
+  deliverNote(fromNode: NodeId, note: HandoverNote): void;
+  /** Messages to the peer were lost. */
+  onLost(peer: Peer): void;
+}
 
 /**
  * Another director, with the links to it and the messages that wait for it.
@@ -34,11 +81,12 @@ import { RaftService } from './service.js';
  * round trip of one message took 35 us that way, 59 us with a connection for each direction, and 65 us with a call for
  * each message (300 bytes, loopback, both ends in one process).
  */
-export class Peer {
+export class Peer implements LinkOwner {
   readonly node: NodeId;
   /** Messages wait for the next `flush`. */
   isDirty = false;
-  private readonly network: PeerNetwork;
+  private readonly local: LocalDirector;
+  private readonly network: PeerOwner;
   private readonly batches: { readonly control: OutgoingBatch; readonly data: OutgoingData };
   private readonly dialed: Partial<Record<LinkClass, PeerLink | undefined>> = {};
   private readonly accepted: Partial<Record<LinkClass, PeerLink | undefined>> = {};
@@ -62,7 +110,8 @@ export class Peer {
   /** Warnings that were logged since the last hello. */
   private readonly logged = new Set<string>();
 
-  constructor(network: PeerNetwork, node: NodeId) {
+  constructor(local: LocalDirector, network: PeerOwner, node: NodeId) {
+    this.local = local;
     this.network = network;
     this.node = node;
     this.batches = { control: new OutgoingBatch(), data: new OutgoingData(network.pace) };
@@ -77,7 +126,7 @@ export class Peer {
   send(group: GroupId, from: MemberId, message: RaftMessage): void {
     const { network } = this;
     const isAppend = message.type === 'appendRequest' && message.entries.length > 0;
-    if (network.isOverBudget(this.waitingBytes, isAppend)) {
+    if (this.isOverBudget(isAppend)) {
       network.counters.droppedOverBudget += 1;
       if (isAppend) network.onLost(this);
       return;
@@ -99,14 +148,14 @@ export class Peer {
 
   /** Passes the waiting messages to the links, or drops them when there is no link. */
   flush(): void {
-    const nowMs = this.network.clock.nowMs();
+    const nowMs = this.local.clock.nowMs();
     this.watchSilence(nowMs);
     for (const trafficClass of LINK_CLASSES) this.flushClass(trafficClass, nowMs);
   }
 
   /** Tells the peer that this director is alive, unless earlier frames still wait. Dials like `flush`. */
   tellAlive(frame: Uint8Array): void {
-    const nowMs = this.network.clock.nowMs();
+    const nowMs = this.local.clock.nowMs();
     this.watchSilence(nowMs);
     const link = this.linkFor('control', nowMs);
     if (link?.out.length === 0) link.out.push(frame);
@@ -114,13 +163,13 @@ export class Peer {
 
   /** Sends a frame ahead of the control messages that wait for `flush`. */
   tell(frame: Uint8Array): void {
-    const nowMs = this.network.clock.nowMs();
+    const nowMs = this.local.clock.nowMs();
     this.inUse.control.choose(this.linkFor('control', nowMs), nowMs)?.out.push(frame);
   }
 
   /** Dials the peer unless it answers on a link. */
   connect(): void {
-    const nowMs = this.network.clock.nowMs();
+    const nowMs = this.local.clock.nowMs();
     this.leaveOldAddress(nowMs);
     this.watchSilence(nowMs);
   }
@@ -136,8 +185,8 @@ export class Peer {
 
   /** The channel for calls to the peer; `undefined` when its address is not known. */
   channelTo(): NodeChannel | undefined {
-    const { network, route } = this;
-    const address = network.addressOf(this.node);
+    const { local, route } = this;
+    const address = local.addressOf(this.node);
     if (route !== undefined && (address === undefined || sameAddress(route.address, address) || this.isDialed())) {
       return route.lease.channel;
     }
@@ -145,9 +194,9 @@ export class Peer {
     route?.lease.channel.reconnect();
     this.leaveRoute();
     if (address === undefined) return undefined;
-    const lease = network.channels.acquire({ address, role: 'director', id: this.node });
+    const lease = local.channels.acquire({ address, role: 'director', id: this.node });
     const stopFollowing = lease.channel.onReplaced(() => {
-      if (this.isDialed()) this.dial(network.clock.nowMs());
+      if (this.isDialed()) this.dial(local.clock.nowMs());
     });
     this.route = { address, lease, stopFollowing };
     return lease.channel;
@@ -156,7 +205,7 @@ export class Peer {
   /** Ends the links that the peer has dialed, because the server is about to close, and dials itself. */
   stopAccepting(): void {
     const accepted = [...this.links].filter((link) => !link.isDialed);
-    for (const link of accepted) link.break(RpcError.of('DRAINING', `${this.network.node} is draining`));
+    for (const link of accepted) link.break(RpcError.of('DRAINING', `${this.local.node} is draining`));
     if (accepted.length > 0) this.connect();
   }
 
@@ -166,14 +215,13 @@ export class Peer {
     this.leaveRoute();
   }
 
-  // Events of the links. `onHello` is the first one of each.
+  // LinkOwner
 
-  /** @throws RpcError when the peer is refused; this ends the link */
   onHello(link: PeerLink, hello: LinkHello): void {
-    const { network } = this;
-    if (hello.clusterId !== network.clusterId) {
+    const { local, network } = this;
+    if (hello.clusterId !== local.clusterId) {
       network.counters.refusedCluster += 1;
-      const message = `${this.node} belongs to cluster ${hello.clusterId}, but ${network.node} to ${network.clusterId}`;
+      const message = `${this.node} belongs to cluster ${hello.clusterId}, but ${local.node} to ${local.clusterId}`;
       this.warnOnce('CLUSTER_MISMATCH', message);
       throw RpcError.of('CLUSTER_MISMATCH', message);
     }
@@ -188,16 +236,15 @@ export class Peer {
     this.logged.clear();
     network.counters.linksOpened += 1;
     if (!link.isDialed) this.useAccepted(link, trafficClass);
-    if (hello.address !== undefined) network.onPeerAddress(this.node, hello.address);
+    if (hello.address !== undefined) local.onPeerAddress?.(this.node, hello.address);
   }
 
-  /** A frame of any kind arrived. */
   onHeard(_link: PeerLink, bytes: number): void {
     this.network.counters.framesReceived += 1;
     this.network.counters.frameBytesReceived += bytes;
   }
 
-  onMessages(_link: PeerLink, envelopes: readonly Envelope[]): void {
+  onMessages(envelopes: readonly Envelope[]): void {
     this.network.deliver(this.node, envelopes);
   }
 
@@ -209,21 +256,19 @@ export class Peer {
     this.network.deliverNote(this.node, note);
   }
 
-  /** The peer sent a frame that no correct peer sends. It was dropped. */
-  onViolation(_link: PeerLink, what: string): void {
+  onViolation(what: string): void {
     this.network.counters.violations += 1;
     this.warnOnce('violation', `${this.node} sent ${what}`);
   }
 
-  /** The link has ended. `error` is `undefined` when both sides had finished. Called once. */
   onEnd(link: PeerLink, error: RpcError | undefined): void {
-    const { network } = this;
+    const { local, network } = this;
     this.links.delete(link);
     const slots = link.isDialed ? this.dialed : this.accepted;
     if (slots[link.trafficClass] === link) slots[link.trafficClass] = undefined;
     if (network.isClosed || link.isRetired) return;
     if (link.isDialed && link.hello === undefined) {
-      this.retryMs = network.clock.nowMs() + backoffMs(REDIAL, this.failures, network.random.float());
+      this.retryMs = local.clock.nowMs() + backoffMs(REDIAL, this.failures, local.random.float());
       this.failures += 1;
     }
     if (error === undefined) return;
@@ -238,6 +283,13 @@ export class Peer {
   }
 
   // Private
+
+  /** Whether nothing more may wait for this peer. */
+  private isOverBudget(isAppend: boolean): boolean {
+    const { peerBytesMax, processBytesMax } = this.local.options;
+    const reserve = isAppend ? 0 : RESERVE_BYTES;
+    return this.waitingBytes > peerBytesMax + reserve || this.network.waitingBytes > processBytesMax + reserve;
+  }
 
   private flushClass(trafficClass: LinkClass, nowMs: number): void {
     const batch = this.batches[trafficClass];
@@ -262,7 +314,7 @@ export class Peer {
   /** The best link for a class. Dials when there is none, or when the one to prefer is missing. */
   private linkFor(trafficClass: LinkClass, nowMs: number): PeerLink | undefined {
     const accepted = this.accepted[trafficClass];
-    const isFirst = this.network.node < this.node;
+    const isFirst = this.local.node < this.node;
     if (accepted !== undefined && !isFirst) return accepted;
     if (this.dialed[trafficClass] === undefined) this.dial(nowMs);
     const dialed = this.dialed[trafficClass];
@@ -284,7 +336,7 @@ export class Peer {
       this.dialed[trafficClass] = link;
       link.out.push(this.helloFor(trafficClass));
       link.unansweredMs = nowMs;
-      const options = { priority: trafficClass, timeoutMs: 0, compress: this.network.options.compressAboveBytes };
+      const options = { priority: trafficClass, timeoutMs: 0, compress: this.local.options.compressAboveBytes };
       void link.read(channel.bidiStream(LINK, link.out, options));
     }
   }
@@ -300,7 +352,8 @@ export class Peer {
   }
 
   private helloFor(trafficClass: LinkClass): Uint8Array {
-    const { instance, clusterId, selfAddress } = this.network;
+    const { instance } = this.network;
+    const { clusterId, selfAddress } = this.local;
     return encodeHello({ classNumber: LINK_CLASSES.indexOf(trafficClass), instance, clusterId, address: selfAddress });
   }
 
@@ -313,7 +366,7 @@ export class Peer {
     const link = this.linkFor('control', nowMs);
     if (link === undefined) return;
     if (this.dialed.control !== link) this.watchUnused(this.dialed.control, nowMs);
-    const { options } = this.network;
+    const { options } = this.local;
     if (link.hello === undefined && link.unansweredMs !== 0 && nowMs - link.unansweredMs > options.connectMsMax) {
       this.onSilence(link.unansweredMs, nowMs);
       this.retryMs = nowMs; // The wait was pause enough.
@@ -329,7 +382,7 @@ export class Peer {
    * same, so it is begun again when that takes too long.
    */
   private watchUnused(link: PeerLink | undefined, nowMs: number): void {
-    const { connectMsMax } = this.network.options;
+    const { connectMsMax } = this.local.options;
     if (link === undefined || link.hello !== undefined || nowMs - link.unansweredMs <= connectMsMax) return;
     link.unansweredMs = nowMs;
     this.route?.lease.channel.onSilence(nowMs - connectMsMax);
@@ -360,7 +413,7 @@ export class Peer {
 
   /** Gives up links that still wait for an answer from an address which the peer has left. */
   private leaveOldAddress(nowMs: number): void {
-    const address = this.network.addressOf(this.node);
+    const address = this.local.addressOf(this.node);
     if (this.route === undefined || address === undefined || sameAddress(this.route.address, address)) return;
     if (this.isDialed()) return;
     const error = RpcError.of('CONNECTION_LOST', `${this.node} has moved to ${formatAddress(address)}`);
@@ -377,7 +430,7 @@ export class Peer {
   private warnOnce(key: string, message: string): void {
     if (this.logged.has(key)) return;
     this.logged.add(key);
-    this.network.logger.warn({ peer: this.node }, message);
+    this.local.logger.warn({ peer: this.node }, message);
   }
 }
 
@@ -395,3 +448,8 @@ const LINK = methodRef(RaftService, 'link');
  */
 const LINKS_MAX = 16;
 const REDIAL = { baseMs: 20, maxMs: 1_000 };
+/**
+ * Messages other than appends may exceed the limits by this much, so that elections work while appends reach the
+ * limits.
+ */
+const RESERVE_BYTES = 1024 * 1024;

@@ -62,7 +62,8 @@ export function restored(stored: StoredLog, snapshot: SnapshotMeta | undefined):
   const covered = Math.max(0, reached - base - 1);
   const isLonger = covered < entries.length;
   return {
-    ...{ hardState: hardState ?? joining().hardState, snapshot },
+    hardState: hardState ?? joining().hardState,
+    snapshot,
     ...(mayLackEntries === true && { mayLackEntries }),
     ...(isLonger ? { entries: entries.slice(covered), base: logIndex(base + covered) } : { entries, base }),
   };

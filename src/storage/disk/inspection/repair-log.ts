@@ -108,7 +108,10 @@ async function discardAll(root: string, groups: readonly GroupInspection[]): Pro
   return {
     directory: root,
     groups: groups.map(({ group, directory, problems }) => ({
-      ...{ group, directory, problems, movedTo },
+      group,
+      directory,
+      problems,
+      movedTo,
       action: 'discarded',
     })),
   };
