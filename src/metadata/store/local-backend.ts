@@ -3,9 +3,9 @@ import type { CommandSettle, WritePriority } from '../../raft/index.js';
 import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import type { WatchMessage } from '../protocol/watch-codec.js';
 import { type AskedConsistency, consistencyUnder } from '../read-policy.js';
-import type { MetadataStore } from './metadata-store.js';
+import type { AdmittedRequest, MetadataStore } from './metadata-store.js';
 import type { ReplyReader } from './reply-room.js';
-import type { AdmittedRequest, MetadataUser, RequestGuard } from './request-guard.js';
+import type { MetadataUser, RequestGuard } from './request-guard.js';
 import { WatchPulse } from './watches/watch-pulse.js';
 import { watchStream } from './watches/watch-stream.js';
 
@@ -60,8 +60,13 @@ export class LocalBackend implements MetadataBackend {
     const { signal, unlink } = linkSignals(given, this.ended.signal);
     try {
       yield* watchStream({
-        ...{ store, request, signal, pulse: this.pulse, heartbeatMs: HEARTBEAT_MS },
-        ...{ sendsHeartbeats: false, user: this.user.id },
+        store,
+        request,
+        signal,
+        pulse: this.pulse,
+        heartbeatMs: HEARTBEAT_MS,
+        sendsHeartbeats: false,
+        user: this.user.id,
       });
     } finally {
       unlink();

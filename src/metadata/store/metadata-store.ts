@@ -3,7 +3,7 @@ import type { CommandSettle, Consistency, LeadershipView, ProposeOptions, Replic
 import { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvWatch, WatchOptions } from '../machine/watch.js';
-import type { KvCommand, KvRequest, RangeOp, SessionStamp } from '../protocol/command.js';
+import type { KvCommand, KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
 import type { KvReply, RangeReply } from '../protocol/reply.js';
 import { decodeReply } from '../protocol/reply-codec.js';
@@ -16,7 +16,6 @@ import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 import { LeaseExpirer } from './lease-expirer.js';
 import { ReadTurns } from './read-turns.js';
 import { type ReplyReader, ReplyRoom } from './reply-room.js';
-import type { AdmittedRequest } from './request-guard.js';
 
 export interface MetadataStoreDependencies {
   /** The group that replicates `machine`. */
@@ -56,6 +55,17 @@ export interface UserRangeOptions {
   readonly consistency: Consistency;
   readonly timeoutMs: number;
   readonly reader: ReplyReader;
+}
+
+/** A request that may be proposed. */
+export interface AdmittedRequest {
+  readonly request: Uint8Array;
+  /** What the reply costs, in bytes (see `ReplySize`); 0 for a short one, and for a read, which waits for its turn. */
+  readonly replyBytes: number;
+  /** A short command that changes nothing, which needs no log entry. */
+  readonly read?: ReadCommand | undefined;
+  /** Checks what only the latest state shows, before the request is proposed or read; see `leaseKeysCheck`. */
+  readonly check?: (() => void) | undefined;
 }
 
 /**

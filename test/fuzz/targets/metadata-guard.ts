@@ -6,8 +6,7 @@ import { decodeRequest, encodeRequest } from '../../../src/metadata/protocol/com
 import { drawLeaseId, leaseOwner, mayUseLease } from '../../../src/metadata/protocol/lease-id.js';
 import { countPuts } from '../../../src/metadata/protocol/request-list.js';
 import { requiredRights } from '../../../src/metadata/protocol/required-rights.js';
-import { leasesOf } from '../../../src/metadata/store/lease-keys.js';
-import { RequestGuard } from '../../../src/metadata/store/request-guard.js';
+import { leasesOf, RequestGuard } from '../../../src/metadata/store/request-guard.js';
 import { CallingPeer } from '../../../src/rpc/index.js';
 import { decoded } from '../engine/decoded.js';
 import { COMMANDS } from './metadata-command.js';

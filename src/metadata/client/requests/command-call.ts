@@ -10,7 +10,7 @@ import type { AskedConsistency } from '../../read-policy.js';
 import type { ClientSession } from './client-session.js';
 import { ANSWERS, type ReplyTo } from './command-reply.js';
 import { mayPass } from './may-pass.js';
-import type { SessionManager } from './session-manager.js';
+import type { SessionManager, SessionUser } from './session-manager.js';
 
 /** What all calls of one `Metadata` share. */
 export interface CommandHost {
@@ -70,8 +70,7 @@ export function runCommand(
 }
 
 /** A command on its way, with all its attempts. */
-export class CommandCall implements SharedPut {
-  /** The command no longer waits. */
+export class CommandCall implements SharedPut, SessionUser {
   ended = false;
   private readonly host: CommandHost;
   private readonly request: CommandRequest;
@@ -118,7 +117,6 @@ export class CommandCall implements SharedPut {
     else this.attempt();
   }
 
-  /** The session has a place for the command. */
   admitted(session: ClientSession, sequence: number): void {
     this.timer?.cancel();
     this.session = session;
@@ -127,7 +125,6 @@ export class CommandCall implements SharedPut {
     this.attempt();
   }
 
-  /** There is no session for the command. */
   refused(error: RpcError): void {
     this.fail(error);
   }

@@ -8,12 +8,20 @@ import {
   type SocketAddress,
 } from '../../../base/index.js';
 import type { ChannelLease, ChannelPool, ChannelTarget, NodeChannel } from '../../../rpc/index.js';
-import type { Attempt } from './attempt.js';
+
+/** A call that waits for the answer of a director. */
+export interface PendingCall {
+  readonly startedMs: number;
+  /** Whether only the leader can answer well. Otherwise the director was chosen for another reason. */
+  readonly isForLeader: boolean;
+  /** Ends the call with an error after which its command can be retried. */
+  giveUp(why: string): void;
+}
 
 /** One director, with the attempts that wait for its answers. Its channel is acquired when it is first needed. */
 export class DirectorLink {
   readonly address: string;
-  readonly pending = new Set<Attempt>();
+  readonly pending = new Set<PendingCall>();
   /** Until this time the director is not taken for the leader, because it could not be reached. */
   avoidedUntilMs = 0;
   /** It was asked whether it is alive, and has not answered yet. */

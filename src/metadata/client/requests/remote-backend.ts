@@ -1,22 +1,34 @@
 import {
+  BYTE_LIST_HEAD_BYTES,
+  ByteWriter,
+  byteListCount,
   type Clock,
   formatAddress,
+  LIMITS,
+  LIST_LENGTH_BYTES,
   type Logger,
+  listItemEnd,
   type Random,
   RpcError,
+  type Settle,
   type SocketAddress,
   type Timer,
 } from '../../../base/index.js';
 import { type CommandSettle, callOptionsFor, type WritePriority } from '../../../raft/index.js';
-import { type CallOptions, type ChannelPool, type Headers, type MethodRef, methodRef } from '../../../rpc/index.js';
+import {
+  type CallOptions,
+  type ChannelPool,
+  type Headers,
+  LANE_PAYLOAD_MAX,
+  type MethodRef,
+  methodRef,
+} from '../../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest, SharedPut } from '../../backend.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../../service.js';
 import { RemoteWatches } from '../watches/remote-watches.js';
-import { Attempt } from './attempt.js';
-import { CommandBatcher } from './command-batcher.js';
-import { type DirectorLink, DirectorLinks } from './director-links.js';
+import { type DirectorLink, DirectorLinks, type PendingCall } from './director-links.js';
 
 export interface RemoteBackendDependencies {
   /** The directors that the rest of the client knows. Those that are asked name the others. */
@@ -55,7 +67,9 @@ export class RemoteBackend implements MetadataBackend {
   constructor(deps: RemoteBackendDependencies) {
     this.deps = deps;
     this.watches = new RemoteWatches({
-      ...{ clock: deps.clock, logger: deps.logger, ended: this.ended.signal },
+      clock: deps.clock,
+      logger: deps.logger,
+      ended: this.ended.signal,
       onDirectorFailed: (link, error) => this.onDirectorFailed(link, error),
     });
     this.knownDirectors = deps.directors();
@@ -252,6 +266,176 @@ export class RemoteBackend implements MetadataBackend {
   }
 }
 
+/** One call to one director. After `giveUp` its answer is ignored. */
+class Attempt implements Settle, PendingCall {
+  private readonly link: DirectorLink;
+  readonly startedMs: number;
+  readonly isForLeader: boolean;
+  private readonly backend: RemoteBackend;
+  private settle: CommandSettle | undefined;
+
+  constructor(
+    backend: RemoteBackend,
+    link: DirectorLink,
+    startedMs: number,
+    isForLeader: boolean,
+    settle: CommandSettle,
+  ) {
+    this.backend = backend;
+    this.link = link;
+    this.startedMs = startedMs;
+    this.isForLeader = isForLeader;
+    this.settle = settle;
+    link.pending.add(this);
+  }
+
+  resolve(value: unknown): void {
+    const settle = this.end();
+    if (settle === undefined) return;
+    if (value instanceof Uint8Array) settle.resolve(value);
+    else
+      settle.reject(
+        RpcError.of('PEER_VIOLATION', `director ${this.link.address} answered with something else than bytes`),
+      );
+  }
+
+  reject(error: RpcError): void {
+    const settle = this.end();
+    if (settle === undefined) return;
+    this.backend.onDirectorFailed(this.link, error);
+    settle.reject(error);
+  }
+
+  giveUp(why: string): void {
+    this.end()?.reject(RpcError.of('PROPOSAL_UNKNOWN', `no answer from director ${this.link.address}: ${why}`));
+  }
+
+  private end(): CommandSettle | undefined {
+    const { settle } = this;
+    this.settle = undefined;
+    if (settle !== undefined) this.link.pending.delete(this);
+    return settle;
+  }
+}
+
+/** Sends the gathered puts: one as a request, several as a list of requests, which is answered with a list. */
+interface BatcherOwner {
+  sendOne(request: Uint8Array, timeoutMs: number, settle: CommandSettle): void;
+  sendList(requests: Uint8Array, timeoutMs: number, settle: CommandSettle): void;
+}
+
+/**
+ * Gathers the puts of one turn of the event loop into one call, because a call costs the client and the leader several
+ * times as much as another put in a list. No put waits for that: the call is sent in a microtask, as soon as the code
+ * that makes the puts has run.
+ */
+export class CommandBatcher {
+  private readonly owner: BatcherOwner;
+  private puts: SharedPut[] = [];
+  /** The list of their requests (`encodeByteList`). The number at its beginning is filled in when it is sent. */
+  private readonly list = new ByteWriter(LIMITS.laneFrameBytesMax);
+  /** The shortest and the longest timeout of the gathered puts. The call gets the shortest. */
+  private timeoutMs = 0;
+  private longestMs = 0;
+
+  constructor(owner: BatcherOwner) {
+    this.owner = owner;
+  }
+
+  /** @throws RpcError `KV_INVALID` when the put cannot be encoded; then nothing was added */
+  add(put: SharedPut, timeoutMs: number): void {
+    if (!this.fits(put, timeoutMs)) this.send();
+    this.write(put);
+    if (this.puts.push(put) === 1) {
+      this.timeoutMs = timeoutMs;
+      this.longestMs = timeoutMs;
+      queueMicrotask(this.send);
+    } else if (timeoutMs < this.timeoutMs) this.timeoutMs = timeoutMs;
+    else if (timeoutMs > this.longestMs) this.longestMs = timeoutMs;
+  }
+
+  private fits({ bytesMax }: SharedPut, timeoutMs: number): boolean {
+    const { puts, list } = this;
+    if (puts.length === 0) return true;
+    if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
+    // The call has the shortest timeout. A put with a much longer one would be repeated too early in the same call.
+    return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.timeoutMs);
+  }
+
+  private write(put: SharedPut): void {
+    const { list } = this;
+    if (this.puts.length === 0) {
+      list.clear();
+      list.uint32LE(0);
+    }
+    const start = list.length;
+    try {
+      list.uint32LE(0);
+      put.write(list);
+      list.setUint32LE(start, list.length - start - LIST_LENGTH_BYTES);
+    } catch (error) {
+      list.truncate(start);
+      throw error;
+    }
+  }
+
+  /** Sends what was gathered. */
+  readonly send = (): void => {
+    const { puts, timeoutMs, list } = this;
+    const [first] = puts;
+    if (first === undefined) return;
+    this.puts = [];
+    list.setUint32LE(0, puts.length);
+    const requests = list.copyOut();
+    if (puts.length > 1) {
+      this.owner.sendList(requests, timeoutMs, new ListSettle(puts, requests));
+      return;
+    }
+    const request = requests.subarray(BYTE_LIST_HEAD_BYTES + LIST_LENGTH_BYTES);
+    first.keep(request);
+    this.owner.sendOne(request, timeoutMs, first);
+  };
+}
+
+class ListSettle implements CommandSettle {
+  private readonly puts: readonly SharedPut[];
+  private readonly requests: Uint8Array;
+
+  constructor(puts: readonly SharedPut[], requests: Uint8Array) {
+    this.puts = puts;
+    this.requests = requests;
+  }
+
+  resolve(replies: Uint8Array): void {
+    const { puts } = this;
+    if (byteListCount(replies) !== puts.length) {
+      this.reject(
+        RpcError.of('PEER_VIOLATION', 'a director’s answer is no list of one reply for each command', {
+          maybeExecuted: true,
+        }),
+      );
+      return;
+    }
+    let at = BYTE_LIST_HEAD_BYTES;
+    for (const put of puts) {
+      const end = listItemEnd(replies, at);
+      put.resolveFrom(replies, at + LIST_LENGTH_BYTES, end);
+      at = end;
+    }
+  }
+
+  reject(error: RpcError): void {
+    const { puts, requests } = this;
+    let at = BYTE_LIST_HEAD_BYTES;
+    for (const put of puts) {
+      const end = listItemEnd(requests, at);
+      put.keep(requests.subarray(at + LIST_LENGTH_BYTES, end));
+      put.reject(error);
+      at = end;
+    }
+  }
+}
+
 const EXECUTE = methodRef(MetadataService, 'execute');
 const EXECUTE_ALL = methodRef(MetadataService, 'executeAll');
 const RANGE = methodRef(MetadataService, 'range');
@@ -272,3 +456,8 @@ const ASK_FOR_DIRECTORS_MS = 5_000;
 const ASK_AFTER_MS = 250;
 /** More directors than any cluster has. What a director names beyond them is ignored. */
 const NAMED_MAX = 32;
+
+/** A longer list would need a stream of its own, as a transfer. Its encoding as a message adds up to 5 bytes. */
+const BYTES_MAX = LANE_PAYLOAD_MAX - 5;
+const COMMANDS_MAX = 256;
+const TIMEOUT_RATIO_MAX = 2;

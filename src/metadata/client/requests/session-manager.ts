@@ -1,6 +1,5 @@
 import { type Clock, FixedQueue, type Logger, RpcError, type Timer } from '../../../base/index.js';
 import { ClientSession } from './client-session.js';
-import type { CommandCall } from './command-call.js';
 import type { RunCommand } from './command-reply.js';
 import { mayPass } from './may-pass.js';
 
@@ -10,6 +9,16 @@ export interface SessionManagerDependencies {
   readonly run: RunCommand;
 }
 
+/** A command that needs a session. */
+export interface SessionUser {
+  /** The command no longer waits. */
+  readonly ended: boolean;
+  /** The session has a slot for the command. */
+  admitted(session: ClientSession, sequence: number): void;
+  /** There is no session for the command. */
+  refused(error: RpcError): void;
+}
+
 /**
  * Manages the session of a client, in which each write is executed once however often it is sent (Raft dissertation,
  * section 6.3). The session is granted with the first write, kept alive while there are writes, and revoked after a
@@ -17,7 +26,7 @@ export interface SessionManagerDependencies {
  */
 export class SessionManager {
   private readonly deps: SessionManagerDependencies;
-  private readonly waiting = new FixedQueue<CommandCall>();
+  private readonly waiting = new FixedQueue<SessionUser>();
   private current: ClientSession | undefined;
   private granting = false;
   private closed = false;
@@ -29,7 +38,7 @@ export class SessionManager {
   }
 
   /** Admits `user` as soon as there is a session with room for it, if possible at once. */
-  enter(user: CommandCall): void {
+  enter(user: SessionUser): void {
     const { current } = this;
     if (this.closed) user.refused(RpcError.of('CLOSED', 'the metadata client was closed'));
     else if (current === undefined || current.isFull || this.waiting.length > 0) {

@@ -85,8 +85,12 @@ export class WatchHandlers {
     const { pulse, heartbeatMs } = this;
     return {
       ...linkSignals(context.signal, this.deps.ending),
-      ...{ store: this.deps.store, user: context.peer.fingerprint, receiver: new CallReader(context) },
-      ...{ pulse, heartbeatMs, sendsHeartbeats: !context.heartbeat(heartbeatMs) },
+      store: this.deps.store,
+      user: context.peer.fingerprint,
+      receiver: new CallReader(context),
+      pulse,
+      heartbeatMs,
+      sendsHeartbeats: !context.heartbeat(heartbeatMs),
     };
   }
 
