@@ -117,8 +117,8 @@ export async function openDiskStorage(
       },
       initialState: async () => {
         if (!(await files.list()).includes(INITIAL_BACKUP)) return undefined;
-        const { checksum, snapshot } = openBackup(await files.read(INITIAL_BACKUP));
-        return { checksum, chunks: () => once(snapshot) };
+        const { header, checksum, snapshot } = openBackup(await files.read(INITIAL_BACKUP));
+        return { checksum, release: header.release, chunks: () => once(snapshot) };
       },
       room: () => spaceOf(files.path),
       close: async () => {
