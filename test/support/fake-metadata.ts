@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { type Clock, decodeByteList, type NodeId, nodeId, RpcError, silentLogger } from '../../src/base/index.js';
 import { KvMachine, MetadataStore } from '../../src/metadata/index.js';
-import { BatchedReplies } from '../../src/metadata/store/batched-replies.js';
 import type { HistoryOptions } from '../../src/metadata/store/history-compactor.js';
+import { BatchedReplies } from '../../src/metadata/store/metadata-store.js';
 import type {
   CommandSettle,
   Consistency,

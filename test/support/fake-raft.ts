@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import { type Clock, decodeByteList, type NodeId, RpcError } from '../../src/base/index.js';
 import { KvMachine } from '../../src/metadata/index.js';
-import { BatchedReplies } from '../../src/metadata/store/batched-replies.js';
+import { BatchedReplies } from '../../src/metadata/store/metadata-store.js';
 import type {
   CommandSettle,
   Consistency,

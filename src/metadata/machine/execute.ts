@@ -5,6 +5,7 @@ import {
   isRead,
   type KvCommand,
   type KvRequest,
+  type Operator,
   type PutOp,
   type RangeOp,
   type ReadCommand,
@@ -12,7 +13,6 @@ import {
   type TxnOp,
 } from '../protocol/command.js';
 import { type KeyRange, type KeyValue, withoutReserved } from '../protocol/key-value.js';
-
 import { Refusal } from '../protocol/refusal.js';
 import type {
   DeleteReply,
@@ -23,10 +23,9 @@ import type {
   TxnOpReply,
   TxnReply,
 } from '../protocol/reply.js';
-import { holds } from './comparison.js';
 import type { Lease } from './lease-table.js';
 import type { KvState } from './state.js';
-import { checkRevision } from './versions/check-revision.js';
+import type { VersionStore } from './versions/version-store.js';
 import { BUDGET_LEVEL, VisitBudget } from './versions/visit-budget.js';
 
 /**
@@ -286,6 +285,44 @@ function bytesOf(reply: TxnOpReply): number {
   if (reply.type === 'put') return reply.previous?.value.length ?? 0;
   const items = reply.type === 'range' ? reply.items : reply.previous;
   return items.reduce((sum, item) => sum + item.value.length + item.key.length * 3, 0);
+}
+
+/** Whether a comparison holds for the current state of its key. */
+function holds(item: KeyValue | undefined, comparison: Comparison): boolean {
+  switch (comparison.target) {
+    case 'exists':
+      return (item !== undefined) === comparison.operand;
+    case 'value':
+      return item !== undefined && decide(Buffer.compare(item.value, comparison.operand), comparison.operator);
+    default:
+      return decide((item?.[comparison.target] ?? 0) - comparison.operand, comparison.operator);
+  }
+}
+
+function decide(difference: number, operator: Operator): boolean {
+  switch (operator) {
+    case '=':
+      return difference === 0;
+    case '!=':
+      return difference !== 0;
+    case '<':
+      return difference < 0;
+    default:
+      return difference > 0;
+  }
+}
+
+/** @throws Refusal `KV_COMPACTED`, `KV_REVISION_FUTURE` when the state after `revision` cannot be read; 0 stands for the latest */
+function checkRevision({ revision: last, compactRevision }: VersionStore, revision: number): void {
+  if (revision > last) {
+    throw new Refusal('KV_REVISION_FUTURE', `revision ${revision} does not exist yet; the last one is ${last}`);
+  }
+  if (revision > 0 && revision < compactRevision) {
+    throw new Refusal(
+      'KV_COMPACTED',
+      `revision ${revision} is compacted; the oldest one that can be read is ${compactRevision}`,
+    );
+  }
 }
 
 /** Changes whose memory a `compact` command reclaims at once. That takes about ten milliseconds. */

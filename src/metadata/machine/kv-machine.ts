@@ -7,7 +7,7 @@ import {
   type RpcError,
 } from '../../base/index.js';
 import type { LogIndex, StateMachine } from '../../raft/index.js';
-import type { KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
+import type { KvCommand, KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-codec.js';
 import { type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
@@ -18,7 +18,6 @@ import { checkRequest } from './check-command.js';
 import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';
 import { execute, read, readRange } from './execute.js';
 import type { Lease } from './lease-table.js';
-import { mayUseReserve } from './may-use-reserve.js';
 import { AMPLE_SHARE, type MemoryBudget, type MemoryUse, memoryFull, memoryUse, NO_BUDGET } from './memory-budget.js';
 import { PutReader } from './put-reader.js';
 import type { StoredReply } from './reply-window.js';
@@ -396,4 +395,23 @@ function asBuffer(bytes: Uint8Array): Buffer {
 
 async function* chunksOf(...snapshot: Parameters<typeof encodeSnapshot>): AsyncGenerator<Uint8Array> {
   yield* encodeSnapshot(...snapshot);
+}
+
+/**
+ * Whether the request is accepted while the disk is full: when it frees space, when it keeps a lease alive, and when it
+ * comes from the cluster itself, for example for the registration of a worker. A client needs a lease for its session,
+ * without which it could not delete anything.
+ */
+function mayUseReserve(request: Uint8Array): boolean {
+  try {
+    const { origin, command } = decodeRequest(request);
+    return origin === 'cluster' || !writesValues(command);
+  } catch {
+    return false; // the state machine would refuse it
+  }
+}
+
+function writesValues(command: KvCommand): boolean {
+  if (command.type !== 'txn') return command.type === 'put';
+  return [...command.thenOps, ...command.elseOps].some(({ type }) => type === 'put');
 }

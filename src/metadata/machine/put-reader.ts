@@ -1,8 +1,8 @@
 import { LIMITS } from '../../base/index.js';
 import type { SessionStamp } from '../protocol/command.js';
 import { COMMAND_CODES, REQUEST_VERSION, SESSION_FLAG } from '../protocol/command-codec.js';
-import type { EncodedPut } from './versions/encoded-put.js';
-import { finishHash, hashUnit, KEY_HASH_BASIS } from './versions/key-hash.js';
+import { finishHash, hashUnit, KEY_HASH_BASIS } from './versions/key-table.js';
+import type { EncodedPut } from './versions/version-store.js';
 
 /**
  * Decodes the most frequent kind of command without an allocation: a user's put under a session, with a short ASCII

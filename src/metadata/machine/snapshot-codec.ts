@@ -1,9 +1,9 @@
 import { ByteWriter, FlotillaError, LIMITS, MalformedBytes } from '../../base/index.js';
-import { LatestChecker } from './latest-checker.js';
-import { RecordReader, type RecordSink } from './record-reader.js';
+import type { Lease } from './lease-table.js';
+import { RecordReader, type RecordSink, type SnapshotHead, type VersionItem } from './record-reader.js';
+import type { StoredReply } from './reply-window.js';
 import { writeRecords } from './snapshot-records.js';
-import type { KvState } from './state.js';
-import { StateLoader } from './state-loader.js';
+import { KvState } from './state.js';
 
 /** CRC-32, for example `zlib.crc32`. */
 export type Checksum = (bytes: Uint8Array) => number;
@@ -111,6 +111,128 @@ function hex(value: number): string {
   return (value >>> 0).toString(16).padStart(8, '0');
 }
 
+/** Puts a state together from the records of a snapshot. */
+class StateLoader implements RecordSink {
+  /** It is complete after {@link finish}. */
+  readonly state = new KvState();
+  /** For each key in order: its name, its number in the store, and the lease of its last version. */
+  private readonly names: string[] = [];
+  private readonly keys: number[] = [];
+  private readonly leases: number[] = [];
+  /** The revision of the last change. Before the first change it is the reclaimed revision. */
+  private revision = 0;
+  /** The number of the key that the last change was about. */
+  private changed = -1;
+
+  head({ revision, compactRevision, reclaimedRevision, clockMs, nextLeaseId }: SnapshotHead): void {
+    const { store, leases } = this.state;
+    store.revision = revision;
+    store.compactRevision = compactRevision;
+    store.reclaimedRevision = reclaimedRevision;
+    this.revision = reclaimedRevision;
+    leases.clockMs = clockMs;
+    leases.nextId = nextLeaseId;
+  }
+
+  key(name: string, revision: number, item: VersionItem | undefined): void {
+    const { store } = this.state;
+    const last = this.names.at(-1);
+    // Earlier versions ordered the keys by UTF-16 code units, so only a key that appears twice is an error.
+    if (last !== undefined && name <= last && this.names.includes(name))
+      throw new MalformedBytes('a key appears twice');
+    const key = store.loadKey(name);
+    this.names.push(name);
+    this.keys.push(key);
+    this.leases.push(NO_VERSION);
+    if (revision > store.reclaimedRevision) throw new MalformedBytes('a key begins with a revision of the changes');
+    if (revision === 0) return;
+    // A deletion before the first change would have been removed together with its key.
+    if (item === undefined) throw new MalformedBytes('a key begins with a deletion');
+    store.load(key, revision, item);
+    this.leases[this.leases.length - 1] = item.lease;
+  }
+
+  change(number: number, revision: number, item: VersionItem | undefined): void {
+    const { store } = this.state;
+    const key = this.keys[number];
+    if (key === undefined) throw new MalformedBytes('the key of a change is missing');
+    const isNext = revision === this.revision + 1;
+    const isSame = revision === this.revision && number > this.changed && store.changes.length > 0;
+    if (!isNext && !isSame) throw new MalformedBytes('the changes of a revision are missing or out of order');
+    this.revision = revision;
+    this.changed = number;
+    store.changes.push(store.load(key, revision, item));
+    this.leases[number] = item?.lease ?? 0;
+  }
+
+  lease(lease: Lease): void {
+    this.state.leases.add(lease);
+  }
+
+  session(id: number, floor: number): void {
+    this.state.sessions.load(id, floor);
+  }
+
+  reply(session: number, sequence: number, reply: StoredReply): void {
+    const own = reply instanceof Uint8Array ? Uint8Array.prototype.slice.call(reply) : reply;
+    if (!this.state.sessions.loadReply(session, sequence, own)) throw new MalformedBytes('a reply has no session');
+  }
+
+  finish(): void {
+    const { store, leases } = this.state;
+    if (this.revision !== store.revision) throw new MalformedBytes('the changes of the last revisions are missing');
+    this.leases.forEach((lease, at) => {
+      if (lease === NO_VERSION) throw new MalformedBytes('a key has no versions');
+      leases.attach(lease, this.names[at] as string);
+    });
+  }
+}
+
+/**
+ * Verifies a snapshot without history as `StateLoader` does, but keeps nothing of it except the ids of sessions. It refuses all
+ * that `StateLoader` refuses, and also keys that are not in key order, by which it finds a key that appears twice.
+ */
+class LatestChecker implements RecordSink {
+  private revision = 0;
+  private last: string | undefined;
+  /** The floor of each session: the number of the last command whose reply the client has received. */
+  private readonly floors = new Map<number, number>();
+
+  head({ revision, reclaimedRevision }: SnapshotHead): void {
+    if (reclaimedRevision !== revision) throw new MalformedBytes('the snapshot has a history');
+    this.revision = revision;
+  }
+
+  key(name: string, revision: number, item: VersionItem | undefined): void {
+    if (this.last !== undefined && name <= this.last) throw new MalformedBytes('the keys are out of order');
+    this.last = name;
+    if (revision === 0 || item === undefined) throw new MalformedBytes('a key has no version');
+    if (revision > this.revision) throw new MalformedBytes('a key has a revision that does not exist');
+  }
+
+  change(): void {
+    throw new MalformedBytes('the snapshot has a history');
+  }
+
+  lease(): void {
+    // Each lease can be loaded.
+  }
+
+  session(id: number, floor: number): void {
+    this.floors.set(id, floor);
+  }
+
+  reply(session: number, sequence: number): void {
+    const floor = this.floors.get(session);
+    const isWanted = floor !== undefined && sequence > floor && sequence <= floor + LIMITS.kvSessionCommandsMax;
+    if (!isWanted) throw new MalformedBytes('a reply has no session');
+  }
+
+  finish(): void {
+    // All has been checked.
+  }
+}
+
 const CHUNK_HEAD_BYTES = 8;
 const SHORT_CHUNK_BYTES = 32 * 1024;
 const CHUNK_HEAD = new Uint8Array(CHUNK_HEAD_BYTES);
@@ -118,3 +240,6 @@ const CHUNK_HEAD = new Uint8Array(CHUNK_HEAD_BYTES);
 const ROOM_BYTES = 8 * 1024;
 /** A chunk ends with the record that fills it. The longest record is a value or a stored reply. */
 const CHUNK_BYTES_MAX = LIMITS.kvSnapshotChunkBytes + LIMITS.messageBytesDefault;
+
+/** Stands for the lease of a key that has no version yet. */
+const NO_VERSION = -1;

@@ -2,8 +2,7 @@ import { LIMITS } from '../../base/index.js';
 import { Refusal } from '../protocol/refusal.js';
 import { LeaseTable } from './lease-table.js';
 import { SessionTable } from './session-table.js';
-import type { EncodedPut } from './versions/encoded-put.js';
-import { VersionStore } from './versions/version-store.js';
+import { type EncodedPut, VersionStore } from './versions/version-store.js';
 
 /** The replicated state, which is equal on all members that have applied the same entries. */
 export class KvState {

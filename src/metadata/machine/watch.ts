@@ -1,8 +1,7 @@
 import { contains, isSingleKey, type KeyRange } from '../protocol/key-value.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { NO_ROW } from './versions/row-pages.js';
-import type { VersionStore } from './versions/version-store.js';
-import type { VersionsFrom } from './versions/versions-from.js';
+import type { VersionStore, VersionsFrom } from './versions/version-store.js';
 
 export interface WatchOptions {
   readonly range: KeyRange;

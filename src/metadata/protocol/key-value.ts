@@ -1,4 +1,4 @@
-import { LIMITS } from '../../base/index.js';
+import { LIMITS, RpcError } from '../../base/index.js';
 
 /** A key with its value, as readers get it. */
 export interface KeyValue {
@@ -62,4 +62,14 @@ export function isLongerThanKeys({ from, to = '' }: KeyRange): boolean {
 /** The part of a range that users may see. */
 export function withoutReserved(range: KeyRange): KeyRange {
   return range.from < ALL_KEYS.from ? { from: ALL_KEYS.from, to: range.to } : range;
+}
+
+/** Checks that users can watch a range. @throws RpcError `KV_RESERVED`, `KV_TOO_LARGE` */
+export function checkWatchedRange(range: KeyRange): void {
+  if (range.from.startsWith(RESERVED_PREFIX)) {
+    throw RpcError.of('KV_RESERVED', 'the keys to be watched belong to the cluster');
+  }
+  if (isLongerThanKeys(range)) {
+    throw RpcError.of('KV_TOO_LARGE', `a watch of keys longer than ${LIMITS.kvKeyBytesMax} bytes`);
+  }
 }

@@ -1,10 +1,9 @@
-import { type NodeId, RpcError } from '../../base/index.js';
-import { type CommandSettle, priorityIn } from '../../raft/index.js';
+import { type Clock, isRecord, type NodeId, RpcError } from '../../base/index.js';
+import { type CommandSettle, priorityIn, type ReplicatedGroup } from '../../raft/index.js';
 import { type CallContext, type Implementation, implement, PendingAnswer } from '../../rpc/index.js';
 import { consistencyUnder } from '../read-policy.js';
 import { CONSISTENCIES, LEADER_HEADER, type LeaderReply, MetadataService } from '../service.js';
 import { CallReader, forClients } from './client-calls.js';
-import { leaderReply } from './leader-reply.js';
 import { ReplyRoom } from './reply-room.js';
 import type { RequestGuard } from './request-guard.js';
 import { WatchHandlers, type WatchHandlersDependencies } from './watches/watch-handlers.js';
@@ -87,4 +86,38 @@ function checkBytes(input: unknown): asserts input is Uint8Array {
   if (!(input instanceof Uint8Array)) throw RpcError.of('INPUT_INVALID', 'the metadata service expects bytes');
 }
 
+interface LeaderReplyDependencies {
+  readonly group: Pick<ReplicatedGroup, 'onLeadership'>;
+  readonly clock: Clock;
+  /** Makes the reply from what this director knows now. */
+  readonly now: () => LeaderReply;
+}
+
+/**
+ * Answers the question who leads. A client whose leader is silent names it as `former`, and how long the answer may wait for
+ * another one. So it learns of the next leader at once, with few questions.
+ */
+export function leaderReply(deps: LeaderReplyDependencies, request: unknown): LeaderReply | Promise<LeaderReply> {
+  const { group, clock, now } = deps;
+  const { waitMs, former } = isRecord(request) ? request : {};
+  const isNews = (): boolean => {
+    const { leader } = now();
+    return leader !== undefined && leader !== former;
+  };
+  if (typeof waitMs !== 'number' || !(waitMs > 0) || isNews()) return now();
+  return new Promise((resolve) => {
+    const answer = (): void => {
+      stopListening();
+      timer.cancel();
+      resolve(now());
+    };
+    const timer = clock.setTimer(Math.min(waitMs, WAIT_MS_MAX), answer, { unref: true });
+    const stopListening = group.onLeadership(() => {
+      if (isNews()) answer();
+    });
+  });
+}
+
 const TIMEOUT_MS = 10_000;
+
+const WAIT_MS_MAX = 1_000;

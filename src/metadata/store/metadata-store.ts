@@ -1,17 +1,14 @@
-import { type Clock, decodeByteList, LIMITS, type Logger, RpcError } from '../../base/index.js';
+import { type Clock, decodeByteList, encodeByteList, LIMITS, type Logger, RpcError } from '../../base/index.js';
 import type { CommandSettle, Consistency, LeadershipView, ProposeOptions, ReplicatedGroup } from '../../raft/index.js';
 import { ClusterTime } from '../machine/cluster-time.js';
 import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvWatch, WatchOptions } from '../machine/watch.js';
 import type { KvCommand, KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
 import { encodeRequest } from '../protocol/command-codec.js';
-import type { KvReply, RangeReply } from '../protocol/reply.js';
-import { decodeReply } from '../protocol/reply-codec.js';
-import { asUserRequest, hasTime, withTime } from '../protocol/request-bytes.js';
-import { countPuts } from '../protocol/request-list.js';
+import type { KvAnswer, KvReply, RangeReply } from '../protocol/reply.js';
+import { decodeReply, encodeReply } from '../protocol/reply-codec.js';
+import { asUserRequest, countPuts, hasTime, withTime } from '../protocol/request-bytes.js';
 import type { ReadPolicy } from '../read-policy.js';
-import { answerEncoded } from './answer-encoded.js';
-import { BatchedReplies } from './batched-replies.js';
 import { HistoryCompactor, type HistoryOptions } from './history-compactor.js';
 import { LeaseExpirer } from './lease-expirer.js';
 import { ReadTurns } from './read-turns.js';
@@ -396,4 +393,70 @@ function tooMany(count: number): RpcError {
 
 function tooLong(sizeBytes: number): RpcError {
   return RpcError.of('KV_TOO_LARGE', `a command of ${sizeBytes} bytes; ${LIMITS.kvCommandBytesMax} are allowed`);
+}
+
+/** Executes a user's command that changes nothing. Returns the bytes of the reply, which may be an error answer. */
+function answerEncoded(machine: Pick<KvMachine, 'read' | 'revision'>, command: ReadCommand): Uint8Array {
+  let answer: KvAnswer;
+  try {
+    answer = machine.read(command);
+    if (answer.type === 'lease') checkKeys(answer.keys);
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    answer = { type: 'error', reason: error.reason, message: error.message };
+  }
+  return encodeReply({ revision: machine.revision, answer });
+}
+
+/** The keys of a lease can have 40 MB together. @throws RpcError `KV_TOO_LARGE` */
+function checkKeys(keys: readonly string[]): void {
+  const bytes = keys.reduce((sum, key) => sum + key.length, 0);
+  if (bytes > LIMITS.kvReplyBytesMax) throw RpcError.of('KV_TOO_LARGE', `the keys of the lease have ${bytes} bytes`);
+}
+
+/** Waits for the results of several commands, and settles once: with the list of all replies, or with an error. */
+export class BatchedReplies {
+  private readonly replies: (Uint8Array | undefined)[];
+  private readonly settle: CommandSettle;
+  private left: number;
+  private error: RpcError | undefined;
+  /** A command was executed, or may have been. */
+  private isExecuted = false;
+
+  /** @param count at least one */
+  constructor(count: number, settle: CommandSettle) {
+    this.replies = new Array<Uint8Array | undefined>(count).fill(undefined);
+    this.left = count;
+    this.settle = settle;
+  }
+
+  /** Receives the result of the command at position `place`. */
+  at(place: number): CommandSettle {
+    return {
+      resolve: (reply) => {
+        this.replies[place] = reply;
+        this.isExecuted = true;
+        this.settleIfDone();
+      },
+      reject: (error) => {
+        // An error that says "not executed" must not speak for other commands that may have been executed.
+        if (this.error === undefined || error.maybeExecuted) this.error = error;
+        this.isExecuted ||= error.maybeExecuted;
+        this.settleIfDone();
+      },
+    };
+  }
+
+  private settleIfDone(): void {
+    this.left -= 1;
+    if (this.left > 0) return;
+    const { error, replies, settle } = this;
+    if (error === undefined) settle.resolve(encodeByteList(replies as Uint8Array[]));
+    else settle.reject(this.isExecuted && !error.maybeExecuted ? partlyExecuted(error) : error);
+  }
+}
+
+function partlyExecuted(error: RpcError): RpcError {
+  const message = `some commands of the list were executed, but not all: ${error.message}`;
+  return RpcError.of('PROPOSAL_UNKNOWN', message, { cause: error });
 }

@@ -9,18 +9,16 @@ import {
   RpcError,
 } from '../../base/index.js';
 import type { KvMachine } from '../machine/kv-machine.js';
-import { isRead, type KvCommand, type KvRequest, type RangeOp, type TxnStep } from '../protocol/command.js';
+import { isRead, type KvCommand, type KvRequest, levelOf, type RangeOp, type TxnStep } from '../protocol/command.js';
 import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
-import { levelOf } from '../protocol/command-level.js';
 import { singleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { Refusal } from '../protocol/refusal.js';
-import { countPuts, sessionOfPut } from '../protocol/request-list.js';
+import { countPuts, sessionOfPut } from '../protocol/request-bytes.js';
 import { rangeRight, requiredRights } from '../protocol/required-rights.js';
+import { lookedUpKeys, MANY_KEYS, replySizeOf } from './command-cost.js';
 import type { KeyLimits } from './key-limits.js';
-import { lookedUpKeys, MANY_KEYS } from './looked-up-keys.js';
 import type { AdmittedRequest } from './metadata-store.js';
-import { replySizeOf } from './reply-size.js';
 
 export interface RequestGuardDependencies {
   readonly machine: Pick<

@@ -4,7 +4,7 @@ import { decodeByteList, encodeByteList, LIMITS, nodeId, Prng } from '../../../s
 import { KvMachine } from '../../../src/metadata/machine/kv-machine.js';
 import { decodeRequest, encodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import { drawLeaseId, leaseOwner, mayUseLease } from '../../../src/metadata/protocol/lease-id.js';
-import { countPuts } from '../../../src/metadata/protocol/request-list.js';
+import { countPuts } from '../../../src/metadata/protocol/request-bytes.js';
 import { requiredRights } from '../../../src/metadata/protocol/required-rights.js';
 import { leasesOf, RequestGuard } from '../../../src/metadata/store/request-guard.js';
 import { CallingPeer } from '../../../src/rpc/index.js';

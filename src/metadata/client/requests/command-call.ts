@@ -7,10 +7,8 @@ import { encodeRequest, writeRequest } from '../../protocol/command-codec.js';
 import type { KvReply } from '../../protocol/reply.js';
 import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import type { AskedConsistency } from '../../read-policy.js';
-import type { ClientSession } from './client-session.js';
-import { ANSWERS, type ReplyTo } from './command-reply.js';
-import { mayPass } from './may-pass.js';
-import type { SessionManager, SessionUser } from './session-manager.js';
+import { ANSWERS, isTransient, type ReplyTo } from './command-reply.js';
+import type { ClientSession, SessionManager, SessionUser } from './session-manager.js';
 
 /** What all calls of one `Metadata` share. */
 export interface CommandHost {
@@ -245,7 +243,7 @@ export class CommandCall implements SharedPut, SessionUser {
   }
 
   private mayRetry(error: RpcError): boolean {
-    return mayPass(error) && (this.request.retry !== 'ifNotExecuted' || !this.uncertain);
+    return isTransient(error) && (this.request.retry !== 'ifNotExecuted' || !this.uncertain);
   }
 
   private onSessionExpired(session: ClientSession, message: string): void {

@@ -1,7 +1,6 @@
-import { type Clock, FixedQueue, type Logger, RpcError, type Timer } from '../../../base/index.js';
-import { ClientSession } from './client-session.js';
-import type { RunCommand } from './command-reply.js';
-import { mayPass } from './may-pass.js';
+import { assert, type Clock, FixedQueue, LIMITS, type Logger, RpcError, type Timer } from '../../../base/index.js';
+import type { SessionStamp } from '../../protocol/command.js';
+import { isTransient, type RunCommand } from './command-reply.js';
 
 export interface SessionManagerDependencies {
   readonly clock: Clock;
@@ -93,7 +92,7 @@ export class SessionManager {
       const error = RpcError.from(thrown);
       this.dropEnded();
       // Commands that have time left go on waiting. The others have ended by themselves.
-      if (!mayPass(error)) this.refuseAll(error);
+      if (!isTransient(error)) this.refuseAll(error);
     }
   }
 
@@ -145,7 +144,55 @@ export class SessionManager {
   }
 }
 
+/** One session. It numbers the commands, and knows up to which number all of them have ended. */
+export class ClientSession {
+  readonly id: number;
+  /** All commands up to this one have ended. */
+  private floor = 0;
+  private next = 1;
+  private nextWhenChecked = 1;
+  /** Which commands above `floor` have ended, by their number modulo the window. */
+  private readonly finished = new Uint8Array(WINDOW);
+
+  constructor(id: number) {
+    this.id = id;
+  }
+
+  /** Another command has to wait until the oldest one has ended. */
+  get isFull(): boolean {
+    return this.next - this.floor > WINDOW;
+  }
+
+  allocateSequence(): number {
+    assert(!this.isFull, 'a place in the window');
+    this.next += 1;
+    return this.next - 1;
+  }
+
+  stamp(sequence: number): SessionStamp {
+    return { id: this.id, sequence, acknowledged: this.floor };
+  }
+
+  finish(sequence: number): void {
+    this.finished[sequence % WINDOW] = 1;
+    while (this.finished[(this.floor + 1) % WINDOW] === 1) {
+      this.floor += 1;
+      this.finished[this.floor % WINDOW] = 0;
+    }
+  }
+
+  /** Whether there was a command since the last call of this method, or one has not ended yet. */
+  hasBeenUsed(): boolean {
+    const used = this.next !== this.nextWhenChecked || this.floor + 1 !== this.next;
+    this.nextWhenChecked = this.next;
+    return used;
+  }
+}
+
 /** A client that is cut off for longer cannot find out any more whether its unanswered writes were executed. */
 const TTL_MS = 60_000;
 const GRANT_TIMEOUT_MS = 10_000;
 const IDLE_MS = 600_000;
+
+/** Maximum number of unfinished commands. The store accepts no more beyond what is acknowledged. */
+const WINDOW = LIMITS.kvSessionCommandsMax;

@@ -1,6 +1,5 @@
 import { isSingleKey, type KeyRange } from '../../protocol/key-value.js';
 import { HashIndex } from './hash-index.js';
-import { hashOfName } from './key-hash.js';
 import { bytesAt, intsAt, NO_ROW, RowPages } from './row-pages.js';
 import { compareKeys, SortedMap } from './sorted-map.js';
 
@@ -161,6 +160,25 @@ function isText(name: string, bytes: Buffer, from: number, to: number): boolean 
   return true;
 }
 
+/**
+ * A hash of a key's name (FNV-1a), the same for a string and for its bytes if it is ASCII: begin with `KEY_HASH_BASIS`,
+ * pass each code unit to `hashUnit`, and the result to `finishHash`.
+ */
+export function hashOfName(name: string): number {
+  let hash = KEY_HASH_BASIS;
+  for (let at = 0; at < name.length; at += 1) hash = hashUnit(hash, name.charCodeAt(at));
+  return finishHash(hash);
+}
+
+export function hashUnit(hash: number, unit: number): number {
+  return Math.imul(hash ^ unit, 0x0100_0193);
+}
+
+/** The low bits of the hash depend on the low bits of the name alone, so higher ones are mixed into them. */
+export function finishHash(hash: number): number {
+  return hash ^ (hash >>> 15);
+}
+
 const NEWEST = 0;
 const OLDEST = 1;
 const KEY_BYTES = 2;
@@ -170,3 +188,5 @@ const NAME = 16;
 const NAME_BYTES_MAX = 40;
 /** Measured with a million keys. */
 const NAME_HEAP_BYTES = 96;
+
+export const KEY_HASH_BASIS = 0x811c_9dc5;

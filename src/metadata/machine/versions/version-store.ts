@@ -3,13 +3,10 @@ import type { RangeOp } from '../../protocol/command.js';
 import { type KeyRange, type KeyValue, NO_VALUE } from '../../protocol/key-value.js';
 import type { RangeReply } from '../../protocol/reply.js';
 import { ChangeLog } from './change-log.js';
-import type { EncodedPut } from './encoded-put.js';
 import { KeyTable } from './key-table.js';
 import { NO_ROW } from './row-pages.js';
 import { compareKeys } from './sorted-map.js';
-import { versionAt } from './version-at.js';
 import { VersionTable } from './version-table.js';
-import { type VersionsFrom, versionsFrom } from './versions-from.js';
 
 /**
  * The keys with their history since the last compaction.
@@ -383,6 +380,70 @@ export class VersionStore {
       lease: versions.leaseOf(version),
     };
   }
+}
+
+/**
+ * The version that a key had after a revision, if that is a value and still known; otherwise `NO_ROW`.
+ *
+ * @param search counts the versions that were skipped
+ */
+function versionAt(
+  keys: KeyTable,
+  versions: VersionTable,
+  key: number,
+  revision: number,
+  search: { skipped: number },
+): number {
+  const [oldest, newest] = [keys.oldestOf(key), keys.newestOf(key)];
+  const [first, last] = [versions.modRevisionOf(oldest), versions.modRevisionOf(newest)];
+  if (first > revision) return NO_ROW;
+  // A key may have as many versions as the history has revisions: the search begins at the end that is likely nearer.
+  let version = newest;
+  if (revision < last && revision - first < last - revision) {
+    for (version = oldest; versions.modRevisionOf(versions.newerThan(version)) <= revision; search.skipped += 1) {
+      version = versions.newerThan(version);
+    }
+  } else for (; versions.modRevisionOf(version) > revision; search.skipped += 1) version = versions.olderThan(version);
+  return versions.isLive(version) ? version : NO_ROW;
+}
+
+/** The versions that a key has got in a revision and after it, including deletions. */
+export interface VersionsFrom {
+  /** The oldest of them; `NO_ROW` when there are none. */
+  readonly first: number;
+  readonly count: number;
+}
+
+/** Searches a key's versions backwards from the newest one. Returns `undefined` if there are more than `countMax` from `revision` on. */
+function versionsFrom(
+  keys: KeyTable,
+  versions: VersionTable,
+  name: string,
+  { revision, countMax }: { readonly revision: number; readonly countMax: number },
+): VersionsFrom | undefined {
+  const key = keys.find(name);
+  let [first, count] = [NO_ROW, 0];
+  if (key === NO_ROW) return { first, count };
+  const oldest = keys.oldestOf(key);
+  for (let version = keys.newestOf(key); versions.modRevisionOf(version) >= revision; ) {
+    if (count === countMax) return undefined;
+    first = version;
+    count += 1;
+    if (version === oldest) break;
+    version = versions.olderThan(version);
+  }
+  return { first, count };
+}
+
+/** An encoded put of an ASCII key without a lease, by the positions of its parts in `bytes`. */
+export interface EncodedPut {
+  readonly bytes: Buffer;
+  readonly keyStart: number;
+  readonly keyEnd: number;
+  /** A hash of the key's bytes. */
+  readonly keyHash: number;
+  readonly valueStart: number;
+  readonly valueEnd: number;
 }
 
 /** Upper bound for the numbers and lengths of an encoded item. */

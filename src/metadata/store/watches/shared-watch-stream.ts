@@ -1,7 +1,6 @@
 import { LIMITS, type Quota, RpcError } from '../../../base/index.js';
 import type { CallPeer } from '../../../rpc/index.js';
-import { checkWatchedRange } from '../../protocol/check-watched-range.js';
-import { isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
+import { checkWatchedRange, isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
 import { rangeRight } from '../../protocol/required-rights.js';
 import { decodeWatchRequests, type WatchDelivery, type WatchRequest } from '../../protocol/shared-watch-codec.js';
 import { WatchSet, type WatchSetOptions } from './watch-set.js';

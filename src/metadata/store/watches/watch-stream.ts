@@ -1,5 +1,5 @@
 import type { MetadataWatchRequest } from '../../backend.js';
-import { checkWatchedRange } from '../../protocol/check-watched-range.js';
+import { checkWatchedRange } from '../../protocol/key-value.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import type { WatchReaderOptions } from './watch-reader.js';
 import { WatchSet, type WatchSetOptions } from './watch-set.js';

@@ -4,7 +4,7 @@ import type { SharedPut } from '../../../../src/metadata/backend.js';
 import { CommandBatcher } from '../../../../src/metadata/client/requests/remote-backend.js';
 import { encodeRequest, type KvCommand, prefixRange } from '../../../../src/metadata/index.js';
 import { decodeReply } from '../../../../src/metadata/protocol/reply-codec.js';
-import { BatchedReplies } from '../../../../src/metadata/store/batched-replies.js';
+import { BatchedReplies } from '../../../../src/metadata/store/metadata-store.js';
 import type { CommandSettle } from '../../../../src/raft/index.js';
 import { LANE_PAYLOAD_MAX } from '../../../../src/rpc/wire/frame.js';
 import { encodedBytes, encodeMessage } from '../../../../src/rpc/wire/message.js';

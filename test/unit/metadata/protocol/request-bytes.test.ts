@@ -3,8 +3,7 @@ import * as fc from 'fast-check';
 import { encodeRequest, type KeyValue, type KvCommand, type WatchEvent } from '../../../../src/metadata/index.js';
 import type { KvRequest } from '../../../../src/metadata/protocol/command.js';
 import { decodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
-import { asUserRequest, hasTime, withTime } from '../../../../src/metadata/protocol/request-bytes.js';
-import { sessionOfPut } from '../../../../src/metadata/protocol/request-list.js';
+import { asUserRequest, hasTime, sessionOfPut, withTime } from '../../../../src/metadata/protocol/request-bytes.js';
 import { decodeWatchMessage, encodeWatchMessage } from '../../../../src/metadata/protocol/watch-codec.js';
 import { bytesOf, KvHarness, put, range } from '../machine/kv-harness.js';
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { Listeners } from '../../../../src/base/index.js';
 import type { LeaderReply } from '../../../../src/metadata/service.js';
-import { leaderReply } from '../../../../src/metadata/store/leader-reply.js';
+import { leaderReply } from '../../../../src/metadata/store/handlers.js';
 import type { LeadershipView } from '../../../../src/raft/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 

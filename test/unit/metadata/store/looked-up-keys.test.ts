@@ -3,7 +3,7 @@ import { KvMachine } from '../../../../src/metadata/machine/kv-machine.js';
 import type { KvCommand, RangeOp } from '../../../../src/metadata/protocol/command.js';
 import { encodeRequest } from '../../../../src/metadata/protocol/command-codec.js';
 import { prefixRange } from '../../../../src/metadata/protocol/key-value.js';
-import { lookedUpKeys, MANY_KEYS } from '../../../../src/metadata/store/looked-up-keys.js';
+import { lookedUpKeys, MANY_KEYS } from '../../../../src/metadata/store/command-cost.js';
 import type { LogIndex } from '../../../../src/raft/index.js';
 
 const KEYS = 2_000;

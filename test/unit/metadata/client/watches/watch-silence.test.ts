@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { WatchSilence } from '../../../../../src/metadata/client/watches/watch-silence.js';
+import { WatchSilence } from '../../../../../src/metadata/client/watches/remote-watches.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 
 describe('the silence of a director towards watches', () => {

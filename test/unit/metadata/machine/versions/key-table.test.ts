@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { hashOfName } from '../../../../../src/metadata/machine/versions/key-hash.js';
-import { KeyTable } from '../../../../../src/metadata/machine/versions/key-table.js';
+import { hashOfName, KeyTable } from '../../../../../src/metadata/machine/versions/key-table.js';
 
 /** Names that are short or long, text or not, and often similar. */
 const name = fc.oneof(
