@@ -1,5 +1,4 @@
 import type { FlotillaError } from '../base/index.js';
-import type { DiskRoom } from './disk-room.js';
 import type { HardState, LogEntry, LogIndex, SnapshotMeta } from './log-entry.js';
 
 /** One write to the log. Its parts become durable together, or in the order snapshot, entries, hard state. */
@@ -54,3 +53,14 @@ export interface LogStore {
   /** Calls `listener` when `room` may have changed. */
   onRoom?(listener: () => void): void;
 }
+
+/**
+ * How much room a disk has for log entries. A larger number means more room.
+ *
+ * - `NONE`: only for what the protocol itself has to write, such as votes and the entries that a leader has accepted
+ * - `RESERVE`: also for commands that free space or keep something alive (see `StateMachine.mayUseReserve`)
+ * - `ENOUGH`: for everything
+ */
+export const DISK_ROOM = { NONE: 0, RESERVE: 1, ENOUGH: 2 } as const;
+
+export type DiskRoom = (typeof DISK_ROOM)[keyof typeof DISK_ROOM];

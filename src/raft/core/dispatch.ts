@@ -1,16 +1,16 @@
 import { unreachable } from '../../base/index.js';
 import type { MemberId } from '../log-entry.js';
-import { onPreVoteReply, onTimeoutNow, onVoteReply } from './leadership/election.js';
+import { onPreVoteReply, onPreVoteRequest, onTimeoutNow, onVoteReply, onVoteRequest } from './leadership/election.js';
 import { onQuietReply, onQuietRequest } from './leadership/quiet.js';
-import { onPreVoteRequest, onVoteRequest } from './leadership/vote.js';
 import type { RaftMessage } from './message.js';
+import type { MessageTraits } from './message-traits.js';
 import type { RaftNode } from './node.js';
 import { onReadIndexReply, onReadIndexRequest } from './read-index.js';
-import { onAppendRequest } from './replication/append-entries.js';
-import { onAppendAccept, onAppendReject } from './replication/append-replies.js';
+import { onAppendAccept, onAppendReject, onAppendRequest } from './replication/append-entries.js';
 import { onHeartbeat } from './replication/heartbeat.js';
 import { onHeartbeatReply } from './replication/heartbeat-reply.js';
 import { onInstallSnapshot } from './replication/snapshot.js';
+import { becomeFollower } from './transitions.js';
 
 /** Passes a message to the function for its type. Its term has been checked, and so has the leader that sent it. */
 export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): void {
@@ -65,5 +65,45 @@ export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): 
       break; // checkTerm has adopted its term, and it says nothing else
     default:
       unreachable(message);
+  }
+}
+
+/**
+ * Compares the term of a message with the member's own (Raft dissertation, section 3.3). The member adopts a newer
+ * term; `MessageTraits.whenOlder` says what becomes of a message with an older one.
+ *
+ * @returns whether the message is to be handled
+ */
+export function checkTerm(node: RaftNode, from: MemberId, message: RaftMessage, traits: MessageTraits): boolean {
+  if (message.term === node.term) return true;
+  return message.term > node.term ? onNewerTerm(node, from, message, traits) : onOlderTerm(node, from, traits);
+}
+
+function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isFromLeader }: MessageTraits): boolean {
+  // The term of a pre-vote, and of its grant, is one that the candidate would begin. It has not begun.
+  if (message.type === 'preVoteRequest') return !node.isLeaderAlive;
+  if (message.type === 'preVoteReply' && message.isGranted) return true;
+  // A member that hears its leader ignores candidates (section 4.2.3), unless the leader itself asked for the election.
+  if (message.type === 'voteRequest' && !message.isTransfer && node.isLeaderAlive) return false;
+  becomeFollower(node, message.term, isFromLeader ? from : undefined, { reason: 'newerTerm', by: from });
+  return true;
+}
+
+function onOlderTerm(node: RaftNode, from: MemberId, { whenOlder }: MessageTraits): boolean {
+  const { outbox, term } = node;
+  switch (whenOlder) {
+    case 'tellTerm':
+      outbox.afterPersist({ type: 'newerTerm', to: from, term });
+      return false;
+    case 'refusePreVote':
+      outbox.now({ type: 'preVoteReply', to: from, term, isGranted: false });
+      return false;
+    case 'refuseVote':
+      outbox.afterPersist({ type: 'voteReply', to: from, term, isGranted: false });
+      return false;
+    case 'handle':
+      return true;
+    case 'drop':
+      return false;
   }
 }

@@ -1,6 +1,6 @@
 import type { Brand } from '../../base/index.js';
-import type { DiskRoom } from '../disk-room.js';
 import type { LogEntry, LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
+import type { DiskRoom } from '../log-store.js';
 import type { LogPosition } from './log/log.js';
 
 /**

@@ -1,6 +1,6 @@
 import type { Prng } from '../../base/index.js';
-import { DISK_ROOM, type DiskRoom } from '../disk-room.js';
 import type { HardState, LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
+import { DISK_ROOM, type DiskRoom } from '../log-store.js';
 import type { Leadership } from './leadership/leadership.js';
 import type { RaftLog } from './log/log.js';
 import type { Persistence } from './log/persistence.js';

@@ -1,7 +1,7 @@
 import { assert, type Prng } from '../../base/index.js';
-import type { DiskRoom } from '../disk-room.js';
 import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
-import { dispatch } from './dispatch.js';
+import type { DiskRoom } from '../log-store.js';
+import { checkTerm, dispatch } from './dispatch.js';
 import { collectEffects, collectMessages, mayHaveEffects } from './drain.js';
 import type { Effects, Restored } from './effects.js';
 import { maxIndex, minIndex } from './ids.js';
@@ -27,7 +27,6 @@ import { tellDiskRoom } from './replication/heartbeat.js';
 import { sharedIndex } from './replication/snapshot.js';
 import { SAFETY_RULES, type SafetyRules } from './safety-rules.js';
 import { type RaftStatus, statusOf } from './status.js';
-import { checkTerm } from './term-check.js';
 import { becomeFollower, reportViolation, setLeader } from './transitions.js';
 
 /** What a core needs beside the state from its disk. */

@@ -1,5 +1,5 @@
-import type { DiskRoom } from '../disk-room.js';
 import type { LogIndex, MemberId, Term } from '../log-entry.js';
+import type { DiskRoom } from '../log-store.js';
 import { leaseUntilMs } from './leadership/lease.js';
 import type { ClusterConfig } from './membership/cluster-config.js';
 import type { RaftNode, Role } from './node.js';

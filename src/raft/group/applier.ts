@@ -1,13 +1,21 @@
-import { assert, byteListCount, decodeByteList, FlotillaError } from '../../base/index.js';
+import {
+  assert,
+  byteListCount,
+  type Clock,
+  decodeByteList,
+  FlotillaError,
+  type Logger,
+  WorkSlices,
+} from '../../base/index.js';
 import type { Apply } from '../core/effects.js';
 import type { LogEntry, LogIndex, SnapshotMeta, Term } from '../log-entry.js';
+import type { GroupId } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import type { StateMachine } from '../state-machine.js';
 import type { GroupHost } from './host.js';
 import type { RaftGroupParts } from './parts.js';
 import type { BatchProposer } from './proposals/batch-proposer.js';
 import type { Replies } from './proposals/pending-batch.js';
-import { snapshotInSlices } from './snapshots/snapshot-in-slices.js';
 
 /** The group, which is notified of the state machine's progress. */
 export interface ApplierHost extends GroupHost {
@@ -180,6 +188,26 @@ export class Applier {
       const message = `the state machine threw at entry ${index}: ${String(error)}; it must answer with an error reply instead`;
       this.host.fail(new FlotillaError('STATE_MACHINE_FAILED', message, { cause: error }));
     }
+  }
+}
+
+/**
+ * Reads a stored snapshot for the state machine. The event loop does other work between the chunks, so restoring a large
+ * state delays no heartbeats of other groups.
+ */
+export async function* snapshotInSlices(
+  snapshots: SnapshotStore,
+  meta: SnapshotMeta,
+  { id: group, clock, logger }: { readonly id: GroupId; readonly clock: Clock; readonly logger: Logger },
+): AsyncGenerator<Uint8Array, void, void> {
+  let bytes = 0;
+  const slices = new WorkSlices(clock, () =>
+    logger.info({ group }, `restoring the snapshot of entry ${meta.index}: ${Math.round(bytes / 1e6)} MB so far`),
+  );
+  for await (const chunk of snapshots.read(meta)) {
+    yield chunk;
+    bytes += chunk.length;
+    if (slices.isOver) await slices.next();
   }
 }
 

@@ -10,29 +10,27 @@ import {
 } from '../../base/index.js';
 import type { Effects, RaftEvent, Restored } from '../core/effects.js';
 import { heartbeatOf } from '../core/leadership/quiet.js';
+import { type ClusterConfig, EMPTY_CONFIG, isVoter } from '../core/membership/cluster-config.js';
 import type { RaftMessage } from '../core/message.js';
 import { RaftCore } from '../core/raft-core.js';
-import { DISK_ROOM } from '../disk-room.js';
+import type { RaftStatus } from '../core/status.js';
 import type { LogEntry, MemberId, SnapshotMeta, Term } from '../log-entry.js';
+import { DISK_ROOM } from '../log-store.js';
+import type { GroupId } from '../replicated-group.js';
 import { Applier, type ApplierHost } from './applier.js';
-import { CommitNews } from './commit-news.js';
-import type { GroupCounters, LeadershipCounts } from './counters.js';
-import { diskFullError } from './disk-full.js';
-import type { GroupDurations } from './durations.js';
+import type { GroupCounters, GroupDurations, LeadershipCounts } from './counters.js';
+import { CommitNews, RepeatedAccepts } from './held-messages.js';
 import { LeadershipLog } from './leadership-log.js';
 import type { LeadershipTracker } from './leadership-tracker.js';
 import { LogWrites } from './log-writes.js';
-import { Members } from './members.js';
 import { MembershipRequests } from './membership-requests.js';
 import type { Liveness } from './network.js';
 import type { RaftGroupOptions } from './options.js';
 import type { RaftGroupParts } from './parts.js';
 import { BatchProposer } from './proposals/batch-proposer.js';
 import { ReadBarriers } from './read-barriers.js';
-import { RepeatedAccepts } from './repeated-accepts.js';
-import { Snapshotter } from './snapshots/snapshotter.js';
+import { Snapshotter } from './snapshotter.js';
 import { Lateness } from './turns/lateness.js';
-import { ViolationLog } from './violation-log.js';
 
 /** What an engine needs in addition to the parts of its group. */
 export interface EngineParts extends RaftGroupParts {
@@ -386,5 +384,91 @@ function isOfRound({ type }: RaftMessage): boolean {
   return type === 'heartbeat' || type === 'heartbeatReply' || type === 'quietRequest' || type === 'quietReply';
 }
 
+/** Knows on which node each member runs. */
+class Members {
+  private latest: ClusterConfig = EMPTY_CONFIG;
+  /** Includes members that have left, because messages must still tell them so. Ids of members are never used again. */
+  private readonly nodes = new Map<MemberId, NodeId>();
+  /** Senders that no known configuration names. A node that has just been added has no configuration yet. */
+  private readonly heard = new Map<MemberId, NodeId>();
+
+  update(config: ClusterConfig): void {
+    this.latest = config;
+    if (this.nodes.size > REMEMBERED_MAX) this.nodes.clear();
+    for (const { id, node } of config.members) this.nodes.set(id, node);
+  }
+
+  nodeOf(id: MemberId): NodeId | undefined {
+    return this.nodes.get(id) ?? this.heard.get(id);
+  }
+
+  /** The members on `node`. There may be two while the node is removed and added again. */
+  idsOf(node: NodeId): MemberId[] {
+    return this.latest.members.filter((member) => member.node === node).map((member) => member.id);
+  }
+
+  /** The member on `node` that votes. */
+  voterOn(node: NodeId): MemberId | undefined {
+    return this.idsOf(node).find((id) => isVoter(this.latest, id));
+  }
+
+  get config(): ClusterConfig {
+    return this.latest;
+  }
+
+  /**
+   * Whether `node` may send messages as member `id`. False when a configuration says that the member runs elsewhere.
+   */
+  admits(id: MemberId, node: NodeId): boolean {
+    const known = this.nodes.get(id);
+    if (known !== undefined) return known === node;
+    if (this.heard.get(id) === node) return true;
+    if (this.heard.size > REMEMBERED_MAX) this.heard.clear();
+    this.heard.set(id, node);
+    return true;
+  }
+}
+
+/** The answer of a leader to commands for which there is no room. It names the directors whose disks are full. */
+function diskFullError(status: RaftStatus, nodeOf: (id: MemberId) => NodeId | undefined): RpcError {
+  const isFull = ({ diskRoom = DISK_ROOM.ENOUGH }: Pick<RaftStatus['peers'][number], 'diskRoom'>) =>
+    diskRoom < DISK_ROOM.ENOUGH;
+  const full = [status, ...status.peers].filter(isFull).map(({ id }) => nodeOf(id) ?? `member ${id}`);
+  const whose =
+    full.length === 1 ? `the disk of ${full[0]} is full` : `the disks of ${full.sort().join(', ')} are full`;
+  return RpcError.of('DISK_FULL', `${whose}: free space there, or delete keys and compact their history`);
+}
+
+/**
+ * Logs invalid messages of other members, at most one line a minute for each member. A member whose log was damaged repeats
+ * the same message several times a second.
+ */
+export class ViolationLog {
+  private readonly logger: Logger;
+  private readonly group: GroupId;
+  private readonly last = new Map<NodeId | undefined, { readonly atMs: number; hidden: number }>();
+
+  constructor(logger: Logger, group: GroupId) {
+    this.logger = logger;
+    this.group = group;
+  }
+
+  dropped(from: NodeId | undefined, what: string, nowMs: number): void {
+    const last = this.last.get(from);
+    if (last !== undefined && nowMs - last.atMs < PAUSE_MS) {
+      last.hidden += 1;
+      return;
+    }
+    const more = last === undefined || last.hidden === 0 ? {} : { andMore: last.hidden };
+    this.last.set(from, { atMs: nowMs, hidden: 0 });
+    this.logger.warn({ group: this.group, from, ...more }, `an invalid message was dropped: ${what}`);
+  }
+}
+
 /** Commands wait for others for so many time thresholds at most. */
 const BUSY_GROUPS_MAX = 100;
+
+/** Bounds the memory for members that have left and for unknown senders. */
+const REMEMBERED_MAX = 256;
+
+const PAUSE_MS = 60_000;

@@ -1,7 +1,6 @@
 import type { FlotillaError, Logger, RpcError } from '../../base/index.js';
 import type { RaftCore } from '../core/raft-core.js';
-import type { GroupCounters } from './counters.js';
-import type { GroupDurations } from './durations.js';
+import type { GroupCounters, GroupDurations } from './counters.js';
 import type { LeadershipLog } from './leadership-log.js';
 import type { RaftGroupOptions } from './options.js';
 

@@ -4,9 +4,8 @@ import { restored } from '../core/log/restore.js';
 import type { MemberChange } from '../core/membership/conf-change.js';
 import type { RaftMessage } from '../core/message.js';
 import type { PeerStatus } from '../core/status.js';
-import { DISK_ROOM } from '../disk-room.js';
 import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
-import type { StoredLog } from '../log-store.js';
+import { DISK_ROOM, type StoredLog } from '../log-store.js';
 import type {
   CommandSettle,
   Consistency,
@@ -16,14 +15,19 @@ import type {
   ReplicatedGroup,
 } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
-import { type GroupCounters, newGroupCounters, newLeadershipCounts, type RaftGroupStatus } from './counters.js';
-import { GroupDurations } from './durations.js';
+import { snapshotInSlices } from './applier.js';
+import {
+  type GroupCounters,
+  GroupDurations,
+  newGroupCounters,
+  newLeadershipCounts,
+  type RaftGroupStatus,
+} from './counters.js';
 import { GroupEngine } from './engine.js';
 import { LeadershipTracker } from './leadership-tracker.js';
 import type { GroupInbox, HandoverNote } from './network.js';
 import type { RaftGroupParts } from './parts.js';
 import { CommandRouter } from './proposals/command-router.js';
-import { snapshotInSlices } from './snapshots/snapshot-in-slices.js';
 
 /**
  * One member of one Raft group: the core with its disk, network, timers and state machine.

@@ -1,8 +1,8 @@
 import type { LogPosition } from '../core/log/log.js';
 import type { RaftMessage, ReadId } from '../core/message.js';
-import { DISK_ROOM, type DiskRoom } from '../disk-room.js';
 import { readEntries } from '../entry-codec.js';
 import type { LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
+import { DISK_ROOM, type DiskRoom } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 import { APPEND_HEAD_BYTES, BODY_BYTES, HEAD_BYTES, SNAPSHOT_HEAD_BYTES, TYPE } from './encode-messages.js';
 

@@ -11,9 +11,9 @@
 
 import type { LogPosition } from '../core/log/log.js';
 import type { Heartbeat, QuietRequest, RaftMessage } from '../core/message.js';
-import { DISK_ROOM } from '../disk-room.js';
 import { entryBytes, writeEntry } from '../entry-codec.js';
 import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
+import { DISK_ROOM } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 
 /** The number of bytes that {@link writeMessage} writes. */

@@ -18,8 +18,7 @@ import { decodeProposal } from './proposal-codec.js';
 import { callingDirector, RaftService } from './service.js';
 import { type ChunkDeflate, threadedDeflate } from './snapshots/chunk-packer.js';
 import { SnapshotReceiver, type SnapshotReceiverHost } from './snapshots/receiver.js';
-import { SnapshotSender, type SnapshotSenderHost } from './snapshots/sender.js';
-import { Throttle } from './snapshots/throttle.js';
+import { SnapshotSender, type SnapshotSenderHost, Throttle } from './snapshots/sender.js';
 
 export interface PeerNetworkParts extends LocalDirector {
   /** Compresses chunks of snapshots. Default: zlib in its threads. A simulation needs one without threads. */

@@ -16,7 +16,6 @@ import { traitsOf } from '../core/message-traits.js';
 import type { HandoverNote } from '../group/network.js';
 import type { MemberId } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
-import { ActiveLink } from './active-link.js';
 import type { PeerNetworkCounters } from './counters.js';
 import type { Envelope } from './decode-messages.js';
 import { encodeHello, type LinkHello } from './link-frames.js';
@@ -25,7 +24,7 @@ import type { NodeLiveness } from './node-liveness.js';
 import type { PeerNetworkOptions } from './options.js';
 import { OutgoingBatch } from './outgoing-batch.js';
 import { OutgoingData } from './outgoing-data.js';
-import { LINK_CLASSES, type LinkClass, type LinkOwner, PeerLink } from './peer-link.js';
+import { ActiveLink, LINK_CLASSES, type LinkClass, type LinkOwner, PeerLink } from './peer-link.js';
 import { RaftService } from './service.js';
 
 /** The director of this process. */

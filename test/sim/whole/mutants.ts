@@ -3,8 +3,7 @@ import { DirectorSearch } from '../../../src/director/members/director-search.js
 import { ClusterTime } from '../../../src/metadata/machine/cluster-time.js';
 import type { RaftNode } from '../../../src/raft/core/node.js';
 import { RaftCore } from '../../../src/raft/core/raft-core.js';
-import { CommandRouter } from '../../../src/raft/group/proposals/command-router.js';
-import { ForwardedCommands } from '../../../src/raft/group/proposals/forwarded-commands.js';
+import { CommandRouter, ForwardedCommands } from '../../../src/raft/group/proposals/command-router.js';
 import type { DiskRoom } from '../../../src/raft/index.js';
 import { Peer } from '../../../src/raft/network/peer.js';
 import { type LinkClass, PeerLink } from '../../../src/raft/network/peer-link.js';

@@ -4,8 +4,7 @@ import { workMetrics } from '../../../src/director/groups/work-metrics.js';
 import { directorMetrics } from '../../../src/director/metrics.js';
 import type { ClusterStatus, GroupStatus } from '../../../src/index.js';
 import { countersOf } from '../../../src/observability/index.js';
-import { newGroupCounters, newLeadershipCounts } from '../../../src/raft/group/counters.js';
-import { GroupDurations } from '../../../src/raft/group/durations.js';
+import { GroupDurations, newGroupCounters, newLeadershipCounts } from '../../../src/raft/group/counters.js';
 import { newPeerNetworkCounters } from '../../../src/raft/network/counters.js';
 import { readProjectFile } from './project-root.js';
 

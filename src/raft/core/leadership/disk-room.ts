@@ -1,5 +1,5 @@
-import { DISK_ROOM, type DiskRoom } from '../../disk-room.js';
 import type { MemberId } from '../../log-entry.js';
+import { DISK_ROOM, type DiskRoom } from '../../log-store.js';
 import { isVoter } from '../membership/cluster-config.js';
 import { quorumValue } from '../membership/quorum.js';
 import type { RaftNode } from '../node.js';

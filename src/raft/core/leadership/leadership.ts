@@ -1,5 +1,5 @@
-import { DISK_ROOM, type DiskRoom } from '../../disk-room.js';
 import type { LogIndex, MemberId } from '../../log-entry.js';
+import { DISK_ROOM, type DiskRoom } from '../../log-store.js';
 import type { ReadId } from '../message.js';
 import type { Progress } from '../replication/progress.js';
 

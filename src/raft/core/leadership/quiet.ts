@@ -1,5 +1,5 @@
-import { DISK_ROOM } from '../../disk-room.js';
 import type { MemberId } from '../../log-entry.js';
+import { DISK_ROOM } from '../../log-store.js';
 import { minIndex } from '../ids.js';
 import { hasCommittedInTerm } from '../log/leader-log.js';
 import { isJoint } from '../membership/cluster-config.js';

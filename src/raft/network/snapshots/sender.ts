@@ -18,10 +18,8 @@ import type { SnapshotPart, SnapshotStore, StoredSnapshot } from '../../snapshot
 import type { PeerNetworkCounters } from '../counters.js';
 import type { SnapshotTransferOptions } from '../options.js';
 import { RaftService } from '../service.js';
-import { type ChunkDeflate, ChunkPacker } from './chunk-packer.js';
-import { inChunks } from './chunks.js';
+import { type ChunkDeflate, ChunkPacker, inChunks } from './chunk-packer.js';
 import { decodeProgress, encodeBegin, encodeChunk, encodeEnd } from './frames.js';
-import type { Throttle } from './throttle.js';
 
 export interface SnapshotSenderHost {
   readonly clusterId: string;
@@ -209,6 +207,30 @@ export class SnapshotSender {
       this.unreadable = error;
       throw error;
     }
+  }
+}
+
+/** Limits the bytes per second of all transfers that share it. */
+export class Throttle {
+  private readonly clock: Clock;
+  private readonly bytesPerSecond: number;
+  /** The time at which all reserved bytes are through. */
+  private freeMs = 0;
+
+  /** @param bytesPerSecond `Infinity` for no limit */
+  constructor(clock: Clock, bytesPerSecond: number) {
+    this.clock = clock;
+    this.bytesPerSecond = bytesPerSecond;
+  }
+
+  /**
+   * Reserves time for `bytes`, which may be sent at once. Returns how long to wait before the next ones, in
+   * milliseconds.
+   */
+  reserve(bytes: number): number {
+    const nowMs = this.clock.nowMs();
+    this.freeMs = Math.max(this.freeMs, nowMs) + (bytes * 1_000) / this.bytesPerSecond;
+    return this.freeMs - nowMs;
   }
 }
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { decodeByteList, encodeByteList } from '../../../../src/base/index.js';
-import { encodeCommands } from '../../../../src/raft/group/proposals/command-codec.js';
+import { encodeCommands } from '../../../../src/raft/group/proposals/pending-batch.js';
 import { bytes, endOf, GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
 import type { ListMachine } from '../../../support/list-machine.js';
 

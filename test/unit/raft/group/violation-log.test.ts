@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { nodeId, silentLogger } from '../../../../src/base/index.js';
-import { ViolationLog } from '../../../../src/raft/group/violation-log.js';
+import { ViolationLog } from '../../../../src/raft/group/engine.js';
 import type { GroupId } from '../../../../src/raft/replicated-group.js';
 
 describe('raft/group: the log of invalid messages', () => {

@@ -3,15 +3,14 @@ import fc from 'fast-check';
 import { RpcError } from '../../../../src/base/index.js';
 import type { Heartbeat, RaftMessage } from '../../../../src/raft/core/message.js';
 import type { GroupId, LogIndex, MemberId, Term } from '../../../../src/raft/index.js';
-import { ActiveLink } from '../../../../src/raft/network/active-link.js';
 import { readMessages } from '../../../../src/raft/network/decode-messages.js';
 import { FrameQueue } from '../../../../src/raft/network/frame-queue.js';
 import { FRAME_KIND } from '../../../../src/raft/network/link-frames.js';
-import { LongAssembly } from '../../../../src/raft/network/long-assembly.js';
+import { LongAssembly } from '../../../../src/raft/network/long-batch.js';
 import { LongPace, PART_BYTES_MAX } from '../../../../src/raft/network/long-pace.js';
 import { OutgoingBatch } from '../../../../src/raft/network/outgoing-batch.js';
 import { OutgoingData } from '../../../../src/raft/network/outgoing-data.js';
-import type { PeerLink } from '../../../../src/raft/network/peer-link.js';
+import { ActiveLink, type PeerLink } from '../../../../src/raft/network/peer-link.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { anyEnvelope } from './arbitraries.js';
 

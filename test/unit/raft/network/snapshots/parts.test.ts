@@ -5,11 +5,11 @@ import { Prng } from '../../../../../src/base/index.js';
 import {
   type ChunkDeflate,
   ChunkPacker,
+  inChunks,
   threadedDeflate,
   unpackChunk,
 } from '../../../../../src/raft/network/snapshots/chunk-packer.js';
-import { inChunks } from '../../../../../src/raft/network/snapshots/chunks.js';
-import { Throttle } from '../../../../../src/raft/network/snapshots/throttle.js';
+import { Throttle } from '../../../../../src/raft/network/snapshots/sender.js';
 import type { SnapshotPart } from '../../../../../src/raft/snapshot-store.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 

@@ -22,8 +22,7 @@ import { newPeerNetworkCounters } from '../../../../../src/raft/network/counters
 import type { SnapshotTransferOptions } from '../../../../../src/raft/network/options.js';
 import { encodeBegin, encodeChunk, encodeEnd } from '../../../../../src/raft/network/snapshots/frames.js';
 import { SnapshotReceiver } from '../../../../../src/raft/network/snapshots/receiver.js';
-import { SnapshotSender } from '../../../../../src/raft/network/snapshots/sender.js';
-import { Throttle } from '../../../../../src/raft/network/snapshots/throttle.js';
+import { SnapshotSender, Throttle } from '../../../../../src/raft/network/snapshots/sender.js';
 import type { CallContext, CallOptions, NodeChannel } from '../../../../../src/rpc/index.js';
 import { MemorySnapshotStore } from '../../../../../src/storage/index.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';

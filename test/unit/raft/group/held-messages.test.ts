@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { RaftMessage } from '../../../../src/raft/core/message.js';
-import { CommitNews } from '../../../../src/raft/group/commit-news.js';
+import { CommitNews } from '../../../../src/raft/group/held-messages.js';
 
 /** A leader that has sent the entries 1 and 2 to one follower, the second one at the time `pauseMs`. */
 function afterTwoEntries(pauseMs = 1, busyGroups = 1) {

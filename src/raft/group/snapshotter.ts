@@ -1,14 +1,13 @@
-import { FlotillaError, type NodeId, RpcError } from '../../../base/index.js';
-import type { InstallSnapshot } from '../../core/message.js';
-import { DISK_ROOM } from '../../disk-room.js';
-import type { LogIndex, MemberId, SnapshotMeta } from '../../log-entry.js';
-import type { LogStore } from '../../log-store.js';
-import type { GroupId } from '../../replicated-group.js';
-import type { SnapshotStore } from '../../snapshot-store.js';
-import type { StateMachine } from '../../state-machine.js';
-import type { Applier } from '../applier.js';
-import type { GroupHost } from '../host.js';
-import type { RaftNetwork } from '../network.js';
+import { FlotillaError, type NodeId, RpcError } from '../../base/index.js';
+import type { InstallSnapshot } from '../core/message.js';
+import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
+import { DISK_ROOM, type LogStore } from '../log-store.js';
+import type { GroupId } from '../replicated-group.js';
+import type { SnapshotStore } from '../snapshot-store.js';
+import type { StateMachine } from '../state-machine.js';
+import type { Applier } from './applier.js';
+import type { GroupHost } from './host.js';
+import type { RaftNetwork } from './network.js';
 
 export interface SnapshotterParts {
   readonly id: GroupId;

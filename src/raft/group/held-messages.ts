@@ -1,4 +1,4 @@
-import type { AppendRequest, RaftMessage } from '../core/message.js';
+import type { AppendAccept, AppendRequest, RaftMessage } from '../core/message.js';
 import type { MemberId } from '../log-entry.js';
 
 /**
@@ -120,9 +120,52 @@ interface Follower {
   held: AppendRequest | undefined;
 }
 
+/**
+ * Holds back acknowledgements that tell the leader nothing new. A follower gets two messages for a write: the entry, and soon
+ * the news that it is committed. The answer to the second repeats the first. It waits for some milliseconds, and is not sent at
+ * all if another entry comes, whose acknowledgement includes it. Under a steady load this saves a message for each write.
+ *
+ * It must come in the end: an append without entries may also ask whether earlier acknowledgements were lost.
+ */
+export class RepeatedAccepts {
+  /** The time at which `takeDue` returns a message. */
+  dueMs = Number.POSITIVE_INFINITY;
+  private last: AppendAccept | undefined;
+  private held: AppendAccept | undefined;
+
+  /** Returns whether to send the message now. */
+  passes(message: RaftMessage, nowMs: number): boolean {
+    if (message.type !== 'appendAccept') return true;
+    const { last } = this;
+    if (last?.match !== message.match || last.term !== message.term || last.to !== message.to) {
+      this.last = message;
+      this.take();
+      return true;
+    }
+    if (this.held === undefined) this.dueMs = nowMs + ACCEPT_HOLD_MS;
+    this.held = message;
+    return false;
+  }
+
+  /** Returns the message that has to be sent now, if there is one. */
+  takeDue(nowMs: number): AppendAccept | undefined {
+    return nowMs >= this.dueMs ? this.take() : undefined;
+  }
+
+  private take(): AppendAccept | undefined {
+    const { held } = this;
+    this.held = undefined;
+    this.dueMs = Number.POSITIVE_INFINITY;
+    return held;
+  }
+}
+
 /** Watches and eventual reads at a follower see the last of many writes so much later. */
 const HOLD_MS = 4;
 /** After a longer pause between two entries, a third one is not expected soon. */
 const PAUSE_MS_MAX = 10;
 /** For so many commits nothing is held after a wait in vain. Among busy groups that is normal, and changes nothing. */
 const UNHELD = 32;
+
+/** An answer that waits for so long delays only the repetition of appends that were lost. */
+const ACCEPT_HOLD_MS = 25;
