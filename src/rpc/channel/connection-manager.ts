@@ -1,6 +1,5 @@
-import { CLOSE_CODES, formatAddress, type Settle, type Timer } from '../../base/index.js';
+import { CLOSE_CODES, formatAddress, type Timer } from '../../base/index.js';
 import type { CloseReason, StreamEndpoint, TrafficClass } from '../../transport/index.js';
-import type { CallOptions, MethodRef } from '../caller.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { ClientConnection } from './connection.js';
@@ -39,21 +38,10 @@ export interface ConnectionListener {
   onUsable(early: boolean): void;
   /** An attempt to connect has failed, or the connection has ended. */
   onUnavailable(reason: CloseReason): void;
-  /** Bulk calls may find a connection now. */
+  /** Calls that wait for the peer's hello or for the bulk connection may be able to start. */
   onBulkSettled(): void;
   /** A unary call was answered after `latencyMs`, with a reply or an error. */
   onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void;
-  /**
-   * The message of a unary call is too long for a lane. The call needs its own stream, perhaps on another connection.
-   */
-  onLongMessage(
-    connection: ClientConnection,
-    method: MethodRef,
-    input: unknown,
-    options: CallOptions | undefined,
-    deadlineMs: number,
-    settle: Settle,
-  ): void;
   /** The last call on a connection has ended. */
   onIdle(): void;
   /** A new connection has replaced one that still works. */
@@ -207,7 +195,7 @@ export class ConnectionManager {
     // Resetting this at the handshake would remove the pauses for a peer that refuses the hello.
     this.attempt = 0;
     this.setDraining(ack.draining);
-    if (this.options.bulkEndpoint !== undefined) this.listener.onBulkSettled();
+    this.listener.onBulkSettled();
   }
 
   onGoingAway(connection: ClientConnection): void {
@@ -229,10 +217,6 @@ export class ConnectionManager {
 
   onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void {
     this.listener.onAnswer(load, latencyMs, trafficClass);
-  }
-
-  onLongMessage(...call: Parameters<ConnectionListener['onLongMessage']>): void {
-    this.listener.onLongMessage(...call);
   }
 
   onClosed(connection: ClientConnection, reason: CloseReason): void {

@@ -14,6 +14,7 @@ import type { CallOptions, MethodRef } from '../caller.js';
 import { appendMessage } from '../messages/payload.js';
 import { RequestCompression } from '../messages/request-compression.js';
 import { UnreadStreams } from '../messages/unread-streams.js';
+import type { MessageWriter } from '../messages/writer.js';
 import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
 import {
@@ -27,7 +28,14 @@ import {
   writeEmptyFrame,
 } from '../wire/frame.js';
 import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
-import { FEATURES, FETCH_FEATURE, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
+import {
+  FEATURES,
+  FETCH_FEATURE,
+  type HelloAck,
+  PROTOCOL_VERSIONS,
+  parseHelloAck,
+  readsCollections,
+} from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { abortError, ClientCall, type PendingCall, watchSignals } from './call.js';
 import { CallTable } from './call-table.js';
@@ -55,6 +63,10 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   /** Set by the owner right after `endpoint.connect`. */
   connection: Connection | undefined;
   ack: HelloAck | undefined;
+  /** Whether the server decodes the marks of a `Set` and a `Map`; `undefined` until its hello has arrived. */
+  readsCollections: boolean | undefined;
+  /** The writers of streams that were opened before the server's hello. */
+  readonly awaitingHello: MessageWriter[] = [];
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** When the frames arrived that are being read. */
   readMs: number;
@@ -103,21 +115,38 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   }
 
   /**
-   * Sends a unary call. `settle` gets every failure, also that of an input that cannot be encoded. A message that is
-   * too long for a lane is passed to the owner, which sends it on a stream.
+   * Sends a unary call. `settle` gets every failure, also that of an input that cannot be encoded.
+   *
+   * Returns the obstacle if the call has not started: its message is too large for a lane and needs a stream, or its encoding
+   * depends on the server's hello, which has not arrived.
    */
-  start(method: MethodRef, input: unknown, options: CallOptions | undefined, deadlineMs: number, settle: Settle): void {
+  start(
+    method: MethodRef,
+    input: unknown,
+    options: CallOptions | undefined,
+    deadlineMs: number,
+    settle: Settle,
+  ): 'tooLarge' | 'needsHello' | undefined {
     let encoded: EncodedMessage;
     try {
-      encoded = encodeMessage(input);
+      encoded = encodeMessage(input, 'input', this.readsCollections);
     } catch (error) {
       settle.reject(RpcError.from(error));
-      return;
+      return undefined;
     }
-    if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) {
-      this.owner.onLongMessage(this, method, input, options, deadlineMs, settle);
-      return;
-    }
+    if (encoded.hasCollections && this.ack === undefined) return 'needsHello';
+    if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) return 'tooLarge';
+    this.send(method, encoded, options, deadlineMs, settle);
+    return undefined;
+  }
+
+  private send(
+    method: MethodRef,
+    encoded: EncodedMessage,
+    options: CallOptions | undefined,
+    deadlineMs: number,
+    settle: Settle,
+  ): void {
     const nowMs = this.options.clock.nowMs();
     const call = new ClientCall(method.name, settle, deadlineMs, nowMs);
     let id = this.calls.add(call);
@@ -322,6 +351,8 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       return false;
     }
     this.ack = ack;
+    this.readsCollections = readsCollections(ack);
+    for (const writer of this.awaitingHello.splice(0)) writer.onDrained();
     this.requests.learn(ack.methods);
     this.owner.onHello(this, ack);
     return true;

@@ -241,8 +241,6 @@ export class RpcChannel implements Caller {
         const ewmaMs = this.latencyEwmaMs;
         this.latencyEwmaMs = ewmaMs === 0 ? latencyMs : ewmaMs + EWMA_WEIGHT * (latencyMs - ewmaMs);
       },
-      onLongMessage: (connection, method, input, options, deadlineMs, settle) =>
-        this.transfer(connection, method, input, options, deadlineMs, settle),
     };
   }
 
@@ -330,15 +328,16 @@ export class RpcChannel implements Caller {
     settle: Settle,
   ): void {
     const current = this.connections.current;
-    if (current === undefined || !usable(current, method, options)) {
-      const go = () => this.startUnary(method, input, options, deadlineMs, settle);
-      this.admission.waitOrFail(method, options, deadlineMs, go, (error) => settle.reject(error));
-    } else if (this.isTransfer(method, options)) {
-      this.transfer(current, method, input, options, deadlineMs, settle);
-    } else {
+    if (current !== undefined && usable(current, method, options)) {
+      if (this.isTransfer(method, options))
+        return void this.transfer(current, method, input, options, deadlineMs, settle);
       options?.onCarrier?.(current);
-      current.start(method, input, options, deadlineMs, settle);
+      const obstacle = current.start(method, input, options, deadlineMs, settle);
+      if (obstacle === undefined) return;
+      if (obstacle === 'tooLarge') return void this.transfer(current, method, input, options, deadlineMs, settle);
     }
+    const go = () => this.startUnary(method, input, options, deadlineMs, settle);
+    this.admission.waitOrFail(method, options, deadlineMs, go, (error) => settle.reject(error));
   }
 }
 

@@ -70,7 +70,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
       'input',
       stream,
       this.id,
-      connection.messageBytesMax,
+      connection,
       connection.compression.ofCall(options, method.definition),
       connection.options.clock,
       options?.priority === undefined,
@@ -87,6 +87,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
       this.abandon(CLOSE_CODES.CANCELLED);
       throw error;
     }
+    if (connection.ack === undefined) connection.awaitingHello.push(this.writer);
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
     this.signal?.addEventListener('abort', this.onAbort, { once: true });
@@ -106,8 +107,8 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   /** Sends the only message and ends this side of the stream. A message that cannot be sent fails the call. */
   sendOnly(message: unknown): void {
     try {
-      this.writer.write(message);
-      this.endSide();
+      if (this.writer.write(message)) this.endSide();
+      else void this.writer.drained().then(() => this.writer.isClosed || this.sendOnly(message));
     } catch (error) {
       const failure = RpcError.from(error);
       this.end(

@@ -9,11 +9,20 @@ const CLOCK_CHECK_MESSAGES = 64;
 /** A writer that never has to wait lets the event loop do other work after this time. */
 const YIELD_AFTER_MS = 10;
 
+/** The receiver of a stream's messages. */
+export interface MessageReceiver {
+  /** The maximum size of a message that it accepts. */
+  readonly messageBytesMax: number;
+  /** Whether it decodes the marks of a `Set` and a `Map`; `undefined` until its hello has arrived. */
+  readonly readsCollections: boolean | undefined;
+}
+
 /** Writes MESSAGE frames to a stream, and says when the producer of the messages has to wait. */
 export class MessageWriter {
   private readonly name: 'input' | 'output';
   private readonly stream: Stream;
   private readonly callId: number;
+  private readonly receiver: MessageReceiver;
   private readonly bytesMax: number;
   private readonly compression: Compression | undefined;
   private wake: (() => void) | undefined;
@@ -32,7 +41,7 @@ export class MessageWriter {
     name: 'input' | 'output',
     stream: Stream,
     callId: number,
-    bytesMax: number,
+    receiver: MessageReceiver,
     compression: Compression | undefined,
     clock: Clock,
     mayBecomeBulk = false,
@@ -43,13 +52,20 @@ export class MessageWriter {
     this.yieldedMs = clock.nowMs();
     this.stream = stream;
     this.callId = callId;
-    this.bytesMax = bytesMax;
+    this.receiver = receiver;
+    this.bytesMax = receiver.messageBytesMax;
     this.compression = compression;
   }
 
-  /** @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE` */
-  write(value: unknown): void {
-    const encoded = encodeMessage(value, this.name);
+  /**
+   * Returns false, and writes nothing, when the encoding depends on a hello that has not arrived. Try again after {@link drained}.
+   *
+   * @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE`
+   */
+  write(value: unknown): boolean {
+    const { readsCollections } = this.receiver;
+    const encoded = encodeMessage(value, this.name, readsCollections);
+    if (encoded.hasCollections && readsCollections === undefined) return false;
     const size = encodedBytes(encoded);
     if (size > this.bytesMax) throw tooLarge(size, this.bytesMax);
     const packed =
@@ -69,6 +85,7 @@ export class MessageWriter {
       this.stream.setClass('bulk');
     }
     this.stream.flush();
+    return true;
   }
 
   /** Whether the stream has so many unsent bytes that the next message should wait for {@link drained}. */
@@ -76,14 +93,14 @@ export class MessageWriter {
     return !this.closed && this.stream.out.length > LIMITS.streamBufferHighWaterBytes;
   }
 
-  /** Resolves when enough bytes have been sent, or when the stream has ended. */
+  /** Resolves when enough bytes have been sent, when the receiver's hello has arrived, or when the stream has ended. */
   drained(): Promise<void> {
     return new Promise((resolve) => {
       this.wake = resolve;
     });
   }
 
-  /** Call it from the `onDrained` of the stream's handler. */
+  /** Call it from the `onDrained` of the stream's handler, and when the receiver's hello has arrived. */
   onDrained(): void {
     const wake = this.wake;
     this.wake = undefined;
@@ -125,7 +142,10 @@ export class MessageWriter {
   async writeAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
     for await (const message of messages) {
       if (this.closed) return;
-      this.write(message);
+      while (!this.write(message)) {
+        await this.drained();
+        if (this.closed) return;
+      }
       const pause = this.pause();
       if (pause !== undefined) await pause;
       if (this.closed) return;

@@ -11,7 +11,7 @@ import type { CallPeer } from '../access-policy.js';
 import { appendMessage, type CompressionPolicy } from '../messages/payload.js';
 import { beginFrame, endFrame, FLAG, FRAME, type FrameType, STREAM_KIND, writeEmptyFrame } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import { chooseVersion, FEATURES, type Hello, parseHello } from '../wire/hello.js';
+import { chooseVersion, FEATURES, type Hello, parseHello, readsCollections } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
 import type { ServerCall } from './call.js';
 import { type CallKind, newPeerCalls, type PeerCalls } from './call-places.js';
@@ -35,6 +35,8 @@ export class ServerConnection implements ConnectionHandler, CallHost {
   readonly connection: Connection;
   readonly heartbeats: Heartbeats;
   hello: Hello | undefined;
+  messageBytesMax: number = LIMITS.messageBytesDefault;
+  readsCollections = false;
   /** What all connections with the certificate of this client use. Set with the hello, before any call. */
   peerCalls: PeerCalls = NOBODY;
   private readonly callStreams = { control: 0, data: 0, bulk: 0 };
@@ -47,6 +49,8 @@ export class ServerConnection implements ConnectionHandler, CallHost {
   private caller: CallPeer | undefined;
   private helloTimer: Timer | undefined;
   private control: ServerLane | undefined;
+  /** The slots that users' calls on this connection have taken. */
+  private userCalls = 0;
   inProgress = 0;
   heldBytes = 0;
   closed = false;
@@ -176,7 +180,11 @@ export class ServerConnection implements ConnectionHandler, CallHost {
   /** Returns the error for a call for which there is no place, and counts it. */
   noPlaceFor(served: ServedMethod, trafficClass: TrafficClass): RpcError | undefined {
     const { places, counters, identity, limits } = this.server;
-    const reached = places.reached(this.peerCalls, this.kindOf(served), trafficClass);
+    const { connectionCallsMax } = limits;
+    const reached =
+      connectionCallsMax !== undefined && served.isOfUsers && this.userCalls >= connectionCallsMax
+        ? `its limit connectionCallsMax (${connectionCallsMax}) of in-flight calls on one connection`
+        : places.reached(this.peerCalls, this.kindOf(served), trafficClass);
     if (reached === undefined) return undefined;
     counters.refusedOverload++;
     return overloaded(`${identity.id} has ${reached}`, limits.retryAfterMs);
@@ -266,6 +274,8 @@ export class ServerConnection implements ConnectionHandler, CallHost {
       return false;
     }
     this.hello = hello;
+    this.messageBytesMax = hello.messageBytesMax;
+    this.readsCollections = readsCollections(hello);
     this.peerCalls = this.server.places.join(peer.fingerprint);
     this.helloTimer?.cancel();
     this.answerHello(lane, version, hello);
@@ -299,6 +309,7 @@ export class ServerConnection implements ConnectionHandler, CallHost {
   }
 
   countPlace(by: 1 | -1, served: ServedMethod, trafficClass: TrafficClass): void {
+    if (served.isOfUsers) this.userCalls += by;
     this.server.places.count(by, this.peerCalls, this.kindOf(served), trafficClass);
   }
 

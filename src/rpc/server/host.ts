@@ -66,6 +66,10 @@ export interface CallHost {
   readonly peer: CallPeer;
   /** The hello of the client. It is set before any call starts. */
   readonly hello: Hello | undefined;
+  /** The maximum size of a message that the client accepts. */
+  readonly messageBytesMax: number;
+  /** Whether the client decodes the marks of a `Set` and a `Map`. */
+  readonly readsCollections: boolean;
   /** Whether the connection has ended, so that answers cannot be sent any more. */
   readonly closed: boolean;
   /** Calls of this connection whose handler has not finished. */

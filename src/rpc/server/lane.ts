@@ -92,7 +92,7 @@ export class ServerLane implements StreamHandler {
 
   error(callId: number, load: number, error: RpcError, now: boolean): void {
     const mark = beginFrame(this.out, FRAME.ERROR, 0, callId);
-    writeErrorBody(this.out, load, error);
+    writeErrorBody(this.out, load, error, this.owner.readsCollections);
     endFrame(this.out, mark);
     this.flush(now);
   }

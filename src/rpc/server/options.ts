@@ -16,6 +16,12 @@ export interface ServerLimits {
   /** Calls in progress from the holder of one certificate, so that one client cannot take all of the above. */
   readonly callsPerPeerMax: number;
   /**
+   * Maximum number of users' in-flight calls on one connection. Default: no limit.
+   *
+   * @deprecated Use `callsPerPeerMax`, which a client cannot evade by opening more connections.
+   */
+  readonly connectionCallsMax?: number | undefined;
+  /**
    * Connections of the holder of one certificate, bulk ones included; further ones are closed with `EXCESSIVE_LOAD`.
    * Smaller: one client leaves more of the transport's `connectionsMax` to others. Larger: more processes may share a
    * certificate.

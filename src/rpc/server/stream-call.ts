@@ -145,7 +145,6 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (head.timeoutMs > 0) this.deadlineMs = nowMs + head.timeoutMs;
     const beats = hello?.features.includes(HEARTBEAT_FEATURE) === true ? heartbeats : undefined;
     const call = new ServerCall(served, callId, this.deadlineMs, head.headers, this.owner, nowMs, server.nowMs, beats);
-    const bytesMax = hello?.messageBytesMax ?? LIMITS.messageBytesDefault;
     this.reader.setLengthMax(streamLengthMax(server.limits.messageBytesMax));
     this.call = call;
     const policy = this.owner.compression(served);
@@ -154,7 +153,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       'output',
       this.stream,
       callId,
-      bytesMax,
+      this.owner,
       compression,
       server.clock,
       this.mayBecomeBulk,
@@ -325,7 +324,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     this.inputs?.finish(error);
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
-    writeErrorBody(this.stream.out, this.owner.server.load, error);
+    writeErrorBody(this.stream.out, this.owner.server.load, error, this.owner.readsCollections);
     endFrame(this.stream.out, mark);
     this.leaveStream();
   }

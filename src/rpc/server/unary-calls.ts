@@ -1,4 +1,4 @@
-import { LIMITS, RpcError, type Settle } from '../../base/index.js';
+import { RpcError, type Settle } from '../../base/index.js';
 import {
   type CompressionAlgorithm,
   compressMessage,
@@ -122,9 +122,9 @@ export class UnaryCalls {
     let body: EncodedMessage | Buffer;
     let isCompressed = false;
     try {
-      const encoded = encodeMessage(output, 'output');
+      const encoded = encodeMessage(output, 'output', host.readsCollections);
       const size = encodedBytes(encoded);
-      const bytesMax = host.hello?.messageBytesMax ?? LIMITS.messageBytesDefault;
+      const bytesMax = host.messageBytesMax;
       if (size > bytesMax) throw tooLarge(size, bytesMax);
       const policy = host.compression(call.served);
       body = encoded;

@@ -20,8 +20,9 @@ const RETRY_AFTER_MS_MAX = 3_600_000;
 /** Longest message text that is sent; the rest is cut. */
 const MESSAGE_CHARS_MAX = 1_024;
 
-export function writeErrorBody(out: SendBuffer, load: number, error: RpcError): void {
-  const encoded = encodeError(error);
+/** @param marksCollections whether the receiver decodes the marks of a `Set` and a `Map` in the details */
+export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, marksCollections = true): void {
+  const encoded = encodeError(error, marksCollections);
   const size = encoded.end - encoded.start;
   const at = out.reserve(3 + size);
   out.bytes.writeUInt16BE(load, at);
@@ -54,7 +55,7 @@ export function readErrorBody(bytes: Buffer, start: number, end: number): RpcErr
 }
 
 /** Drops the details when they have no encoding or would make the frame too long for a lane. */
-function encodeError(error: RpcError): EncodedMessage {
+function encodeError(error: RpcError, marksCollections: boolean): EncodedMessage {
   const fields = {
     reason: error.reason,
     message: error.message.slice(0, MESSAGE_CHARS_MAX),
@@ -64,7 +65,7 @@ function encodeError(error: RpcError): EncodedMessage {
   };
   if (error.details === undefined) return encodeMessage(fields);
   try {
-    const encoded = encodeMessage({ ...fields, details: error.details });
+    const encoded = encodeMessage({ ...fields, details: error.details }, 'details', marksCollections);
     if (encoded.end - encoded.start < LIMITS.laneFrameBytesMax / 2) return encoded;
   } catch {
     // the error is sent without its details

@@ -16,8 +16,17 @@ export const HEARTBEAT_FEATURE = 'heartbeat';
 /** A client with this feature fetches long replies over its bulk connection. */
 export const FETCH_FEATURE = 'fetch';
 
+/** A peer with this feature decodes the marks of a `Set` and a `Map`. Use {@link readsCollections} to test for it. */
+const COLLECTIONS_FEATURE = 'collections';
+
 /** The optional features of the protocol that this code supports. */
-export const FEATURES: readonly string[] = ['deflate-raw', 'gzip', HEARTBEAT_FEATURE, FETCH_FEATURE];
+export const FEATURES: readonly string[] = [
+  'deflate-raw',
+  'gzip',
+  HEARTBEAT_FEATURE,
+  FETCH_FEATURE,
+  COLLECTIONS_FEATURE,
+];
 
 export interface Hello {
   readonly versions: readonly number[];
@@ -71,6 +80,14 @@ export function parseHelloAck(value: unknown): HelloAck {
 /** Returns the best version that both sides speak. */
 export function chooseVersion(offered: readonly number[]): number | undefined {
   return PROTOCOL_VERSIONS.find((version) => offered.includes(version));
+}
+
+/**
+ * Whether the sender of a hello decodes the marks of a `Set` and a `Map`. Version 0.2.0 does so without naming the feature. It
+ * always names `heartbeat`, which version 0.1.0 does not have.
+ */
+export function readsCollections({ features }: Pick<Hello, 'features'>): boolean {
+  return features.includes(COLLECTIONS_FEATURE) || features.includes(HEARTBEAT_FEATURE);
 }
 
 function identity(fields: Readonly<Record<string, unknown>>): { id: NodeId; role: NodeRole } {

@@ -1,7 +1,7 @@
 /**
  * Messages are encoded as MessagePack, by msgpackr without its own extensions. A `Uint8Array` becomes a bin, a `Date` a
  * timestamp, `undefined` the extension type 0, a safe integer an integer, and a `bigint` a 64-bit integer. A `Set` and a `Map`
- * become arrays with a mark before them.
+ * become arrays with a mark before them, or a plain array and a plain map for a peer that does not decode the marks.
  */
 import { addExtension, type Options, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { copyBytes, LIMITS, RpcError } from '../../base/index.js';
@@ -18,6 +18,8 @@ export interface EncodedMessage {
   readonly end: number;
   /** The bytes of a message that is a `Uint8Array`. They are the caller's, so that a long one is copied only once. */
   readonly tail: Uint8Array | undefined;
+  /** Whether the message has a `Set` or a `Map`, so that its encoding depends on the peer. */
+  readonly hasCollections: boolean;
 }
 
 /** An encoded message in one piece. It may be a view of the encoder's buffer. */
@@ -77,8 +79,14 @@ const NO_ROOM = Buffer.allocUnsafeSlow(1_024);
 /** Each encoder has its own buffer, so the result of one stays valid while another one encodes. */
 export class MessageEncoder {
   private readonly packr = newPackr();
+  /** Writes the copies that `sendable` makes. A `Map` in them is meant to become a plain map. */
+  private readonly copyPackr = new Packr(OPTIONS);
   private readonly result: { -readonly [Key in keyof EncodedMessage]: EncodedMessage[Key] } = {
-    ...{ bytes: Buffer.alloc(0), start: 0, end: 0, tail: undefined },
+    bytes: Buffer.alloc(0),
+    start: 0,
+    end: 0,
+    tail: undefined,
+    hasCollections: false,
   };
   private scratch: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
@@ -86,37 +94,40 @@ export class MessageEncoder {
    * Returns a reused object that refers to the encoder's buffer. It is valid until the next call.
    *
    * @param name what the value is called in errors
+   * @param marksCollections whether the receiver decodes the marks of a `Set` and a `Map`
    * @throws RpcError `INPUT_INVALID` with the path to a value that cannot be sent, such as a function
    */
-  encode(value: unknown, name = 'input'): EncodedMessage {
+  encode(value: unknown, name = 'input', marksCollections = true): EncodedMessage {
     if (value instanceof Uint8Array) return this.encodeBytes(value);
     let target: PackedBuffer;
+    let hasCollections = false;
     try {
-      target = this.pack(value);
+      target = this.pack(this.packr, value);
     } catch (error) {
       // This names the path of what cannot be sent.
-      const copy = sendable(value, name);
+      const copy = sendable(value, name, marksCollections);
       if (error !== NOT_PLAIN) {
         throw RpcError.of('INPUT_INVALID', `the ${name} cannot be encoded: ${describe(error)}`, { cause: error });
       }
-      target = this.pack(copy);
+      target = this.pack(this.copyPackr, copy);
+      hasCollections = true;
     }
     this.result.bytes = target;
     this.result.start = target.start;
     this.result.end = target.end;
-    this.result.tail = undefined;
+    this.result.hasCollections = hasCollections;
     if (target !== this.scratch && target.length <= SCRATCH_RETAIN_BYTES) this.scratch = target;
     return this.result;
   }
 
-  private pack(value: unknown): PackedBuffer {
-    this.packr.useBuffer(this.scratch);
+  private pack(packr: Packr, value: unknown): PackedBuffer {
+    packr.useBuffer(this.scratch);
     gate.isClosed = true;
     try {
-      return this.packr.pack(value, IN_PLACE) as PackedBuffer;
+      return packr.pack(value, IN_PLACE) as PackedBuffer;
     } finally {
       gate.isClosed = false;
-      this.packr.useBuffer(NO_ROOM);
+      packr.useBuffer(NO_ROOM);
     }
   }
 
@@ -136,7 +147,7 @@ export class MessageEncoder {
       at = target.writeUInt32BE(size, 1);
     }
     // Not the reused object, so that a long message does not stay in memory.
-    return { bytes: target, start: 0, end: at, tail: value };
+    return { bytes: target, start: 0, end: at, tail: value, hasCollections: false };
   }
 }
 
@@ -159,8 +170,8 @@ const unpackr = new Unpackr({ ...OPTIONS, copyBuffers: true });
 const range = { start: 0, end: 0 };
 
 /** Encodes a payload as {@link MessageEncoder.encode} does, with an encoder that all payloads share. */
-export function encodeMessage(value: unknown, name?: string): EncodedMessage {
-  return messages.encode(value, name);
+export function encodeMessage(value: unknown, name?: string, marksCollections?: boolean): EncodedMessage {
+  return messages.encode(value, name, marksCollections);
 }
 
 /**

@@ -67,19 +67,22 @@ addExtension({ Class: gate, write: () => undefined } as unknown as Parameters<ty
  * Returns a copy of a message that the encoder can write: with the content of each `Set` and `Map`.
  *
  * @param name what the message is called in errors, `input` or `output`
+ * @param marksCollections without it, a `Set` becomes an array, and a `Map` a map of MessagePack
  * @throws RpcError `INPUT_INVALID` with the path to the first value that cannot be sent
  */
-export function sendable(message: unknown, name: string): unknown {
-  return new Copier(name).copy(message);
+export function sendable(message: unknown, name: string, marksCollections: boolean): unknown {
+  return new Copier(name, marksCollections).copy(message);
 }
 
 class Copier {
   /** Where the value is that is being copied: keys and indices. */
   private readonly path: (string | number)[] = [];
   private readonly name: string;
+  private readonly marksCollections: boolean;
 
-  constructor(name: string) {
+  constructor(name: string, marksCollections: boolean) {
     this.name = name;
+    this.marksCollections = marksCollections;
   }
 
   copy(value: unknown): unknown {
@@ -90,6 +93,8 @@ class Copier {
       throw this.error(`is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`);
     }
     if (Array.isArray(value)) return this.copyList(value);
+    if (!this.marksCollections && value instanceof Set) return this.copyList([...value]);
+    if (!this.marksCollections && value instanceof Map) return this.copyUnmarked(value);
     if (value instanceof Set) return new SetContent(this.copyList(this.limited([...value], value.size)));
     if (value instanceof Map) {
       this.limited([...value.keys()], value.size);
@@ -100,6 +105,21 @@ class Copier {
       if (json !== value) return this.copy(json);
     }
     return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, this.copyAt(key, item)]));
+  }
+
+  private copyUnmarked(map: ReadonlyMap<unknown, unknown>): Map<unknown, unknown> {
+    const copy = new Map<unknown, unknown>();
+    for (const [key, item] of map) {
+      if (typeof key !== 'string' && typeof key !== 'number' && typeof key !== 'bigint') {
+        throw this.error(
+          'is a Map with a key that is neither a string nor a number, which the peer cannot decode: it lacks the feature `collections`',
+        );
+      }
+      // Other numbers would be encoded as floats, which are not valid keys.
+      const isFloat = typeof key === 'number' && key >>> 0 !== key && key >> 0 !== key;
+      copy.set(isFloat ? String(key) : this.copy(key), this.copyAt(String(key), item));
+    }
+    return copy;
   }
 
   private copyList(list: readonly unknown[]): unknown[] {

@@ -3,6 +3,8 @@ import { type Clock, SendBuffer } from '../../../../src/base/index.js';
 import { MessageWriter } from '../../../../src/rpc/messages/writer.js';
 import type { Stream } from '../../../../src/transport/index.js';
 
+const RECEIVER = { messageBytesMax: 4_000_000, readsCollections: true };
+
 /** As much of a stream as a writer uses. */
 function fakeStream(): Stream {
   const stream: Partial<Stream> = { out: new SendBuffer(), flush: () => undefined };
@@ -28,7 +30,7 @@ function fakeClock(): Clock & { now: number; fire: (() => void)[] } {
 describe('a message writer', () => {
   it('asks a producer that never waits to pause once it has held the event loop for long', () => {
     const clock = fakeClock();
-    const writer = new MessageWriter('output', fakeStream(), 1, 1_000, undefined, clock);
+    const writer = new MessageWriter('output', fakeStream(), 1, RECEIVER, undefined, clock);
     const pauses: number[] = [];
     for (let message = 0; message < 1_000; message++) {
       clock.now += 0.1;
@@ -41,7 +43,7 @@ describe('a message writer', () => {
   });
 
   it('does not pause a producer that is fast', () => {
-    const writer = new MessageWriter('output', fakeStream(), 1, 1_000, undefined, fakeClock());
+    const writer = new MessageWriter('output', fakeStream(), 1, RECEIVER, undefined, fakeClock());
     for (let message = 0; message < 10_000; message++) {
       writer.write(message);
       expect(writer.pause()).to.equal(undefined);
@@ -51,7 +53,7 @@ describe('a message writer', () => {
   it('does not pause one that writes a message per turn of the event loop, however long it goes on', () => {
     const clock = fakeClock();
     const stream = fakeStream();
-    const writer = new MessageWriter('output', stream, 1, 1_000, undefined, clock);
+    const writer = new MessageWriter('output', stream, 1, RECEIVER, undefined, clock);
     for (let message = 0; message < 1_000; message++) {
       clock.now += 1;
       writer.write(message);
@@ -61,7 +63,7 @@ describe('a message writer', () => {
   });
 
   it('waits for a peer that takes less than is written, until it has taken enough', async () => {
-    const writer = new MessageWriter('output', fakeStream(), 1, 4_000_000, undefined, fakeClock());
+    const writer = new MessageWriter('output', fakeStream(), 1, RECEIVER, undefined, fakeClock());
     writer.write('x'.repeat(2_000_000));
     const pause = writer.pause();
     expect(pause).to.be.instanceOf(Promise);

@@ -1,0 +1,144 @@
+import { expect } from 'chai';
+import { RpcError } from '../../../src/base/index.js';
+import {
+  bidiStream,
+  clientStream,
+  defineService,
+  implement,
+  serverStream,
+  serviceClient,
+  unary,
+} from '../../../src/rpc/index.js';
+import { readErrorBody } from '../../../src/rpc/wire/error-body.js';
+import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
+import { decodeMessage } from '../../../src/rpc/wire/message.js';
+import { RecordingConnection, write } from '../../../src/testing/index.js';
+import { frame, framesOf, hello, message, open, preamble, RawClient, type RawStream, request } from './raw-peer.js';
+import { collect, failureOf, onBothTransports, type World } from './world.js';
+
+const Shelf = defineService('shelf', {
+  ask: unary<unknown, unknown>({ idempotent: true }),
+  fail: unary<unknown, unknown>(),
+  feed: serverStream<unknown, unknown>({ idempotent: true }),
+  take: clientStream<unknown, unknown>(),
+  talk: bidiStream<unknown, unknown>(),
+});
+
+const SENT = {
+  map: new Map<unknown, unknown>([
+    ['a', new Set([1, 2])],
+    [7, 'b'],
+    [1.5, 'c'],
+    [2 ** 40, 'd'],
+  ]),
+};
+const UNMARKED = { map: { a: [1, 2], 7: 'b', 1.5: 'c', [2 ** 40]: 'd' } };
+
+/** The features in the hellos of each kind of peer, and what it receives. */
+const PEERS = [
+  ['version 0.1.0', ['deflate-raw', 'gzip'], UNMARKED],
+  ['a peer without features', [], UNMARKED],
+  ['version 0.2.0', ['deflate-raw', 'gzip', 'heartbeat'], SENT],
+  ['a peer that names only `collections`', ['collections'], SENT],
+] as const;
+
+onBothTransports('a Map and a Set from a client', (world) => {
+  for (const [peer, features, expected] of PEERS) {
+    it(`reach ${peer} in a form that it decodes, also in calls made before its hello`, async () => {
+      const server = new LateServer(world());
+      const shelf = serviceClient(Shelf, world().channel());
+      const callEachKind = (): void =>
+        void Promise.allSettled([
+          shelf.ask(SENT),
+          shelf.ask(SENT, { priority: 'bulk' }),
+          collect(shelf.feed(SENT)),
+          shelf.take([SENT, SENT]),
+          collect(shelf.talk([SENT])),
+        ]);
+      callEachKind();
+      void shelf.ask('plain').catch(() => undefined);
+      await world().until('the plain request', () => server.messages().length > 0);
+      expect(server.messages()).to.deep.equal(['plain']);
+      server.greet(features);
+      await world().until('the first calls', () => server.messages().length === 7);
+      callEachKind();
+      await world().until('the later calls', () => server.messages().length === 13);
+      expect(server.messages().filter((value) => value !== 'plain')).to.deep.equal(Array(12).fill(expected));
+    });
+  }
+
+  it('wait for the hello only until the deadline', async () => {
+    new LateServer(world());
+    const shelf = serviceClient(Shelf, world().channel());
+    const options = { timeoutMs: 300 };
+    const errors = await world().run(
+      Promise.all(
+        [shelf.ask(SENT, options), collect(shelf.feed(SENT, options)), shelf.take([SENT], options)].map(failureOf),
+      ),
+    );
+    for (const error of errors) expect(error).to.include({ reason: 'DEADLINE' });
+    expect(errors[0]).to.include({ maybeExecuted: false });
+  });
+
+  it('fail with the path to a Map whose keys the peer cannot decode', async () => {
+    const server = new LateServer(world());
+    const failure = failureOf(serviceClient(Shelf, world().channel()).ask({ byDay: new Map([[new Date(0), 1]]) }));
+    await world().until('the hello', () => server.streams.length > 0);
+    server.greet([]);
+    const error = await world().run(failure);
+    expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
+    expect(error.message).to.match(/^input\.byDay is a Map .* `collections`/);
+  });
+});
+
+onBothTransports('a Map and a Set from a server', (world) => {
+  for (const [peer, features, expected] of PEERS) {
+    it(`reach ${peer} in a form that it decodes, in replies, stream messages and error details`, async () => {
+      const fail = (): never => {
+        throw new RpcError('NOT_FOUND', 'missing', { details: SENT });
+      };
+      const feed = function* () {
+        yield SENT;
+        fail();
+      };
+      world().serve(implement(Shelf, { ask: () => SENT, fail, feed, take: fail, talk: fail }));
+      const client = await RawClient.connect(world());
+      client.send(client.control, preamble(STREAM_KIND.CONTROL_LANE, 0), hello({ features }));
+      const [lane, stream] = [client.lane(), client.open()];
+      client.send(lane, request('shelf.ask', 1, null), request('shelf.fail', 2, null));
+      client.send(stream, open('shelf.feed', 3), frame(FRAME.MESSAGE, 0, 3, message(null)));
+      await world().until('all answers', () => answers(lane).length + answers(stream).length === 4);
+      expect([...answers(lane), ...answers(stream)]).to.deep.equal(Array(4).fill(expected));
+    });
+  }
+});
+
+/** Records the messages of a client, and answers its hello only when the test calls `greet`. */
+class LateServer extends RecordingConnection {
+  constructor(world: World) {
+    super();
+    world.serverEndpoint.listen(() => this);
+  }
+
+  greet(features: readonly string[]): void {
+    const ack = { version: 1, features, id: 'w1', role: 'worker', messageBytesMax: 4_000_000, methods: [] };
+    const control = this.streams.find(({ stream }) => stream?.id === 0);
+    write(control?.stream, frame(FRAME.HELLO_ACK, 0, 0, message(ack)));
+  }
+
+  messages(): unknown[] {
+    const frames = this.streams.flatMap(({ data }) => framesOf(data.subarray(2)));
+    return frames
+      .filter(({ type }) => type === FRAME.REQUEST || type === FRAME.MESSAGE)
+      .map(({ type, body }) => decodeMessage(body, type === FRAME.REQUEST ? 5 + body.readUInt8(4) : 0, body.length));
+  }
+}
+
+/** The values of replies and messages, and the details of errors. */
+function answers({ data }: RawStream): unknown[] {
+  return framesOf(data).map(({ type, body }) =>
+    type === FRAME.ERROR
+      ? readErrorBody(body, 0, body.length).details
+      : decodeMessage(body, type === FRAME.REPLY ? 2 : 0, body.length),
+  );
+}
