@@ -3,6 +3,7 @@ import type { Connection, ConnectionHandler, TrafficClass } from '../../transpor
 import type { AccessPolicy } from '../access-policy.js';
 import { ClassLatency } from '../class-latency.js';
 import { IdleWaiters } from '../idle-waiters.js';
+import type { CompressionPolicy } from '../messages/payload.js';
 import { CallPlaces } from './call-places.js';
 import { CallStopper } from './call-stopper.js';
 import { ALL_RIGHTS } from './calling-peer.js';
@@ -54,6 +55,8 @@ export class RpcServer implements ServerHost {
   readonly places: CallPlaces;
   readonly stopper: CallStopper;
   readonly heldReplies: HeldReplies;
+  /** @deprecated Use the `compression` of a method in `methods`. This is `undefined` when a function chooses it for each method. */
+  readonly compression: CompressionPolicy | undefined;
   draining = false;
   private readonly open = new Set<ServerConnection>();
   private readonly idleWaiters = new IdleWaiters();
@@ -72,6 +75,7 @@ export class RpcServer implements ServerHost {
       for (const connection of this.open) connection.stopForbidden();
     });
     this.methods = new MethodTable(options);
+    this.compression = typeof options.compression === 'function' ? undefined : options.compression;
     this.announcedMethods = fitting(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
     this.clientFor = options.clientFor ?? noClient;
@@ -166,6 +170,20 @@ export class RpcServer implements ServerHost {
     } else if (this.places.total === 0 && this.idleWaiters.count > 0) {
       this.idleWaiters.wake();
     }
+  }
+
+  /** @deprecated Use {@link countHandler}. */
+  countCall(by: 1 | -1, trafficClass: TrafficClass): void {
+    this.countHandler(by, trafficClass);
+  }
+
+  /**
+   * Returns the number of calls for which the next duration in `handlerLatency` stands.
+   *
+   * @deprecated It is always 1, because a duration is recorded for every call.
+   */
+  sampleTimes(): number {
+    return 1;
   }
 }
 

@@ -19,10 +19,10 @@ export type FrameFault = 'tooLong' | 'tooShort' | 'truncated' | 'overBudget';
 
 /** The stream of a reader. It divides long work among turns of the event loop, and limits the memory of its connection. */
 export interface FrameSource {
-  isTurnOver(): boolean;
-  putBack(rest: Buffer, fin: boolean): void;
+  isTurnOver?(): boolean;
+  putBack?(rest: Buffer, fin: boolean): void;
   /** Returns false when there is no memory for so many bytes more. With a negative number it frees them. */
-  keep(bytes: number): boolean;
+  keep?(bytes: number): boolean;
   /** The data has completed a long frame, and no further one has begun. */
   longMessageEnded?(): void;
 }
@@ -60,7 +60,7 @@ export class FrameReader {
     if (partial === undefined) return;
     this.partial = undefined;
     this.partialBytes = 0;
-    this.source.keep(-partial.length);
+    this.source.keep?.(-partial.length);
     spare.release(partial);
   }
 
@@ -119,9 +119,9 @@ export class FrameReader {
     if ((this.unasked < ASK_AFTER_BYTES && this.watchedFrames === 0) || at === data.length) return false;
     if (this.watchedFrames > 0) this.watchedFrames -= 1;
     this.unasked = 0;
-    if (!this.source.isTurnOver()) return false;
+    if (this.source.isTurnOver?.() !== true) return false;
     this.watchedFrames = WATCHED_FRAMES;
-    this.source.putBack(data.subarray(at), fin);
+    this.source.putBack?.(data.subarray(at), fin);
     return true;
   }
 
@@ -158,7 +158,7 @@ export class FrameReader {
     const whole = this.partial as Buffer;
     this.partial = undefined;
     this.partialBytes = 0;
-    this.source.keep(-whole.length);
+    this.source.keep?.(-whole.length);
     const isReading = this.emit(whole, 0, total);
     spare.release(whole);
     return isReading ? at : -1;
@@ -171,7 +171,7 @@ export class FrameReader {
     if (partial === undefined || partial.length < needed) {
       const presentBytes = partial?.length ?? 0;
       const grown = blockFor(needed, presentBytes, sizeHint);
-      if (!this.source.keep(grown.length - presentBytes)) return false;
+      if (this.source.keep?.(grown.length - presentBytes) === false) return false;
       if (partial !== undefined) {
         partial.copy(grown, 0, 0, this.partialBytes);
         spare.release(partial);
