@@ -19,7 +19,6 @@ export async function bundle(root, dependencies) {
       tracing: join(source, 'tracing/index.js'),
       flotilla: join(source, 'cli/main.js'),
       'watchdog-thread': join(source, 'system/watchdog-thread.js'),
-      'endpoint-thread': join(source, 'transport/thread/endpoint-thread.js'),
     },
     external: (id) => id.startsWith('node:') || dependencies.some((name) => id === name || id.startsWith(`${name}/`)),
     plugins: [ownParts(root), readSourceMaps],

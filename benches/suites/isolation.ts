@@ -161,14 +161,13 @@ async function runClients(
   const rows: Row[] = [];
   try {
     for (const system of selected(isolationSuite.systems, options.systems)) {
-      const { server: serverName = '', isolation = 'sockets' } = ISOLATION_SYSTEMS[system] ?? {};
+      const serverName = ISOLATION_SYSTEMS[system]?.server ?? '';
       if (proxy !== undefined && serverName !== 'flotilla') continue;
-      const serverArguments = [serverName, isolation];
       const server = new Child(
         `${system} server`,
         '../systems/server-process.js',
         import.meta.url,
-        serverArguments,
+        [serverName],
         launcher,
       );
       const client = new Child(

@@ -1,4 +1,4 @@
-/** Entry point of the server process of the rpc suite. The arguments are the name of the system, and how it separates transfers. */
+/** Entry point of the server process of the rpc suite. The argument is the name of the system. */
 import { cpuUs, serveRequests } from '../harness/child.js';
 import { systemOf } from './registry.js';
 import type { BenchServer, TlsMaterial } from './types.js';
@@ -7,7 +7,7 @@ let server: BenchServer | undefined;
 
 serveRequests({
   start: async (tls: TlsMaterial) => {
-    server = await (await systemOf(process.argv[2] ?? '').server()).start(tls, process.argv[3]);
+    server = await (await systemOf(process.argv[2] ?? '').server()).start(tls);
     return server;
   },
   nameBulkPort: (port: number) => {

@@ -36,7 +36,6 @@ export interface MessageStream {
 }
 
 export interface BenchSystem {
-  /** `isolation` says how Flotilla's server separates transfers. The others have no such thing. */
-  server(): Promise<{ start(tls: TlsMaterial, isolation?: string): Promise<BenchServer> }>;
+  server(): Promise<{ start(tls: TlsMaterial): Promise<BenchServer> }>;
   client(): Promise<{ connect(port: number, tls: TlsMaterial): Promise<BenchClient> }>;
 }

@@ -43,7 +43,6 @@ import {
   type TlsOptions,
 } from '../transport/index.js';
 import { BufferBudget, createQuicEndpoint, PeerCosts } from '../transport/quic/index.js';
-import { startThreadEndpoint } from '../transport/thread/index.js';
 import { warnOfExpiry } from './expiry-warnings.js';
 
 /** The sockets of a node, and what else its parts share. */
@@ -103,11 +102,8 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   const transport = endpointSettings(settings);
   const scheduling = schedulerSettings(settings);
   const { sessions, flushSessions } = openSessions(options.sessions, logger);
-  const { isolation } = settings.network;
-  // Each thread counts for itself.
   const { bufferShare = 1 } = options;
-  const bytesMax = (bufferShare * bufferBytesMax(settings, systemMemoryBytes())) / (isolation === 'threads' ? 2 : 1);
-  const buffers = new BufferBudget(bytesMax);
+  const buffers = new BufferBudget(bufferShare * bufferBytesMax(settings, systemMemoryBytes()));
   const common = {
     tls,
     sessions,
@@ -116,9 +112,9 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     random: systemRandom,
     buffers,
     peerCosts: new PeerCosts(systemClock),
+    scheduler: () => new ClassScheduler(scheduling),
   };
-  const scheduler = () => new ClassScheduler(scheduling);
-  const endpoint = await createQuicEndpoint({ ...common, listen, transport: transport.main, scheduler });
+  const endpoint = await createQuicEndpoint({ ...common, listen, transport: transport.main });
   const system = {
     clock: systemClock,
     random: systemRandom,
@@ -138,13 +134,11 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       longPackets: settings.transport.longPackets,
     };
     const warnings = { notAfterMs: () => endpoint.identity.notAfterMs, clock: systemClock, logger };
-    if (isolation === 'streams') return { ...runtime, bulkEndpoint: undefined, stopWarnings: warnOfExpiry(warnings) };
     const bulkListen = { host: listen.host, port: options.bulkPort };
-    const bulkOptions = { ...common, listen: bulkListen, transport: transport.bulk };
     const bulkEndpoint =
-      isolation === 'threads'
-        ? await startThreadEndpoint({ ...bulkOptions, scheduling, bufferBytesMax: bytesMax })
-        : await createQuicEndpoint({ ...bulkOptions, scheduler });
+      settings.network.isolation === 'streams'
+        ? undefined
+        : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk });
     return { ...runtime, bulkEndpoint, stopWarnings: warnOfExpiry(warnings) };
   } catch (error) {
     await endpoint.close();

@@ -27,7 +27,7 @@ export interface NodeEndpoint extends Endpoint {
   denyCertificates(fingerprints: readonly string[]): void;
 }
 
-/** An endpoint whose port belongs to QUIC alone. `transport/thread` implements it in a thread of its own. */
+/** An endpoint whose port belongs to QUIC alone, such as the one for bulk traffic. */
 export interface StreamEndpoint {
   /** The bound address, with the real port. */
   readonly address: SocketAddress;

@@ -1,12 +1,9 @@
-import type { Isolation } from '../flotilla/endpoint.js';
 import type { TlsMaterial, TransferClient } from '../types.js';
 
 /** A system of the isolation suite: small calls and a transfer between the same two processes. */
 export interface IsolationSystem {
   /** The system of the rpc suite whose server it uses. */
   readonly server: 'flotilla' | 'http2' | 'grpc-js';
-  /** The `network.isolation` of that server, if it is Flotilla's. Default `sockets`. */
-  readonly isolation?: Isolation;
   connect(port: number, tls: TlsMaterial): Promise<MixedClients>;
 }
 
@@ -28,13 +25,6 @@ export const ISOLATION_SYSTEMS: Readonly<Record<string, IsolationSystem>> = {
     server: 'flotilla',
     connect: async (port, tls) =>
       same(await (await import('../flotilla/client.js')).connect(port, tls, 'streams'), true),
-  },
-  /** `network.isolation: 'threads'`: the connection for transfers, with its encryption, is in a thread on both sides. */
-  threads: {
-    server: 'flotilla',
-    isolation: 'threads',
-    connect: async (port, tls) =>
-      same(await (await import('../flotilla/client.js')).connect(port, tls, 'threads'), true),
   },
   /** Small calls and the transfer on one QUIC stream, on which each message waits for those before it. */
   'single-stream': {

@@ -16,7 +16,6 @@ export interface Wiring {
 export const WIRINGS: Readonly<Record<string, Wiring>> = {
   flotilla: { isolation: 'sockets' },
   streams: { isolation: 'streams' },
-  threads: { isolation: 'threads' },
   'single-stream': {
     isolation: 'streams',
     carrier: async (_tls, { endpoint }) => (await import('../pipes/quic-carrier.js')).quicCarrier(endpoint),

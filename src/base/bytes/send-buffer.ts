@@ -3,11 +3,8 @@ import { BlockPools } from './block-pools.js';
 
 /** A stream keeps its own block up to this size. Larger ones come from the pool, and return to it when they are empty. */
 const OWN_BYTES_MAX = 64 * 1024;
-const POOLED_BYTES_MIN = 1024 * 1024;
-/** A block is given away only if this part of it is used. */
-const GIVEN_SHARE_MIN = 1 / 8;
 const pools = new BlockPools([
-  [POOLED_BYTES_MIN, 8],
+  [1024 * 1024, 8],
   [2 * 1024 * 1024, 2],
   [4 * 1024 * 1024, 2],
 ]);
@@ -33,8 +30,6 @@ export class SendBuffer {
   end = 0;
   /** The stream's own block. It replaces a larger one when that is empty. */
   private own: Buffer;
-  /** The size to grow to at once when the own block is too small. */
-  private expectedBytes = 0;
 
   constructor(initialBytes = 1024) {
     this.own = Buffer.allocUnsafeSlow(initialBytes);
@@ -80,30 +75,9 @@ export class SendBuffer {
   clear(): void {
     this.start = 0;
     this.end = 0;
-    this.expectedBytes = 0;
     if (this.bytes === this.own) return;
     pools.release(this.bytes);
     this.bytes = this.own;
-  }
-
-  /**
-   * Empties the buffer, and returns the unsent bytes together with their block, which nothing else uses. The caller may transfer it
-   * to another thread, and should {@link recycle} it in the end. Returns `undefined`, and changes nothing, if the bytes are so few
-   * that a copy is better: less than `shareMin` of the block.
-   */
-  giveAway(shareMin = GIVEN_SHARE_MIN): Buffer | undefined {
-    const { bytes, start, end } = this;
-    if (bytes === this.own || end - start < bytes.length * shareMin) return undefined;
-    this.bytes = this.own;
-    this.clear();
-    // The next block of a transfer gets as full, and would be copied when it grows.
-    if (end - start > POOLED_BYTES_MIN) this.expectedBytes = 2 * POOLED_BYTES_MIN;
-    return bytes.subarray(start, end);
-  }
-
-  /** Takes back a block of {@link giveAway}, which the caller must not use any more. */
-  static recycle(block: ArrayBuffer): void {
-    pools.release(Buffer.from(block));
   }
 
   private makeRoom(size: number): void {
@@ -111,8 +85,7 @@ export class SendBuffer {
     if (waiting + size <= this.bytes.length && this.start >= this.bytes.length >>> 1) {
       this.bytes.copyWithin(0, this.start, this.end);
     } else {
-      const needed = waiting + size;
-      this.moveTo(blockFor(needed > OWN_BYTES_MAX ? Math.max(needed, this.expectedBytes) : needed, this.bytes.length));
+      this.moveTo(blockFor(waiting + size, this.bytes.length));
     }
     this.start = 0;
     this.end = waiting;

@@ -68,9 +68,8 @@ const classEntries = { windowBytes, streamsMax, timeoutMs, concurrentCallsMax, k
 export const networkSchema = v.strictObject({
   isolation: v.optional(
     choice(['streams', 'sockets', 'threads'], {
-      what: 'Separation of bulk transfers from other traffic. With `streams` they have their own streams; with `sockets` they also have their own connection and UDP port; with `threads` these are in a thread of their own, together with their encryption.',
-      larger:
-        '`sockets` needs a second port, and a second connection to each peer; `threads` also needs a free processor core and some 20 MB of memory',
+      what: 'Separation of bulk transfers from other traffic. With `streams` they have their own streams; with `sockets` they also have their own connection and UDP port. `threads` is a deprecated alias of `sockets`.',
+      larger: '`sockets` needs a second port, and a second connection to each peer',
       smaller: 'with `streams`, control datagrams wait behind bulk datagrams in the kernel’s buffer',
     }),
     'sockets',

@@ -17,31 +17,24 @@ export const SHUTDOWN_READ = 0;
 export const SHUTDOWN_WRITE = 1;
 
 let loading: Promise<Quiche> | undefined;
-let isAllowedHere = isMainThread;
 
 /**
  * Loads the native addon once per process. This is the only file that names the package, so that a newer binding can
  * replace it here.
  *
- * Only the main thread and one other may load it, and the other has to live until the process ends. The addon is built with
- * napi-rs 2.10.1, which frees the arrays that a call was given in the thread that loaded the addon last. With three threads
- * that is a thread of another heap, and the process soon crashes; after the end of a thread nothing is freed any more.
+ * Only the main thread may load it. The addon is built with napi-rs 2.10.1, which frees the arrays that a call was given in the
+ * thread that loaded the addon last. With several threads the process soon crashes, and after that thread's end nothing is freed.
  *
  * @throws FlotillaError `NATIVE_UNAVAILABLE` when the addon does not exist for this platform, does not load, or this is a
- * thread that may not load it
+ * worker thread
  */
 export function loadNative(): Promise<Quiche> {
   loading ??= load();
   return loading;
 }
 
-/** Makes this thread the one besides the main thread that may load the addon. */
-export function allowAddonInThisThread(): void {
-  isAllowedHere = true;
-}
-
 async function load(): Promise<Quiche> {
-  if (!isAllowedHere) {
+  if (!isMainThread) {
     throw new FlotillaError(
       'NATIVE_UNAVAILABLE',
       'Flotilla runs only in the main thread of a process, because its QUIC addon does not bear several threads: start a child process (node:child_process) instead of a worker thread',

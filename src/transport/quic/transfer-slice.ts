@@ -10,7 +10,7 @@ export class TransferSlice {
   private lookedMs = 0;
 
   begin(nowMs: number, hasLongPackets: boolean): void {
-    const shareMs = Math.max(sliceMsMin, (nowMs - this.lookedMs) * SHARE);
+    const shareMs = Math.max(SLICE_MS_MIN, (nowMs - this.lookedMs) * SHARE);
     this.endMs = nowMs + (hasLongPackets ? Math.min(shareMs, SLICE_MS) : SLICE_MS);
     this.lookedMs = nowMs;
   }
@@ -21,11 +21,6 @@ export class TransferSlice {
   }
 }
 
-/** No small calls wait in this thread, so its transfers save the cost of short turns. */
-export function useWholeSlicesInThisThread(): void {
-  sliceMsMin = SLICE_MS;
-}
-
 const SLICE_MS = 0.5;
 const SHARE = 0.25;
-let sliceMsMin = 0.05;
+const SLICE_MS_MIN = 0.05;

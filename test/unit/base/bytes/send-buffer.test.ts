@@ -17,24 +17,6 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 );
 
 describe('base: send buffer', () => {
-  it('gives away only a long block that is well used, and has no part in it until it is recycled', () => {
-    const out = new SendBuffer();
-    for (const size of [60_000, 10_000]) {
-      out.append(Buffer.alloc(size, 1));
-      expect(out.giveAway()).to.equal(undefined);
-    }
-    out.append(Buffer.alloc(500_000, 1));
-    out.consume(70_000);
-    const given = out.giveAway()!;
-    expect(out.length).to.equal(0);
-    out.append(Buffer.alloc(900_000, 2));
-    expect(given.equals(Buffer.alloc(500_000, 1))).to.equal(true);
-    SendBuffer.recycle(given.buffer as ArrayBuffer);
-    const other = new SendBuffer();
-    other.reserve(500_000);
-    expect(other.bytes.buffer === given.buffer).to.equal(true);
-  });
-
   it('agrees with a list of bytes under any sequence of writes, takes and clears', () => {
     fc.assert(
       fc.property(fc.integer({ min: 1, max: 64 }), fc.array(step), (initial, steps) => {
