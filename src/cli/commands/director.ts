@@ -26,7 +26,7 @@ import {
   httpOption,
   type MetadataAccess,
 } from '../input/http-flags.js';
-import { addServingNode, type NodeServingFlags, optionsOf } from '../input/shared-options.js';
+import { addServingNode, type NodeServingFlags, servingOptionsOf } from '../input/shared-options.js';
 import { auditFile } from '../serving/audit-file.js';
 import { makeDataDirectory } from '../serving/data-directory.js';
 import { createLogger } from '../serving/logging.js';
@@ -101,7 +101,7 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
   letHeapGrow();
   const { id, listen, certs, data: dataDir, bulkPort, peers, join, advertise, operators, etcd, etcdHttpWrites } = flags;
   const memory = flags.metadataMemory === undefined ? {} : { metadata: { memoryBytesMax: flags.metadataMemory } };
-  const options = mergeOptions(undefined, optionsOf(flags), { ...backupOptions(flags), ...memory });
+  const options = mergeOptions(undefined, servingOptionsOf(flags), { ...backupOptions(flags), ...memory });
   const logger = createLogger({ level: flags.logLevel, base: { role: 'director', id } });
   const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
   if (dataDir !== undefined) makeDataDirectory(dataDir);

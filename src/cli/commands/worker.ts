@@ -6,7 +6,7 @@ import { Worker } from '../../worker/index.js';
 import { EXIT_OK } from '../failure.js';
 import { address, addressList, httpAddress, reachableAddress, tagList, workerIdentifier } from '../input/flags.js';
 import { HTTP, HTTP_TOKEN, type HttpFlags, httpOption } from '../input/http-flags.js';
-import { addServingNode, type NodeServingFlags, optionsOf } from '../input/shared-options.js';
+import { addServingNode, type NodeServingFlags, servingOptionsOf } from '../input/shared-options.js';
 import { auditFile } from '../serving/audit-file.js';
 import { loadServices } from '../serving/load-services.js';
 import { createLogger } from '../serving/logging.js';
@@ -54,7 +54,7 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const { listen, join, certs, advertise, bulkPort } = flags;
   const chosen = flags.id ?? idFor(listen);
   const id = chosen.replace(/-\*$/, () => `-${randomBytes(4).toString('hex')}`);
-  const options = optionsOf(flags);
+  const options = servingOptionsOf(flags);
   const logger = createLogger({ level: flags.logLevel, base: { role: 'worker', id } });
   const http = httpOption(flags);
   // A service can take any time to load. Signals still have their default effect here, but the parent sends none.

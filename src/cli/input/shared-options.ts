@@ -107,3 +107,11 @@ export function optionsOf({ config }: NodeFlags): Options {
   const { preset, options } = loadConfigFile(config);
   return mergeOptions(preset, options);
 }
+
+/**
+ * The options of a director or worker that has the process to itself. Unlike the library, it may set V8 flags, so it
+ * collects the garbage of transfers unless the file says otherwise.
+ */
+export function servingOptionsOf(flags: NodeFlags): Options {
+  return mergeOptions(undefined, { transport: { collectAfterBytes: 6 * 1024 * 1024 } }, optionsOf(flags));
+}

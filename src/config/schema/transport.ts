@@ -123,13 +123,12 @@ export const transportSchema = v.strictObject({
     size(
       { min: 0, max: 1024 * MiB },
       {
-        what: 'During a transfer, the young generation of the JavaScript heap is collected whenever the memory of buffers has grown by this many bytes. 0 leaves it to V8.',
-        larger:
-          'from about twice the default on, and with 0, V8 starts full collections, whose pauses delay other calls',
+        what: 'During a transfer, the young generation of the JavaScript heap is collected whenever buffers have grown by this many bytes. That briefly sets the V8 flag `--expose-gc` in the process. 0 leaves collection to V8. `flotilla director` and `flotilla worker` default to 6 MiB.',
+        larger: 'above about 12 MiB, and with 0, V8 starts full collections, whose pauses delay other calls',
         smaller: 'more collections, of less than a millisecond each',
       },
     ),
-    6 * MiB,
+    0,
   ),
   halfOpenMax: v.optional(
     integer(
