@@ -1,11 +1,12 @@
 /**
- * Reads and writes certificate files. Writes are atomic: the text goes to a temporary file, which then gets the final
+ * Reads and writes certificate files. Writes are atomic and durable: the text goes to a temporary file, which then gets the final
  * name by a link, if the first writer shall win, or by a rename. Several processes may write at once.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { FlotillaError } from '../base/index.js';
+import { syncNameOfSync } from '../system/index.js';
 
 /** File mode of private keys: only the owner may read them. */
 export const KEY_MODE = 0o600;
@@ -52,7 +53,8 @@ export function readRequired(file: string, advice: string): string {
 
 export function makeDirectory(dir: string): void {
   try {
-    mkdirSync(dir, { recursive: true });
+    const created = mkdirSync(dir, { recursive: true });
+    if (created !== undefined) syncNameOfSync(dir, created);
   } catch (error) {
     throw unusableError(dir, 'created', error);
   }
@@ -69,11 +71,13 @@ function writeViaTemporary<T>(file: string, text: string, mode: number, place: (
   const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
   try {
     writeFileSync(temporary, text, { mode, flag: 'wx', flush: true });
-    return place(temporary);
-  } catch (error) {
-    throw unusableError(file, 'written', error);
-  } finally {
+    const result = place(temporary);
     rmSync(temporary, { force: true });
+    syncNameOfSync(file);
+    return result;
+  } catch (error) {
+    rmSync(temporary, { force: true });
+    throw unusableError(file, 'written', error);
   }
 }
 

@@ -10,4 +10,5 @@ export { endLongQueues, paceServer } from './paced-server.js';
 export { PacedSocket } from './paced-socket.js';
 export { systemRandom } from './random.js';
 export { LOG_LEVELS, type LogLevel, type StandardLoggerOptions, standardLogger } from './standard-logger.js';
+export { syncNameOf, syncNameOfSync } from './sync-directory.js';
 export { startWatchdog, type WatchdogOptions } from './watchdog.js';

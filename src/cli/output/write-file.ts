@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { FlotillaError } from '../../base/index.js';
+import { syncNameOf } from '../../system/index.js';
 
 /**
  * Writes a file that only its owner can read. After a failure or crash the file has either its old content or all of
@@ -13,6 +14,7 @@ export async function writeAtomically(file: string, content: Uint8Array): Promis
   try {
     await writeFile(temporary, content, { mode: 0o600, flush: true, flag: 'wx' });
     await rename(temporary, file);
+    await syncNameOf(file);
   } catch (error) {
     await rm(temporary, { force: true });
     const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);

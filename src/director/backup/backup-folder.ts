@@ -1,7 +1,7 @@
 import { mkdir, open, readdir, rename, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, FlotillaError, messageOf } from '../../base/index.js';
-import { systemCrc32 } from '../../system/index.js';
+import { syncNameOf, systemCrc32 } from '../../system/index.js';
 import type { DiskSpace } from '../storage.js';
 import { checkBackup } from './backup.js';
 import { fileSource } from './file-source.js';
@@ -48,10 +48,11 @@ export class BackupFolder {
     const file = join(path, `flotilla-${shortId(this.options)}-${time}.backup`);
     const partial = `${file}.partial`;
     try {
-      await this.usable(() => mkdir(path, { recursive: true, mode: 0o700 }));
+      const created = await this.usable(() => mkdir(path, { recursive: true, mode: 0o700 }));
       const sizeBytes = await this.fill(partial, chunks);
       const { revision } = await checkBackup(fileSource(partial, sizeBytes, clock), systemCrc32);
       await this.usable(() => rename(partial, file));
+      await this.usable(() => syncNameOf(file, created));
       return { file, sizeBytes, revision };
     } catch (error) {
       await rm(partial, { force: true }).catch(() => undefined);

@@ -85,6 +85,7 @@ export class FileSessionStore implements SessionStore {
       const sessions = Object.fromEntries(this.sessions);
       writeFileSync(temporary, JSON.stringify({ version: FILE_VERSION, sessions }), { mode: OWNER_ONLY });
       chmodSync(temporary, OWNER_ONLY);
+      // No fsync: sessions that a power failure loses cost one full handshake each.
       renameSync(temporary, this.file);
       this.hasFailed = false;
     } catch (error) {

@@ -1,0 +1,50 @@
+import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+
+/**
+ * Makes the name of a file that was created or renamed survive a power failure, by an fsync of its directory.
+ *
+ * @param created the first directory that `mkdir` with `recursive` created for the file, if any. The names of new
+ * directories need an fsync too.
+ */
+export async function syncNameOf(file: string, created?: string): Promise<void> {
+  for (const path of directoriesOf(file, created)) {
+    const directory = await open(path, 'r').catch(ignoreUnsupported);
+    await directory
+      ?.sync()
+      .catch(ignoreUnsupported)
+      .finally(() => directory.close());
+  }
+}
+
+/** The blocking form of {@link syncNameOf}. */
+export function syncNameOfSync(file: string, created?: string): void {
+  for (const path of directoriesOf(file, created)) {
+    let directory: number | undefined;
+    try {
+      directory = openSync(path, 'r');
+      fsyncSync(directory);
+    } catch (error) {
+      ignoreUnsupported(error);
+    } finally {
+      if (directory !== undefined) closeSync(directory);
+    }
+  }
+}
+
+function directoriesOf(file: string, created = file): string[] {
+  // Windows has no fsync for directories; NTFS journals their changes.
+  if (process.platform === 'win32') return [];
+  const last = dirname(resolve(created));
+  const paths: string[] = [];
+  for (let path = dirname(resolve(file)); ; path = dirname(path)) {
+    paths.push(path);
+    if (path.length <= last.length) return paths;
+  }
+}
+
+/** A write-only directory cannot be opened, and some network file systems have no such fsync. The file is complete anyway. */
+function ignoreUnsupported(error: unknown): undefined {
+  if (!['EACCES', 'EINVAL', 'ENOTSUP'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
+}
