@@ -1,7 +1,6 @@
 /**
- * Tests with real sockets and processes are tried a second time when they fail, with lines that say so and why: other
- * tenants of the machine can hold a process up for seconds. Unit tests and simulations depend on nothing outside: one
- * failure counts.
+ * Tests with real sockets and processes are retried once when they fail, which tells a flaky test from a broken one. Under
+ * `.ci/run` both are failures: see `test-report.cjs`. Unit tests and simulations depend on nothing outside, so they get no retry.
  */
 const REAL = /[\\/]test[\\/](?:integration|process)[\\/]/;
 const FRAMES_MAX = 6;

@@ -1,10 +1,13 @@
 import { spawnSync } from 'node:child_process';
+import { skip } from './skip.js';
 
 /**
- * What `promtool` of Prometheus says, with the exit code before it: `0 ` when it has nothing to say. `undefined` where it is
- * not installed; the environment variable PROMTOOL can name it.
+ * Runs `promtool` of Prometheus, from PATH or the variable PROMTOOL, and returns its exit code and output: `0 ` if it prints
+ * nothing. Skips the test where it is not installed.
  */
-export function promtool(args: readonly string[], input = ''): string | undefined {
+export function promtool(test: Mocha.Context, args: readonly string[], input = ''): string {
   const { error, status, stdout, stderr } = spawnSync(process.env.PROMTOOL ?? 'promtool', args, { input });
-  return error === undefined ? `${status} ${stdout}${stderr}` : undefined;
+  if ((error as NodeJS.ErrnoException | undefined)?.code === 'ENOENT')
+    skip(test, 'promtool is missing: export $(.ci/tool promtool)');
+  return `${status} ${stdout}${stderr}`;
 }

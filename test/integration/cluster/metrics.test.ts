@@ -22,7 +22,7 @@ const PAGES = [
 ];
 
 describe('the metrics of a cluster', () => {
-  it('tell how long calls took at client and worker, by method, class and code', async () => {
+  it('tell how long calls took at client and worker, by method, class and code', async function () {
     const count = (text: string): number => {
       if (text === '') throw RpcError.of('INPUT_INVALID', 'no text');
       return text.length;
@@ -69,7 +69,7 @@ describe('the metrics of a cluster', () => {
         path,
       ).to.deep.equal([]);
     }
-    // Nothing is checked where it is not installed.
-    expect(promtool(['check', 'metrics'], all)).to.be.oneOf(['0 ', undefined]);
+    // Last, because it skips the rest of the test where promtool is missing.
+    expect(promtool(this, ['check', 'metrics'], all)).to.equal('0 ');
   });
 });

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { findValue } from '../../../benches/harness/row.js';
 import { rpcSuite } from '../../../benches/suites/rpc.js';
+import { skip } from '../../support/skip.js';
 import { runBench, smokeRows } from './run-bench.js';
 
 const METRICS = ['rps', 'p50Ms', 'p99Ms', 'clientCpuUsPerCall', 'serverCpuUsPerCall'];
@@ -26,7 +27,7 @@ describe('npm run bench -- rpc', () => {
   });
 
   it('isolation measures small calls beside transfers, and draws them', async () => {
-    const { rows, outcome } = await smokeRows(
+    const { rows } = await smokeRows(
       'isolation',
       '--datagram',
       '1350',
@@ -40,13 +41,17 @@ describe('npm run bench -- rpc', () => {
     expect(metrics('upload', 'flotilla')).to.include.members(['dataP99Ms', 'controlP99Ms', 'bulkMBs']);
     expect(metrics('download', 'single-stream')).to.include.members(['dataP99Ms', 'bulkMBs']);
     expect(metrics('lossy-upload', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
-    if (!outcome.stdout.includes('skipped: TCP')) {
-      // No call is faster than the round trip of the link.
-      expect(findValue(rows, 'lossy-upload', 'http2', 'dataP50Ms')).to.be.at.least(20);
-    }
     expect(metrics('calls-3MiB', 'flotilla')).to.include.members(['dataP99Ms', 'bulkMBs']);
     expect(metrics('download-alone', 'http2')).to.include('bulkMBs').and.not.include('dataP99Ms');
     expect(metrics('download', 'http2')).to.include.members(['dataP99Ms', 'bulkMBs']);
+  });
+
+  it('isolation sends TCP through the lossy link', async function () {
+    const { rows, outcome } = await smokeRows('isolation', '--system', 'http2', '--case', 'lossy-upload');
+    const [, reason] = /skipped: (TCP.*)/.exec(outcome.stdout) ?? [];
+    if (reason !== undefined) skip(this, reason);
+    // No call is faster than the round trip of the link.
+    expect(findValue(rows, 'lossy-upload', 'http2', 'dataP50Ms')).to.be.at.least(20);
   });
 
   it('isolation measures heartbeats, small writes and calls of directors beside an upload, long entries and a snapshot', async () => {

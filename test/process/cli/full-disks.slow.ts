@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Metadata } from '../../../src/index.js';
+import { skip } from '../../support/skip.js';
 import { Directors } from './directors.js';
 import { until } from './flotilla.js';
 
@@ -20,8 +21,7 @@ describe('three directors as processes, each with a small disk', () => {
       try {
         execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=8m', 'none', dir], { stdio: 'ignore' });
       } catch {
-        console.log('      skipped: only root can mount a file system in memory');
-        this.skip();
+        skip(this, 'mounting a tmpfs failed; it needs root on Linux');
       }
       mounted.push(dir);
     }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { ClusterClient, DevelopmentCa, ensureNodeCertificate, Worker } from '../../../src/index.js';
+import { skip } from '../../support/skip.js';
 import { Network } from '../chaos/network.js';
 import { Sandbox, type Started } from './flotilla.js';
 
@@ -115,7 +116,7 @@ describe('the first line of flotilla status', () => {
   });
 
   it('names a full disk', async function () {
-    if (!scene.hasSmallDisk) this.skip();
+    if (!scene.hasSmallDisk) skip(this, 'mounting a tmpfs failed; it needs root on Linux');
     const file = join(scene.dataOf(SMALL_DISK), 'foreign');
     const { bavail, bsize } = statfsSync(scene.dataOf(SMALL_DISK));
     writeFileSync(file, Buffer.alloc(bavail * bsize));

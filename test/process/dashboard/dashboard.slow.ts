@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import type { Page } from 'playwright-core';
 import { ClusterClient, ensureNodeCertificate } from '../../../src/index.js';
+import { skip } from '../../support/skip.js';
 import { Directors } from '../cli/directors.js';
 import { PUBLIC_API, type Started } from '../cli/flotilla.js';
 import { TestBrowser } from './browser.js';
@@ -21,10 +22,7 @@ describe('the dashboard in a browser', () => {
 
   before(async function () {
     const started = await TestBrowser.start();
-    if (started === undefined) {
-      console.log('      skipped: there is no Chromium in PATH, and CHROME_PATH names none');
-      this.skip();
-    }
+    if (started === undefined) skip(this, 'Chromium is neither on PATH nor in CHROME_PATH');
     browser = started;
     directors = await Directors.prepare(IDS);
     await Promise.all(

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { ensureNodeCertificate } from '../../../src/index.js';
+import { skip } from '../../support/skip.js';
 import { readProjectFile } from '../../unit/project/project-root.js';
 import { Sandbox } from '../cli/flotilla.js';
 import { Pods } from './pods.js';
@@ -113,7 +114,7 @@ describe('the files for Kubernetes', () => {
   let deployment: Deployment;
 
   before(async function () {
-    if (!Pods.areAvailable) this.skip();
+    if (!Pods.areAvailable) skip(this, '`ip netns add` failed; it needs iproute2 and root on Linux');
     deployment = new Deployment();
     await deployment.prepare();
   });

@@ -4,10 +4,11 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { Etcd3 } from 'etcd3';
+import { skip } from '../../support/skip.js';
 import { until } from '../cli/flotilla.js';
 import { EtcdUp, versionOf } from './up.js';
 
-/** Built by `.ci/etcd-tools.sh`. */
+/** Built by `.ci/tool etcd`. */
 const RECIPES = process.env.ETCD_RECIPES ?? 'etcd-recipes';
 
 describe('public client libraries of etcd with `flotilla up --directors 3 --etcd`', () => {
@@ -103,8 +104,7 @@ describe('public client libraries of etcd with `flotilla up --directors 3 --etcd
   describe('the client library for Go', () => {
     before(function () {
       if (versionOf(RECIPES, 'version') === undefined) {
-        console.log('      skipped: etcd-recipes is not on PATH; with Go: .ci/etcd-tools.sh DIR');
-        this.skip();
+        skip(this, 'etcd-recipes is missing: export $(.ci/tool etcd)');
       }
     });
 

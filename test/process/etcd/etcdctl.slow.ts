@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
+import { skip } from '../../support/skip.js';
 import { until } from '../cli/flotilla.js';
 import { EtcdUp, lacksEtcdctl, startEtcdctl } from './up.js';
 
@@ -10,10 +11,7 @@ describe('etcdctl with `flotilla up --directors 3 --etcd`', () => {
 
   before(async function () {
     const reason = lacksEtcdctl();
-    if (reason !== undefined) {
-      console.log(`      skipped: ${reason}`);
-      this.skip();
-    }
+    if (reason !== undefined) skip(this, reason);
     await cluster.start();
   });
 

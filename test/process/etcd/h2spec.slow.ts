@@ -2,6 +2,7 @@ import { execFile, execFileSync } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
 import { startGateway } from '../../integration/etcd/gateway.js';
+import { skip } from '../../support/skip.js';
 
 const H2SPEC = process.env.H2SPEC ?? 'h2spec';
 
@@ -12,10 +13,7 @@ describe('h2spec, the conformity suite for HTTP/2', function () {
     try {
       execFileSync(H2SPEC, ['--version'], { stdio: 'ignore' });
     } catch {
-      console.log(
-        '      skipped: h2spec is not on PATH; with Go: go install github.com/summerwind/h2spec/cmd/h2spec@latest',
-      );
-      this.skip();
+      skip(this, 'h2spec is missing: export $(.ci/tool h2spec)');
     }
   });
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
+import { skip } from '../../support/skip.js';
 import { Directors } from '../cli/directors.js';
 import { until } from '../cli/flotilla.js';
 import { etcdctl, lacksEtcdctl } from './up.js';
@@ -11,10 +12,7 @@ describe('etcdctl with a process for each director', () => {
 
   before(async function () {
     const reason = lacksEtcdctl();
-    if (reason !== undefined) {
-      console.log(`      skipped: ${reason}`);
-      this.skip();
-    }
+    if (reason !== undefined) skip(this, reason);
     const ids = [...founders, 'd4'];
     directors = await Directors.prepare(ids);
     for (const [at, port] of (await freePorts('127.0.0.1', ids.length)).entries()) {

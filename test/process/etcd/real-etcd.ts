@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 
-/** `.ci/etcd-tools.sh` builds it. */
+/** `.ci/tool etcd` builds it. */
 export const ETCD = process.env.ETCD ?? 'etcd';
 
 /** Starts an etcd with one member. It may not serve yet. */

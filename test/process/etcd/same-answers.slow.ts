@@ -6,6 +6,7 @@ import { Prng } from '../../../src/base/index.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
 import { startGateway } from '../../integration/etcd/gateway.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { skip } from '../../support/skip.js';
 import { Operations, RevisionOf } from './operations.js';
 import { ETCD, startEtcd } from './real-etcd.js';
 
@@ -99,10 +100,7 @@ describe('etcd and Flotilla', function () {
   });
 
   it(`give the same answers to ${COUNT} random operations`, async function () {
-    if (versionOf(ETCD) < FIRST_VERSION) {
-      console.log('      skipped: there is no etcd 3.6 or newer on PATH, and none in the variable ETCD');
-      this.skip();
-    }
+    if (versionOf(ETCD) < FIRST_VERSION) skip(this, 'etcd 3.6 or newer is missing: export $(.ci/tool etcd)');
     const seed = process.env.SEED ?? String(Date.now());
     console.log(`      SEED=${seed}`);
     data = temporaryDirectory();

@@ -5,18 +5,18 @@ import { expect } from 'chai';
 import { formatAddress } from '../../../src/index.js';
 import { startGateway } from '../../integration/etcd/gateway.js';
 import { temporaryDirectory } from '../../support/certs.js';
+import { skip } from '../../support/skip.js';
 import { until } from '../cli/flotilla.js';
 import { ETCD, startEtcd } from './real-etcd.js';
 import { etcdctl, lacksEtcdctl, versionOf } from './up.js';
 
-/** Built by `.ci/etcd-tools.sh`. */
+/** Built by `.ci/tool etcd`. */
 const ETCDUTL = process.env.ETCDUTL ?? 'etcdutl';
 
 describe('a snapshot that etcdctl has saved', () => {
   it('becomes an etcd with the same keys and leases', async function () {
     if (lacksEtcdctl() !== undefined || !versionOf(ETCDUTL, 'version') || !versionOf(ETCD, '--version')) {
-      console.log('      skipped: etcd, etcdctl and etcdutl are not all on PATH; with Go: .ci/etcd-tools.sh DIR');
-      this.skip();
+      skip(this, 'etcd, etcdctl or etcdutl is missing: export $(.ci/tool etcd)');
     }
     const dir = temporaryDirectory();
     const { director, client, close } = await startGateway();

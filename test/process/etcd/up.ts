@@ -6,7 +6,7 @@ import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
 
-/** `.ci/run` sets the variable when it could build the current release. */
+/** Built by `.ci/tool etcd`. */
 const ETCDCTL = process.env.ETCDCTL ?? 'etcdctl';
 
 /** Returns what the command prints about its version; `undefined` if there is no such command. */
@@ -21,7 +21,7 @@ export function versionOf(command: string, ...args: readonly string[]): string |
 /** The reason why tests with `etcdctl` are skipped. */
 export function lacksEtcdctl(): string | undefined {
   if (versionOf(ETCDCTL, 'version') !== undefined) return undefined;
-  return 'etcdctl is not on PATH; on Debian or Ubuntu: apt-get install etcd-client';
+  return 'etcdctl is missing: export $(.ci/tool etcd)';
 }
 
 /** Runs `etcdctl` with the given endpoints and returns what it prints. @throws Error with what it has printed */

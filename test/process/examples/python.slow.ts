@@ -2,11 +2,12 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'chai';
+import { skip } from '../../support/skip.js';
 import { Sandbox } from '../cli/flotilla.js';
 import { ROOT } from './program.js';
 
 const run = promisify(execFile);
-/** `.ci/run` sets the variable when it could install the packages that the example needs. */
+/** `.ci/tool python` makes an environment with the packages that the example needs. */
 const PYTHON = process.env.TEST_PYTHON ?? 'python3';
 
 describe('the Python example', () => {
@@ -18,8 +19,8 @@ describe('the Python example', () => {
       await run(PYTHON, ['-c', 'import aioquic, msgpack']);
     } catch (error) {
       const { code, stderr } = error as { code: unknown; stderr?: string };
-      console.log(`    skipped: ${PYTHON} cannot run the example: ${stderr?.trim().split('\n').at(-1) || code}`);
-      this.skip();
+      const cause = stderr?.trim().split('\n').at(-1) || code;
+      skip(this, `${PYTHON} cannot run the example (${cause}): export $(.ci/tool python)`);
     }
   });
 

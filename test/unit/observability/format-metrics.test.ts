@@ -46,8 +46,7 @@ describe('metrics', () => {
   it('of the process have names that Prometheus accepts', async function () {
     const text = await formatProcessMetrics();
     expect(text).to.include('process_open_fds');
-    const said = promtool(['check', 'metrics'], text);
-    if (said === undefined) this.skip();
+    const said = promtool(this, ['check', 'metrics'], text);
     expect(said).to.equal('0 ');
   });
 });

@@ -36,8 +36,7 @@ describe('the examples of deployments', () => {
   });
 
   it('have alerts that fire when they should, and not before', function () {
-    const said = promtool(['test', 'rules', join(PROJECT_ROOT, 'examples/monitoring/alerts.test.yml')]);
-    if (said === undefined) this.skip();
+    const said = promtool(this, ['test', 'rules', join(PROJECT_ROOT, 'examples/monitoring/alerts.test.yml')]);
     expect(said).to.match(/^0 .*SUCCESS\s*$/s);
   });
 });

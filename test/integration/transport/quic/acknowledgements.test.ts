@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { skip } from '../../../support/skip.js';
 import { closeEndpoints, connect, endpoint, listen, openStream, pause, until, write } from './support.js';
 
 describe('acknowledgements', () => {
@@ -36,7 +37,7 @@ describe('acknowledgements', () => {
     const server = await endpoint('worker', 'w1', options);
     const client = await endpoint('client', 'c1', options);
     // Without it, each datagram arrives by itself and may be acknowledged before the message is whole.
-    if (server.segmentation !== 'on') this.skip();
+    if (server.segmentation !== 'on') skip(this, `segmentation offload is off: ${server.segmentation}`);
     const message = Buffer.alloc(5_000);
     listen(server, (watched) => {
       watched.react = (own) => {

@@ -5,6 +5,7 @@ import { expect } from 'chai';
 import { CLOSE_CODES } from '../../../../src/base/index.js';
 import type { TlsPem } from '../../../../src/transport/index.js';
 import { BufferBudget, type QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { skip } from '../../../support/skip.js';
 import { cryptoFrame, FrameForger, newConnectionId, newConnectionIds, pathChallenge } from './forged-frames.js';
 import { RawClient } from './raw-peer.js';
 import { ca, closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, until, type Watched } from './support.js';
@@ -32,7 +33,9 @@ describe('a peer that uses a fault of the QUIC library', () => {
 
   beforeEach(async function () {
     // The forged packets need AES, which BoringSSL chooses on processors that have instructions for it.
-    if (!/\baes\b/i.test(readFileSync('/proc/cpuinfo', 'utf8'))) this.skip();
+    if (process.platform !== 'linux' || !/\baes\b/i.test(readFileSync('/proc/cpuinfo', 'utf8'))) {
+      skip(this, '/proc/cpuinfo does not list AES instructions');
+    }
     directory = mkdtempSync(join(tmpdir(), 'flotilla-keylog-'));
     buffers = new BufferBudget(32 * 1024 * 1024);
     server = await endpoint('worker', 'w1', { buffers });

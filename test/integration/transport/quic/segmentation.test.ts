@@ -2,6 +2,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { expect } from 'chai';
 import type { TransportOptions } from '../../../../src/node/standalone.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { skip } from '../../../support/skip.js';
 import { RawProxy } from './raw-peer.js';
 import {
   closeEndpoints,
@@ -22,10 +23,7 @@ describe('Datagrams that the kernel cuts and joins', () => {
 
   it('carry a transfer, and need few calls', async function () {
     const [client, server] = await transfer({ datagramBytesMax: 1_350 });
-    if (client.segmentation !== 'on') {
-      process.stdout.write(`skipped: segmentation offload is off: ${client.segmentation}\n`);
-      this.skip();
-    }
+    if (client.segmentation !== 'on') skip(this, `segmentation offload is off: ${client.segmentation}`);
     expect(client.counters.datagramsCut).to.be.above(client.counters.datagramsSent / 2);
     expect(server.counters.datagramsJoined).to.be.above(server.counters.datagramsReceived / 2);
   });

@@ -14,6 +14,7 @@ import type {
 } from '../../../../src/transport/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { skip } from '../../../support/skip.js';
 
 export const ca = await DevelopmentCa.ephemeral();
 export const rogueCa = await DevelopmentCa.ephemeral();
@@ -219,9 +220,7 @@ export async function echo(connection: Connection, text: string): Promise<string
 export async function skipWithoutSegmentation(this: Mocha.Context): Promise<void> {
   const { segmentation } = await endpoint('client', 'c1');
   await closeEndpoints();
-  if (segmentation === 'on') return;
-  process.stdout.write(`skipped: segmentation offload is off: ${segmentation}\n`);
-  this.skip();
+  if (segmentation !== 'on') skip(this, `segmentation offload is off: ${segmentation}`);
 }
 
 /** An address at which nobody listens. */

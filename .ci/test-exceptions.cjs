@@ -1,0 +1,37 @@
+/**
+ * The tests that may skip, or pass only on a retry, without failing `.ci/run`. An entry names a `file`, and with `title` only the
+ * tests whose full title contains that text. Keep both lists short.
+ */
+const isLinux = process.platform === 'linux';
+const isLinuxRoot = isLinux && process.getuid() === 0;
+
+/** An entry applies only where `when` is true. For root on Linux, which is how CI runs, none does. */
+exports.skips = [
+  { file: 'test/process/cli/full-disks.slow.ts', when: !isLinuxRoot, reason: 'Only root can mount a small tmpfs.' },
+  {
+    file: 'test/process/cli/troubles.slow.ts',
+    title: 'names a full disk',
+    when: !isLinuxRoot,
+    reason: 'Only root can mount a small tmpfs.',
+  },
+  {
+    file: 'test/process/deployment/kubernetes.slow.ts',
+    when: !isLinuxRoot,
+    reason: 'Only root can create named network namespaces.',
+  },
+  {
+    file: 'test/process/benches/rpc-suite.slow.ts',
+    title: 'lossy link',
+    when: !isLinuxRoot,
+    reason: 'Some distributions deny user namespaces or /dev/net/tun to other users.',
+  },
+  ...[
+    { file: 'test/integration/director/network-datagrams.test.ts' },
+    { file: 'test/integration/transport/quic/acknowledgements.test.ts' },
+    { file: 'test/integration/transport/quic/long-packets.test.ts' },
+    { file: 'test/integration/transport/quic/segmentation.test.ts' },
+  ].map(({ file }) => ({ file, when: !isLinux, reason: 'Only Linux has UDP GSO and GRO.' })),
+];
+
+/** Entries are `{ file, title, suspectedCause }`. A flaky test is a defect of the product until its cause is known. */
+exports.quarantine = [];
