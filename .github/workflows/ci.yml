@@ -1,0 +1,75 @@
+# Every job runs steps of .ci/run, so a failure can be reproduced locally with the same command.
+# actionlint checks this file (`.ci/run scripts`), but it has not run on GitHub yet. Only Linux x64 is a tested platform: the
+# steps of the other jobs were chosen by reading the code.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  # Everything, as root on Debian 12, where no test may skip.
+  linux-x64:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    container:
+      image: node:20.20.2-bookworm
+      # Tests mount small file systems and create network namespaces. The init process reaps the processes that they kill.
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build earlier releases from the history.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Give the checkout to root, because git rejects a repository of another user
+        run: chown -R root:root .
+      - uses: actions/setup-go@v6
+        with:
+          go-version: 1.26.8
+          cache: false
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/flotilla
+          key: tools-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts') }}
+      - run: npm install --global npm@11.19.1
+      - run: .ci/run
+
+  # `portable` builds the project and runs the simulations and the unit tests of the protocols, all in memory.
+  # A green job here does not show that a cluster works on the platform.
+  other-platforms:
+    name: ${{ matrix.name }}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          # @matrixai/quic has no build for Linux arm64, so nothing that opens an endpoint can pass.
+          - { name: linux-arm64, runner: ubuntu-24.04-arm }
+          # @matrixai/quic has builds for these two, but Flotilla has never run on them. The remaining tests rely on Linux in
+          # places: /proc, UDP GSO and GRO, and on Windows also signals and shell scripts.
+          - { name: macos-arm64, runner: macos-15 }
+          - { name: windows-x64, runner: windows-2025 }
+    steps:
+      - name: Keep line endings, because tests compare files with their output
+        run: git config --global core.autocrlf false
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20.20.2
+      - run: bash .ci/run install types portable
