@@ -1,6 +1,6 @@
 import { type Clock, LatencyHistogram, type LoopMeter, type Timer } from '../base/index.js';
 import { ClassLatency, INTERNAL_PREFIX, type MethodLatency, type RpcServer } from '../rpc/index.js';
-import type { Endpoint, TrafficClass } from '../transport/index.js';
+import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeActivity, NodeHistory, NodePath } from './activity.js';
 import { RecentLatencies } from './recent-latencies.js';
 
@@ -8,8 +8,8 @@ export interface ActivitySources {
   readonly server: () => Pick<RpcServer, 'counters' | 'handlerLatency'> & {
     readonly methods: Pick<RpcServer['methods'], 'latencies'>;
   };
-  readonly endpoint: { readonly counters: Endpoint['counters']; readonly identity?: Endpoint['identity'] };
-  readonly bulkEndpoint: Pick<Endpoint, 'counters'> | undefined;
+  readonly endpoint: { readonly counters: NodeEndpoint['counters']; readonly identity?: NodeEndpoint['identity'] };
+  readonly bulkEndpoint: Pick<NodeEndpoint, 'counters'> | undefined;
   readonly clock: Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer'>;
   readonly loop?: LoopMeter | undefined;
   /** How long the event loop of the process has been busy since its start, in milliseconds. */
@@ -137,7 +137,7 @@ export class ActivityLog {
   /** The streams of a class may use both sockets. */
   private bytesOf(trafficClass: TrafficClass): number {
     const { endpoint, bulkEndpoint } = this.sources;
-    const of = ({ counters }: Pick<Endpoint, 'counters'>): number =>
+    const of = ({ counters }: Pick<NodeEndpoint, 'counters'>): number =>
       counters[`${trafficClass}BytesSent`] + counters[`${trafficClass}BytesReceived`];
     return of(endpoint) + (bulkEndpoint === undefined ? 0 : of(bulkEndpoint));
   }

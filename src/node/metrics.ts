@@ -1,7 +1,7 @@
 import type { LoopMeter } from '../base/index.js';
 import { countersOf, durations, type Metric, type Sample, single } from '../observability/index.js';
 import type { MethodLatency, RpcServer } from '../rpc/index.js';
-import type { Endpoint, StreamEndpoint, TrafficClass } from '../transport/index.js';
+import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeRuntime } from './runtime.js';
 import { VERSION } from './version.js';
 
@@ -59,7 +59,7 @@ function loopMetrics(loop: LoopMeter | undefined, nowMs: number): Metric[] {
   ];
 }
 
-function endpointMetrics(main: Endpoint, bulk: StreamEndpoint | undefined): Metric[] {
+function endpointMetrics(main: NodeEndpoint, bulk: NodeEndpoint | undefined): Metric[] {
   const endpoints = bulk === undefined ? [main] : [main, bulk];
   const [ofMain = [], ofBulk = []] = endpoints.map(({ counters }, at) => {
     const sockets = Object.entries(counters).filter(([name]) => !OF_CLASSES.has(name));
@@ -73,7 +73,7 @@ function endpointMetrics(main: Endpoint, bulk: StreamEndpoint | undefined): Metr
 }
 
 /** Bytes by traffic class. The streams of a class may use both sockets. */
-function streamBytes(way: 'Sent' | 'Received', endpoints: readonly StreamEndpoint[]): Metric {
+function streamBytes(way: 'Sent' | 'Received', endpoints: readonly NodeEndpoint[]): Metric {
   const samples = CLASSES.map((name): Sample => {
     const value = endpoints.reduce((sum, { counters }) => sum + counters[`${name}Bytes${way}`], 0);
     return { labels: { class: name }, value };

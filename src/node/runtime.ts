@@ -37,9 +37,8 @@ import {
   ClassScheduler,
   createFileSessionStore,
   createMemorySessionStore,
-  type Endpoint,
+  type NodeEndpoint,
   type SessionStore,
-  type StreamEndpoint,
   type TlsOptions,
 } from '../transport/index.js';
 import { BufferBudget, createQuicEndpoint, PeerCosts } from '../transport/quic/index.js';
@@ -48,9 +47,9 @@ import { warnOfExpiry } from './expiry-warnings.js';
 /** The sockets of a node, and what else its parts share. */
 export interface NodeRuntime {
   readonly identity: PeerIdentity;
-  readonly endpoint: Endpoint;
+  readonly endpoint: NodeEndpoint;
   /** The socket for bulk traffic. `undefined` when `network.isolation` is `streams`. */
-  readonly bulkEndpoint: StreamEndpoint | undefined;
+  readonly bulkEndpoint: NodeEndpoint | undefined;
   /** The option `transport.longPackets`. Simulated nodes have none. */
   readonly longPackets?: Settings['transport']['longPackets'];
   readonly clock: Clock;
