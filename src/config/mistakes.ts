@@ -15,5 +15,6 @@ export function mistakesIn({ raft }: Pick<Settings, 'raft'>): string[] {
         ]
       : []),
     ...(isTight ? ['raft.electionTimeoutMs is less than three heartbeats: two lost packets cause an election'] : []),
+    ...(raft.persistence.journal ? ['raft.persistence.journal is deprecated and has no effect: remove it'] : []),
   ];
 }

@@ -35,10 +35,19 @@ export const optionsSchema = v.strictObject({
 /** Options as users write them. All are optional; durations and sizes may be text with a unit. */
 export type Options = v.InferInput<typeof optionsSchema>;
 
-/** The groups that a `ClusterClient` reads. */
-export type ClientGroups = Omit<Options, 'lease' | 'raft' | 'gossip' | 'metadata' | 'backup'>;
-/** The groups that a worker reads. */
-export type WorkerGroups = Omit<Options, 'raft' | 'metadata' | 'backup'>;
+/** The groups that a worker accepts in code. */
+export interface WorkerGroups extends Omit<Options, 'raft' | 'metadata' | 'backup'> {
+  /** @deprecated Only directors read this group. It is validated and has no effect. */
+  raft?: Options['raft'];
+}
+
+/** The groups that a `ClusterClient` accepts in code. */
+export interface ClientGroups extends Omit<WorkerGroups, 'lease' | 'gossip'> {
+  /** @deprecated Only directors and workers read this group. It is validated and has no effect. */
+  lease?: Options['lease'];
+  /** @deprecated Only directors and workers read this group. It is validated and has no effect. */
+  gossip?: Options['gossip'];
+}
 
 /** The part of a valibot object schema that is needed to visit all options. */
 export interface GroupSchema {

@@ -54,11 +54,10 @@ export const persistenceSchema = v.strictObject({
     ),
     64 * MiB,
   ),
+  /** @deprecated It has no effect. */
   journal: v.optional(
     flag({
-      what: 'Let the groups of a director share their durable writes: what several of them have to write at the same time goes to a journal, with one sync for all. For directors with dozens of busy groups of your own.',
-      larger:
-        'with `true`, a director that did not end properly has to be started once by a version that knows the journal before an earlier version can use its data directory',
+      what: 'Deprecated, and without effect: each group writes its own log. A journal that exists in the data directory is replayed at startup regardless of this option.',
     }),
     false,
   ),
