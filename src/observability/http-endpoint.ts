@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 import { setImmediate } from 'node:timers/promises';
 import { FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
 import { paceServer } from '../system/index.js';
-import { formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
+import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRefusal } from './http-access.js';
 import { toJson } from './json.js';
 import { SharedAnswers } from './shared-answers.js';
@@ -182,7 +182,8 @@ async function answerTo(options: AnswerContext, request: IncomingMessage): Promi
 
 /** Takes two turns of the event loop, because each part takes milliseconds. */
 async function metricsOf(node: NodeView): Promise<string> {
-  const own = await formatMetrics(node);
+  const current = node.metrics();
+  const own = await formatMetrics({ metrics: () => [...current, ...deprecatedMetrics(current)] });
   await setImmediate();
   return own + (await formatProcessMetrics());
 }

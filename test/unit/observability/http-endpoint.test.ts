@@ -8,7 +8,7 @@ import { expect } from 'chai';
 import { ensureNodeCertificate, initCertificates, readCertificate } from '../../../src/certs/index.js';
 import { silentLogger } from '../../../src/index.js';
 import { type HttpEndpoint, startHttpEndpoint } from '../../../src/observability/http-endpoint.js';
-import { single } from '../../../src/observability/metric.js';
+import { countersOf, single } from '../../../src/observability/metric.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { rejects } from '../../support/rejects.js';
 
@@ -18,7 +18,10 @@ describe('the HTTP endpoint', () => {
   before(async () => {
     const node = {
       status: () => ({ big: 1n }),
-      metrics: () => [single('gauge', 'up', 'Up.', 1)],
+      metrics: () => [
+        single('gauge', 'up', 'Up.', 1),
+        ...countersOf({ messagesSent: 7, violations: 2 }, 'raft_network_'),
+      ],
       notReady: () => problem,
     };
     endpoint = await startHttpEndpoint({ listen: '127.0.0.1:0', node, logger: silentLogger });
@@ -44,6 +47,27 @@ describe('the HTTP endpoint', () => {
     const metrics = await get('/metrics');
     expect(metrics.type).to.match(/^text\/plain; version=0\.0\.4/);
     expect(metrics.body).to.include('\nflotilla_up 1\n');
+  });
+
+  it('serves a renamed metric under its deprecated name too, with the same value and no labels', async () => {
+    const { body } = await get('/metrics');
+    expect(body).to.include('\nflotilla_raft_network_messages_sent_total 7\n');
+    expect(body).to.include(
+      '# HELP flotilla_messages_sent_total Deprecated: use flotilla_raft_network_messages_sent_total.\n' +
+        '# TYPE flotilla_messages_sent_total counter\nflotilla_messages_sent_total 7\n',
+    );
+    expect(body, 'a counter of the RPC server has this name').to.not.include('flotilla_violations_total');
+  });
+
+  it('serves the deprecated process metrics in bytes and seconds', async () => {
+    const cpuSeconds = (): number => (process.cpuUsage().user + process.cpuUsage().system) / 1e6;
+    const before = { cpu: cpuSeconds(), uptime: process.uptime() };
+    const { body } = await get('/metrics');
+    const read = (name: string): number => Number(new RegExp(`^${name} (.*)`, 'm').exec(body)?.[1]);
+    expect(read('flotilla_process_cpu_seconds_total')).to.be.within(before.cpu, cpuSeconds());
+    expect(read('flotilla_process_uptime_seconds')).to.be.within(before.uptime, process.uptime());
+    expect(read('flotilla_process_resident_memory_bytes') / read('process_resident_memory_bytes')).to.be.within(0.5, 2);
+    expect(body.match(/^# HELP flotilla_process_\w+ Deprecated: use /gm)).to.have.length(3);
   });
 
   it('answers beside any number of connections that say nothing, or only half a request', async () => {
