@@ -20,7 +20,8 @@ describe('option groups of other roles', () => {
       tls: await cluster.tls('client', 'script'),
       raft: { electionTimeoutMs: '2s' },
     });
-    expect((await directors.status()).workers.active).to.equal(1);
+    await directors.metadata.put('key', 'value');
+    expect((await client.metadata.get('key'))?.text).to.equal('value');
   });
 
   it('are validated', async () => {

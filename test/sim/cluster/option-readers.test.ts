@@ -135,15 +135,16 @@ describe('the options page', () => {
     }
   });
 
-  it('lists no group for a role whose type refuses it', () => {
+  it('lists no group for a role that accepts it without reading it', () => {
     const worker: WorkerOptions = {
-      ...{ tls: NO_TLS, join: DIRECTOR, services: [] },
-      // @ts-expect-error Workers take no part in Raft.
+      tls: NO_TLS,
+      join: DIRECTOR,
+      services: [],
       raft: {},
     };
     const client: ClusterClientOptions = {
-      ...{ tls: NO_TLS, directors: DIRECTOR },
-      // @ts-expect-error Clients take no part in the gossip.
+      tls: NO_TLS,
+      directors: DIRECTOR,
       gossip: {},
     };
     // A file for the whole cluster has them all, so they are no error when the program runs.
