@@ -1,25 +1,25 @@
-import { type Clock, LIMITS, type Logger, type NodeId, type Random, RpcError } from '../base/index.js';
-import type {
-  KvCommand,
-  KvReply,
-  MetadataStore,
-  MetadataUser,
-  RangeOp,
-  RangeReply,
-  ReadCommand,
-  ReplyReader,
-  ReplyTo,
-  RequestGuard,
+import { type Clock, FixedQueue, LIMITS, type Logger, type NodeId, type Random, RpcError } from '../base/index.js';
+import {
+  decodeReply,
+  encodeRequest,
+  type KvCommand,
+  type KvReply,
+  type MetadataStore,
+  type MetadataUser,
+  type RangeOp,
+  type RangeReply,
+  type ReadCommand,
+  type ReplyReader,
+  type ReplyTo,
+  type RequestGuard,
 } from '../metadata/index.js';
-import { decodeReply, encodeRequest } from '../metadata/index.js';
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
 import type { Call } from './grpc/method.js';
 import { CANCELLED, type GrpcError } from './grpc/status.js';
-import { idOf } from './ids.js';
 import type { EtcdMember, MemberChange } from './members.js';
+import { idOf } from './members.js';
 import type { ClientMemory } from './memory.js';
-import type { ResponseHeader } from './messages/common.js';
-import { OneByOne } from './one-by-one.js';
+import type { ResponseHeader } from './messages.js';
 import type { Draft } from './protobuf/schema.js';
 
 /** Writes down what administrators do, and what is denied. */
@@ -199,6 +199,53 @@ export class EtcdContext {
       this.names.set(user, name);
     }
     return name;
+  }
+}
+
+/**
+ * Lets each user do one thing at a time, or a few. Long reads of the same user that take turns would all be half done at the same
+ * time, and need memory for all of them until the first one is complete.
+ */
+export class OneByOne {
+  private readonly atOnce: number;
+  /** For each user who has a turn: how many, and those who wait for one. */
+  private readonly users = new Map<string, { turns: number; readonly waiting: FixedQueue<() => void> }>();
+
+  constructor(atOnce = 1) {
+    this.atOnce = atOnce;
+  }
+
+  /** Takes a turn of the user if one is free. */
+  takeNow(user: string): boolean {
+    const known = this.users.get(user);
+    if (known === undefined) this.users.set(user, { turns: 1, waiting: new FixedQueue() });
+    else if (known.turns < this.atOnce) known.turns += 1;
+    else return false;
+    return true;
+  }
+
+  /** Resolves when it is the caller's turn, which lasts until {@link give}. */
+  async take(user: string): Promise<void> {
+    if (this.takeNow(user)) return;
+    await new Promise<void>((resolve) => this.users.get(user)?.waiting.push(resolve));
+  }
+
+  give(user: string): void {
+    const known = this.users.get(user);
+    const next = known?.waiting.shift();
+    if (next !== undefined) next();
+    else if (known !== undefined && known.turns > 1) known.turns -= 1;
+    else this.users.delete(user);
+  }
+
+  /** Does `work` in a turn of the user. */
+  async run<Result>(user: string, work: () => Promise<Result>): Promise<Result> {
+    await this.take(user);
+    try {
+      return await work();
+    } finally {
+      this.give(user);
+    }
   }
 }
 

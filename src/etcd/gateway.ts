@@ -2,6 +2,7 @@ import type { Server as HttpServer, IncomingMessage } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import {
+  type Clock,
   formatAddress,
   isLoopback,
   type PeerIdentity,
@@ -11,21 +12,27 @@ import {
   type Timer,
 } from '../base/index.js';
 import type { MetadataUser } from '../metadata/index.js';
+import type { ReplicatedGroup } from '../raft/index.js';
 import { type AccessPolicy, CallingPeer, type ForbiddenCall } from '../rpc/index.js';
 import { HttpTurns, isOwnHost, LongChunks, PacedSocket } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
-import { parseEtcdAddress } from './address.js';
+import { authMethods } from './auth/service.js';
 import { ANONYMOUS_ID, type CallAudit, EtcdContext, type EtcdHost } from './context.js';
-import { etcdErrorOf } from './errors.js';
+import { etcdError, etcdErrorOf } from './errors.js';
+import type { Methods } from './grpc/method.js';
 import { GrpcServer } from './grpc/server.js';
+import type { GrpcError } from './grpc/status.js';
 import { createHttpServer } from './http/server.js';
 import { Http2Connection } from './http2/connection.js';
-import { LeaderWatch } from './leader-watch.js';
-import { listenForEtcd, type Protocol } from './listener.js';
-import { ClientMemory } from './memory.js';
-import { etcdMethods } from './methods.js';
-import { StalledClients, type WaitingClient } from './stalled-clients.js';
+import { kvMethods } from './kv/service.js';
+import { leaseMethods } from './lease/service.js';
+import { listenForEtcd, type Protocol, parseEtcdAddress } from './listener.js';
+import { clusterMethods } from './maintenance/cluster-service.js';
+import { maintenanceMethods } from './maintenance/service.js';
+import { ClientMemory, StalledClients, type WaitingClient } from './memory.js';
+import { recipeMethods } from './recipes/service.js';
 import { TlsAcceptor } from './tls.js';
+import { watchMethods } from './watch/service.js';
 
 export interface EtcdGatewayOptions {
   /** `HOST:PORT`, with `http://` to allow plaintext beyond loopback, or with `https://` to refuse it there too. */
@@ -87,7 +94,10 @@ export class EtcdGateway {
     const methods = etcdMethods(context);
     this.leaders = new LeaderWatch(host.store.group, host.clock);
     this.grpc = new GrpcServer({
-      ...{ methods, memory, messageBytesMax: REQUEST_BYTES_MAX, errorOf: etcdErrorOf },
+      methods,
+      memory,
+      messageBytesMax: REQUEST_BYTES_MAX,
+      errorOf: etcdErrorOf,
       onLeaderLost: (end) => this.leaders.add(end),
       onDenied: context.audit.denied,
     });
@@ -219,6 +229,62 @@ export class EtcdGateway {
   }
 }
 
+/** All services of etcd. */
+export function etcdMethods(context: EtcdContext): Methods<MetadataUser> {
+  return {
+    ...kvMethods(context),
+    ...watchMethods(context),
+    ...leaseMethods(context),
+    ...clusterMethods(context),
+    ...maintenanceMethods(context),
+    ...authMethods(context),
+    ...recipeMethods(context),
+  };
+}
+
+/**
+ * Ends the streams of clients that want a leader (the header `hasleader`) when this director has lost contact to it for some
+ * time. They go on at another director.
+ */
+export class LeaderWatch {
+  private readonly group: Pick<ReplicatedGroup, 'leadership'>;
+  private readonly clock: Clock;
+  private readonly streams = new Set<(error: GrpcError) => void>();
+  private readonly stopListening: () => void;
+  private timer: Timer | undefined;
+
+  constructor(group: Pick<ReplicatedGroup, 'leadership' | 'onLeadership'>, clock: Clock) {
+    this.group = group;
+    this.clock = clock;
+    this.stopListening = group.onLeadership(() => this.look());
+  }
+
+  /** Calls `end` when the leader is lost. Returns a function that forgets it. */
+  add(end: (error: GrpcError) => void): () => void {
+    this.streams.add(end);
+    this.look();
+    return () => this.streams.delete(end);
+  }
+
+  close(): void {
+    this.stopListening();
+    this.timer?.cancel();
+  }
+
+  private look(): void {
+    if (this.group.leadership.leader !== undefined) {
+      this.timer?.cancel();
+      this.timer = undefined;
+    } else this.timer ??= this.clock.setTimer(LEADER_LOST_MS, () => this.endAll(), { unref: true });
+  }
+
+  private endAll(): void {
+    this.timer = undefined;
+    for (const end of [...this.streams]) end(etcdError('noLeader'));
+    this.streams.clear();
+  }
+}
+
 /** How often the gateway looks for certificates that have expired, and for clients that take no replies. */
 const LOOK_MS = 5_000;
 const CONNECTIONS_MAX = 10_000;
@@ -231,3 +297,5 @@ const ANONYMOUS: PeerIdentity = {
 };
 /** etcd's default of `--max-request-bytes`, with what gRPC adds. */
 const REQUEST_BYTES_MAX = (1024 + 512 + 512) * 1024;
+/** An election is usually over sooner. */
+const LEADER_LOST_MS = 3_000;

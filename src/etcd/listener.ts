@@ -1,6 +1,6 @@
 import { METHODS } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
-import { FlotillaError, formatAddress, type SocketAddress } from '../base/index.js';
+import { FlotillaError, formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
 
 /** What a connection speaks, according to its first bytes. */
 export type Protocol = 'tls' | 'http2' | 'http1';
@@ -71,9 +71,27 @@ function listenError(error: NodeJS.ErrnoException, address: string): FlotillaErr
   return new FlotillaError(isInUse ? 'ADDRESS_IN_USE' : 'ADDRESS_UNREACHABLE', `--etcd ${address} ${why}`);
 }
 
+/** Where clients of etcd are served, and whether they may do without TLS. */
+export interface EtcdAddress extends SocketAddress {
+  readonly allowsPlaintext: boolean;
+}
+
+/**
+ * Reads `HOST:PORT`, `http://HOST:PORT` or `https://HOST:PORT`. Without a scheme, plaintext is allowed on loopback only. TLS is
+ * always possible.
+ *
+ * @throws FlotillaError `ADDRESS_INVALID`
+ */
+export function parseEtcdAddress(text: string): EtcdAddress {
+  const [, scheme, address = ''] = /^(?:(https?):\/\/)?(.*)$/s.exec(text) ?? [];
+  const { host, port } = parseAddress(address);
+  return { host, port, allowsPlaintext: scheme === 'http' || (scheme === undefined && LOOPBACK.test(host)) };
+}
+
 /** The first byte of a TLS record with a handshake message. */
 const TLS_HANDSHAKE = 22;
 /** Longer than each method of HTTP/1.1. */
 const WORD_BYTES = 16;
 const FIRST_BYTES_MS = 10_000;
 const UNKNOWN_MAX = 1_000;
+const LOOPBACK = /^(?:localhost$|127\.|::1$)/;

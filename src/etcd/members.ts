@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { NodeId } from '../base/index.js';
 
 /** A director of the cluster, as clients of etcd see it. */
@@ -17,4 +18,13 @@ export interface MemberChange {
   readonly action: 'add' | 'promote' | 'remove' | 'transfer';
   readonly node: NodeId;
   readonly address?: string;
+}
+
+/**
+ * The number by which etcd's clients know a cluster or a director: the first 52 bits of a hash of its id. JavaScript can
+ * represent them exactly.
+ */
+export function idOf(name: string): number {
+  const hash = createHash('sha256').update(name).digest();
+  return hash.readUIntBE(0, 6) * 16 + ((hash[6] as number) >>> 4);
 }

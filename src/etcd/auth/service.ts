@@ -17,7 +17,7 @@ import {
   AuthUserListRequest,
   AuthUserListResponse,
   type Permission,
-} from '../messages/auth.js';
+} from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
 /**
@@ -81,6 +81,15 @@ const REFUSED: Method<MetadataUser> = unary({}, {}, () => {
   );
 });
 const CHANGES = [
-  ...['AuthEnable', 'AuthDisable', 'UserAdd', 'UserDelete', 'UserChangePassword', 'UserGrantRole', 'UserRevokeRole'],
-  ...['RoleAdd', 'RoleDelete', 'RoleGrantPermission', 'RoleRevokePermission'],
+  'AuthEnable',
+  'AuthDisable',
+  'UserAdd',
+  'UserDelete',
+  'UserChangePassword',
+  'UserGrantRole',
+  'UserRevokeRole',
+  'RoleAdd',
+  'RoleDelete',
+  'RoleGrantPermission',
+  'RoleRevokePermission',
 ];

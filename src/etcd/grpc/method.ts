@@ -1,7 +1,6 @@
 import { decodeMessage } from '../protobuf/decode.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
-import { LongResponse } from './long-response.js';
 import type { GrpcError } from './status.js';
 import type { StreamCall } from './stream-call.js';
 
@@ -70,7 +69,9 @@ export function unary<Request extends Schema, Response extends Schema, User>(
   run: (request: Message<Request>, call: Call<User>) => Reply<Response> | Promise<Reply<Response>>,
 ): UnaryMethod<User> {
   return {
-    ...{ kind: 'unary', request, response },
+    kind: 'unary',
+    request,
+    response,
     run: async (bytes, call, headBytes) => {
       const reply = await run(decodeMessage(request, bytes), call);
       return reply instanceof LongResponse ? reply : encodeMessage(response, reply, headBytes);
@@ -85,7 +86,9 @@ export function streaming<Request extends Schema, Response extends Schema, User>
   run: (stream: MessageStream<Request, Response, User>) => Promise<void>,
 ): StreamMethod<User> {
   return {
-    ...{ kind: 'stream', request, response },
+    kind: 'stream',
+    request,
+    response,
     run: async (call) => await run(new ProtobufStream(call, request, response)),
     runDecoded: async (stream) => await run(stream as unknown as MessageStream<Request, Response, User>),
   };
@@ -130,5 +133,19 @@ class ProtobufStream<Request extends Schema, Response extends Schema, User>
 
   finish(error?: GrpcError): void {
     this.call.finish(error);
+  }
+}
+
+/**
+ * A response that is encoded in parts, so that a long one takes no long time at once. Each part is the encoding of some of the
+ * fields; one after the other they are the whole message, whose lists have the items of all parts.
+ */
+export class LongResponse {
+  readonly parts: readonly Buffer[];
+  readonly bytes: number;
+
+  constructor(parts: readonly Buffer[]) {
+    this.parts = parts;
+    this.bytes = parts.reduce((sum, { length }) => sum + length, 0);
   }
 }

@@ -14,8 +14,8 @@ import {
   type RequestLimits,
   withMessageHead,
 } from './framing.js';
-import { LongResponse } from './long-response.js';
 import type { Call, Methods, UnaryMethod } from './method.js';
+import { LongResponse } from './method.js';
 import { CANCELLED, GrpcError, STATUS } from './status.js';
 import { StreamCall } from './stream-call.js';
 

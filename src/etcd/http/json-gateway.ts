@@ -5,14 +5,13 @@ import { MalformedBytes } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdErrorOf } from '../errors.js';
-import { LongResponse } from '../grpc/long-response.js';
 import type { MessageStream, Method, Methods } from '../grpc/method.js';
+import { LongResponse } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { FIELDS_MAX } from '../protobuf/decode.js';
+import { decodeMessage, FIELDS_MAX } from '../protobuf/decode.js';
 import { fromJson, toJson } from '../protobuf/json.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import { readBody } from './body.js';
-import { jsonTexts } from './json-texts.js';
 import { JSON_PATHS } from './paths.js';
 
 /**
@@ -143,6 +142,32 @@ function errorOf(thrown: unknown): GrpcError {
 function send(response: ServerResponse, status: number, body: object): void {
   response.writeHead(status, JSON_HEADERS);
   response.end(JSON.stringify(body));
+}
+
+/**
+ * Returns the JSON form of a message that is encoded in parts, in about as many texts. The items of a list may lie in several
+ * parts, one after the other.
+ */
+export function* jsonTexts(schema: Schema, parts: readonly Buffer[]): Generator<string> {
+  let open: string | undefined;
+  let separator = '';
+  let text = '{';
+  for (const part of parts) {
+    for (const [name, value] of Object.entries(toJson(schema, decodeMessage(schema, part)))) {
+      const json = JSON.stringify(value);
+      if (name === open) {
+        text += `,${json.slice(1, -1)}`;
+        continue;
+      }
+      if (open !== undefined) text += ']';
+      text += `${separator}"${name}":${Array.isArray(value) ? json.slice(0, -1) : json}`;
+      separator = ',';
+      open = Array.isArray(value) ? name : undefined;
+    }
+    yield text;
+    text = '';
+  }
+  yield `${text}${open === undefined ? '' : ']'}}`;
 }
 
 /** What separates the values of JSON. Keys and values are in base64, which has none of these characters. */

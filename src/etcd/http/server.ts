@@ -6,7 +6,7 @@ import type { Methods } from '../grpc/method.js';
 import { ETCD_VERSION } from '../maintenance/service.js';
 import { answerJson } from './json-gateway.js';
 import { answerKey, KEYS } from './key-requests.js';
-import { isWrite } from './read-only.js';
+import { JSON_PATHS } from './paths.js';
 
 /**
  * Serves HTTP/1.1 on connections that it is given with `emit('connection', socket)`.
@@ -79,8 +79,29 @@ function text(response: ServerResponse, status: number, body: string, type = 'te
   response.end(`${body}\n`);
 }
 
+/**
+ * Whether a request over HTTP may change something. Any program on the machine can send one without a certificate, so such
+ * requests only read unless the operator allows more.
+ */
+function isWrite({ method = '', url = '' }: IncomingMessage): boolean {
+  if (url.startsWith(KEYS)) return method !== 'GET' && method !== 'HEAD';
+  const call = JSON_PATHS[url];
+  return call !== undefined && !READS.has(call);
+}
+
 const READ_ONLY =
   'without a certificate, requests over HTTP/1.1 only read: start the directors with --etcd-http-writes, or use https and a client certificate';
 const JSON_TYPE = 'application/json';
 const VERSION = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION });
 const TIMEOUTS = { requestTimeout: 30_000, headersTimeout: 10_000 };
+const READS: ReadonlySet<string> = new Set([
+  '/etcdserverpb.KV/Range',
+  '/etcdserverpb.Watch/Watch',
+  ...['LeaseTimeToLive', 'LeaseLeases'].map((name) => `/etcdserverpb.Lease/${name}`),
+  '/etcdserverpb.Cluster/MemberList',
+  ...['Alarm', 'Status', 'Hash', 'HashKV', 'Snapshot'].map((name) => `/etcdserverpb.Maintenance/${name}`),
+  ...['AuthStatus', 'Authenticate', 'UserGet', 'UserList', 'RoleGet', 'RoleList'].map(
+    (name) => `/etcdserverpb.Auth/${name}`,
+  ),
+  ...['Leader', 'Observe'].map((name) => `/v3electionpb.Election/${name}`),
+]);

@@ -9,6 +9,7 @@ import {
   FRAME_BYTES,
   frameOf,
   protocolError,
+  readSettings,
   SETTING,
   settingsFrame,
   uint32,
@@ -16,12 +17,9 @@ import {
   WINDOW_BYTES_INITIAL,
   WINDOW_BYTES_MAX,
 } from './frame.js';
-import { FrameReader } from './frame-reader.js';
-import { checkPriority, type HeaderBlock, HeaderBlocks } from './header-blocks.js';
-import { FIELD } from './header-field.js';
-import { readSettings } from './settings.js';
-import { ServerStream, type StreamReader } from './stream.js';
-import { WasteLimit } from './waste-limit.js';
+import { checkPriority, FrameReader, type HeaderBlock, HeaderBlocks } from './frame-reader.js';
+import { FIELD } from './header-decoder.js';
+import { ServerStream, type StreamCarrier, type StreamReader } from './stream.js';
 
 /** Gets each new stream with its headers, and returns who reads it. */
 export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, string>) => StreamReader;
@@ -33,7 +31,7 @@ export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, s
  * Whatever a client sends, the connection takes a limited amount of memory: it limits the streams, their headers, and what
  * waits to be sent. It reads no more from a client that does not take its replies.
  */
-export class Http2Connection {
+export class Http2Connection implements StreamCarrier {
   /** Bytes that may be sent before the client allows more (section 5.2.1). */
   sendWindow = WINDOW_BYTES_INITIAL;
   streamWindow = WINDOW_BYTES_INITIAL;
@@ -345,13 +343,47 @@ export class Http2Connection {
   }
 }
 
+/**
+ * Limits what a client sends without use, because it costs the server more than the client: streams that it opens and resets
+ * (CVE-2023-44487), and PING, SETTINGS and empty frames (CVE-2019-9512, 9515 and 9518).
+ *
+ * A client may send `WASTE_BURST` of them at once, and afterwards one for each piece of data that it takes from the server, plus 100 a
+ * second. So clients may cancel all their calls, and those that measure their connection with a PING for each reply are served.
+ */
+class WasteLimit {
+  private readonly clock: Pick<Clock, 'nowMs'>;
+  private left = WASTE_BURST;
+  private countedAtMs: number;
+
+  constructor(clock: Pick<Clock, 'nowMs'>) {
+    this.clock = clock;
+    this.countedAtMs = clock.nowMs();
+  }
+
+  /** @throws ConnectionError `ENHANCE_YOUR_CALM` */
+  spend(): void {
+    if (this.left < 1) {
+      const nowMs = this.clock.nowMs();
+      this.left = Math.min(WASTE_BURST, this.left + ((nowMs - this.countedAtMs) * WASTE_PER_SECOND) / 1_000);
+      this.countedAtMs = nowMs;
+      if (this.left < 1) throw new ConnectionError(ERROR.enhanceYourCalm, 'too many frames and streams without use');
+    }
+    this.left -= 1;
+  }
+
+  /** The server has sent data. */
+  earn(): void {
+    if (this.left < WASTE_BURST) this.left += 1;
+  }
+}
+
 const EMPTY = Buffer.alloc(0);
 /** The pseudo-headers that each request has. */
 const REQUIRED = FIELD.method | FIELD.scheme | FIELD.path;
 /** Most streams at a time. Clients of gRPC wait when they have reached it. */
 const STREAMS_MAX = 2_048;
 const FRAME_BYTES_USED = 64 * 1024;
-export const STREAM_WINDOW_BYTES = 1024 * 1024;
+const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024;
 /** With more bytes unsent, the connection reads nothing until the client has taken them. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
@@ -367,3 +399,6 @@ const OPENING = Buffer.concat([
   ]),
   frameOf(FRAME.windowUpdate, 0, 0, uint32(CONNECTION_WINDOW_BYTES - WINDOW_BYTES_INITIAL)),
 ]);
+/** Twice the streams that a client may have open. */
+export const WASTE_BURST = 4_096;
+const WASTE_PER_SECOND = 100;

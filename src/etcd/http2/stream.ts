@@ -1,4 +1,3 @@
-import type { Http2Connection } from './connection.js';
 import {
   ERROR,
   FLAG,
@@ -21,6 +20,20 @@ export interface StreamReader {
   reset(): void;
 }
 
+/** The connection as its streams use it: the limits that they share, and the way out for their frames. */
+export interface StreamCarrier {
+  readonly sendWindow: number;
+  readonly frameBytesMax: number;
+  readonly isBlocked: boolean;
+  readonly waitingBytes: number;
+  /** Each stream adds the bytes that wait on it, and subtracts them again. */
+  queuedBytes: number;
+  write(frame: Buffer): void;
+  onDataSent(bytes: number): void;
+  reset(stream: number, code: number): void;
+  forget(stream: number): void;
+}
+
 /**
  * The server's side of one stream. What the client's windows do not allow yet waits here; the owner looks at
  * `waitingBytes` before he sends much.
@@ -29,7 +42,7 @@ export class ServerStream {
   reader: StreamReader = NOBODY;
   waitingBytes = 0;
   hasClientEnded = false;
-  private readonly connection: Http2Connection;
+  private readonly connection: StreamCarrier;
   private readonly id: number;
   private window: number;
   private waiting: Buffer[] = [];
@@ -42,7 +55,7 @@ export class ServerStream {
   private missingBytes: number;
 
   /** @param announcedBytes the length of the request, if the client has announced it */
-  constructor(connection: Http2Connection, id: number, window: number, announcedBytes = Number.POSITIVE_INFINITY) {
+  constructor(connection: StreamCarrier, id: number, window: number, announcedBytes = Number.POSITIVE_INFINITY) {
     this.missingBytes = announcedBytes;
     this.connection = connection;
     this.id = id;

@@ -1,9 +1,9 @@
 import type { KeyValue, MetadataUser, RangeOp, RangeReply } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import { LongResponse } from '../grpc/long-response.js';
 import type { Call } from '../grpc/method.js';
-import { type RangeRequestMessage, RangeResponse } from '../messages/kv.js';
+import { LongResponse } from '../grpc/method.js';
+import { type RangeRequestMessage, RangeResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
 import { mergeSorted } from './merge-sorted.js';

@@ -1,6 +1,5 @@
 import type { KeyValue } from '../../metadata/index.js';
-import type { KeyValue as KeyValueSchema } from '../messages/common.js';
-import type { RangeRequestMessage } from '../messages/kv.js';
+import type { KeyValue as KeyValueSchema, RangeRequestMessage } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
 export function keyValueOf(item: KeyValue): Draft<typeof KeyValueSchema> {

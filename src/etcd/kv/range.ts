@@ -1,11 +1,9 @@
-import type { MetadataUser, RangeOp, RangeReply } from '../../metadata/index.js';
+import { type KeyRange, type MetadataUser, type RangeOp, type RangeReply, singleKey } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
-import type { LongResponse } from '../grpc/long-response.js';
-import type { Call } from '../grpc/method.js';
-import { type RangeRequestMessage, RangeResponse } from '../messages/kv.js';
+import type { Call, LongResponse } from '../grpc/method.js';
+import { type RangeRequestMessage, RangeResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
-import { keyRangeOf } from './key-range.js';
 import { LongRange } from './long-range.js';
 import { checkRoom, checkWaiting, replyOf } from './long-reply.js';
 import { bytesOf, filterOf, itemOf, orderOf, SORT_ORDER, SORT_TARGET } from './range-items.js';
@@ -102,6 +100,19 @@ export function rangeResultOf(request: RangeRequestMessage, reply: RangeReply): 
 /** As in etcd, an order without a direction counts as the order of the keys here, and is applied after the limit. */
 function isInKeyOrder({ sort_order: order, sort_target: target }: RangeRequestMessage): boolean {
   return order === SORT_ORDER.none || (target === SORT_TARGET.key && order === SORT_ORDER.ascend);
+}
+
+/**
+ * The range that etcd's fields `key` and `range_end` mean: without an end the key alone, and to the last key of all when
+ * the end is a zero byte.
+ *
+ * @throws GrpcError when there is no key
+ */
+export function keyRangeOf({ key, range_end: end }: { readonly key: string; readonly range_end: string }): KeyRange {
+  if (key === '') throw etcdError('emptyKey');
+  if (end === '') return singleKey(key);
+  if (end === '\u0000') return { from: key, to: undefined };
+  return { from: key, to: end < key ? key : end };
 }
 
 const TRIES_MAX = 3;

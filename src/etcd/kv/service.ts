@@ -13,7 +13,7 @@ import {
   RangeResponse,
   TxnRequest,
   TxnResponse,
-} from '../messages/kv.js';
+} from '../messages.js';
 import { range } from './range.js';
 import { deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
 

@@ -11,8 +11,7 @@ import {
 } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import type { LongResponse } from '../grpc/long-response.js';
-import type { Call } from '../grpc/method.js';
+import type { Call, LongResponse } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import {
   type CompareMessage,
@@ -25,11 +24,10 @@ import {
   type ResponseOp,
   type TxnRequestMessage,
   TxnResponse,
-} from '../messages/kv.js';
+} from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
-import { keyRangeOf } from './key-range.js';
 import { checkWaiting, replyOf } from './long-reply.js';
-import { rangeOpOf, rangeResultOf } from './range.js';
+import { keyRangeOf, rangeOpOf, rangeResultOf } from './range.js';
 import { bytesOf, keyValueOf } from './range-items.js';
 
 /** Executes a TxnRequest. */

@@ -1,8 +1,7 @@
 import type { MetadataUser } from '../../metadata/index.js';
 import type { Caller, EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
-import { LongResponse } from '../grpc/long-response.js';
-import { type Call, type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
+import { type Call, LongResponse, type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { checkWaiting, replyOf } from '../kv/long-reply.js';
 import {
@@ -16,7 +15,7 @@ import {
   LeaseRevokeResponse,
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
-} from '../messages/lease.js';
+} from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
 

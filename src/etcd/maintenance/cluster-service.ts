@@ -4,8 +4,8 @@ import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { type Call, type Methods, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { idOf } from '../ids.js';
 import type { EtcdMember, MemberChange } from '../members.js';
+import { idOf } from '../members.js';
 import {
   type Member,
   MemberAddRequest,
@@ -18,7 +18,7 @@ import {
   MemberRemoveResponse,
   MemberUpdateRequest,
   MemberUpdateResponse,
-} from '../messages/cluster.js';
+} from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
 /** etcd's service Cluster. The members are the directors. */

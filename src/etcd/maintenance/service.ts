@@ -4,8 +4,8 @@ import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import { type Call, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { idOf } from '../ids.js';
 import { readPages } from '../kv/read-pages.js';
+import { idOf } from '../members.js';
 import {
   AlarmRequest,
   AlarmResponse,
@@ -23,7 +23,7 @@ import {
   SnapshotResponse,
   StatusRequest,
   StatusResponse,
-} from '../messages/maintenance.js';
+} from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { change, nodeOf } from './cluster-service.js';
 import { sendSnapshot } from './snapshot.js';

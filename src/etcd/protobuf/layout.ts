@@ -49,7 +49,11 @@ function namedField(name: string, { number, kind, isRepeated, of }: Field): Name
   const isVarint = kind === 'integer' || kind === 'flag' || kind === 'enumeration';
   const tag = (number << 3) | (isVarint ? WIRE.varint : WIRE.delimited);
   return {
-    ...{ name, kind, isRepeated, tag, tagBytes: tag < 0x80 ? 1 : 2 },
+    name,
+    kind,
+    isRepeated,
+    tag,
+    tagBytes: tag < 0x80 ? 1 : 2,
     names: kind === 'enumeration' ? (of as readonly string[]) : [],
     layout: () => layoutOf((of as () => Schema)()),
   };

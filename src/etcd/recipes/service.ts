@@ -18,7 +18,7 @@ import {
   ResignResponse,
   UnlockRequest,
   UnlockResponse,
-} from '../messages/recipes.js';
+} from '../messages.js';
 import { changeAfter, createdAt, holderOf, leave, takePlace, waitForTurn } from './queue.js';
 
 /** etcd's services Lock and Election. */

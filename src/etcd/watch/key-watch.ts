@@ -1,9 +1,16 @@
-import { type KeyRange, type KvWatch, type MetadataStore, rangeRight, type WatchEvent } from '../../metadata/index.js';
+import {
+  type KeyRange,
+  type KvWatch,
+  type MetadataStore,
+  rangeRight,
+  singleKey,
+  type WatchEvent,
+} from '../../metadata/index.js';
 import { etcdError } from '../errors.js';
-import type { WatchCreateMessage, WatchResponse } from '../messages/watch.js';
+import { keyValueOf } from '../kv/range-items.js';
+import { Event, type WatchCreateMessage, type WatchResponse } from '../messages.js';
+import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
-import type { EventEncoder } from './event-encoder.js';
-import { watchedRange } from './watched-range.js';
 
 type Response = Omit<Draft<typeof WatchResponse>, 'header'> & { readonly revision: number };
 
@@ -115,6 +122,41 @@ function sizeOf({ key, item, previous }: WatchEvent): number {
   return 2 * key.length + (item?.value.length ?? 0) + (previous?.value.length ?? 0) + EVENT_BYTES;
 }
 
+/** The range that a watch names. Unlike in a read, no key means the first one of all. */
+export function watchedRange({ key, range_end: end }: { readonly key: string; readonly range_end: string }): KeyRange {
+  const from = key === '' ? '\u0000' : key;
+  if (end === '') return singleKey(from);
+  return { from, to: end === '\u0000' ? undefined : end };
+}
+
+/** Encodes events once, however many watches want them. */
+export class EventEncoder {
+  private readonly known = new Map<string, Buffer>();
+  private bytes = 0;
+
+  encode(event: WatchEvent): Buffer {
+    const { key, revision, previous } = event;
+    const name = `${revision}${previous === undefined ? ' ' : '+'}${key}`;
+    const known = this.known.get(name);
+    if (known !== undefined) return known;
+    const encoded = encodeEvent(event);
+    this.bytes += encoded.length;
+    // Watches get an event at almost the same time, so a few recent ones are enough.
+    if (this.known.size >= ENCODED_EVENTS_MAX || this.bytes > ENCODED_BYTES_MAX) {
+      this.known.clear();
+      this.bytes = encoded.length;
+    }
+    this.known.set(name, encoded);
+    return encoded;
+  }
+}
+
+function encodeEvent({ type, key, revision, item, previous }: WatchEvent): Buffer {
+  const before = previous === undefined ? {} : { prev_kv: keyValueOf(previous) };
+  if (item !== undefined) return encodeMessage(Event, { kv: keyValueOf(item), ...before });
+  return encodeMessage(Event, { type: type === 'delete' ? 1 : 0, kv: { key, mod_revision: revision }, ...before });
+}
+
 const NO_PUT = 0;
 const NO_DELETE = 1;
 const EVENTS_MAX = 1_000;
@@ -126,3 +168,5 @@ const FRAGMENT_BYTES = 1536 * 1024;
 const REVISION_BYTES_MAX = 32 * 1024 * 1024;
 const TOO_LONG =
   'flotilla: the events of one revision have more than 32 MiB; watch without prev_kv, or delete in parts';
+const ENCODED_EVENTS_MAX = 1_000;
+const ENCODED_BYTES_MAX = 4 * 1024 * 1024;

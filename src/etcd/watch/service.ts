@@ -1,10 +1,12 @@
-import { Quota } from '../../base/index.js';
-import type { MetadataUser } from '../../metadata/index.js';
+import { setImmediate } from 'node:timers/promises';
+import { Quota, type Timer } from '../../base/index.js';
+import { isLongerThanKeys, isSingleKey, type KeyRange, type MetadataUser, rangeRight } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
-import { type Methods, streaming } from '../grpc/method.js';
-import { WatchRequest, WatchResponse } from '../messages/watch.js';
-import { EventEncoder } from './event-encoder.js';
-import { WatchStream } from './watch-stream.js';
+import { etcdError, etcdErrorOf } from '../errors.js';
+import { type MessageStream, type Methods, streaming } from '../grpc/method.js';
+import { type WatchCreateMessage, WatchRequest, WatchResponse } from '../messages.js';
+import type { Draft } from '../protobuf/schema.js';
+import { EventEncoder, KeyWatch, watchedRange } from './key-watch.js';
 
 /** etcd's service Watch. */
 export function watchMethods(context: EtcdContext): Methods<MetadataUser> {
@@ -16,6 +18,245 @@ export function watchMethods(context: EtcdContext): Methods<MetadataUser> {
   };
 }
 
+/** What the watches of all clients share. */
+interface SharedByWatches {
+  readonly encoder: EventEncoder;
+  /** Limits the watches of single keys, and those of ranges. */
+  readonly keys: Quota;
+  readonly ranges: Quota;
+}
+
+/**
+ * All watches of one call of `Watch`. Events are read from the history when the client has taken those before, so a slow
+ * client costs no memory. One that falls behind the history is told so.
+ */
+class WatchStream {
+  private readonly context: EtcdContext;
+  private readonly stream: MessageStream<typeof WatchRequest, typeof WatchResponse, MetadataUser>;
+  private readonly shared: SharedByWatches;
+  private readonly watches = new Map<number, KeyWatch>();
+  private ready: KeyWatch[] = [];
+  private isSending = false;
+  private isProgressDue = false;
+  private nextId = 0;
+  private progress: Timer | undefined;
+
+  constructor(
+    context: EtcdContext,
+    stream: MessageStream<typeof WatchRequest, typeof WatchResponse, MetadataUser>,
+    shared: SharedByWatches,
+  ) {
+    this.context = context;
+    this.stream = stream;
+    this.shared = shared;
+  }
+
+  /** Ends with the call. */
+  async run(): Promise<void> {
+    const { stream } = this;
+    stream.begin();
+    let requests = 0;
+    try {
+      for await (const {
+        create_request: create,
+        cancel_request: cancel,
+        progress_request: progress,
+      } of this.stream.requests()) {
+        requests += 1;
+        if (requests % REQUESTS_PER_TURN === 0) await setImmediate(); // Others may go on in between.
+        if (create !== undefined) this.create(create);
+        else if (cancel !== undefined) this.cancel(cancel.watch_id);
+        else if (progress !== undefined) this.reportProgress();
+      }
+      // A client that has sent its last request still gets the events.
+      if (!stream.signal.aborted) await new Promise((resolve) => stream.signal.addEventListener('abort', resolve));
+    } finally {
+      this.progress?.cancel();
+      for (const watch of this.watches.values()) this.end(watch);
+      this.ready = [];
+    }
+  }
+
+  private create(request: WatchCreateMessage): void {
+    const refusal = this.refusalOf(request);
+    if (refusal !== undefined) {
+      this.respond({ watch_id: NO_WATCH, created: true, canceled: true, cancel_reason: refusal });
+      return;
+    }
+    let id = request.watch_id;
+    if (id === 0) {
+      while (this.watches.has(this.nextId)) this.nextId += 1;
+      id = this.nextId;
+      this.nextId += 1;
+    }
+    const watch = new KeyWatch({ store: this.context.host.store, encoder: this.shared.encoder }, id, request, (woken) =>
+      this.wake(woken),
+    );
+    this.watches.set(id, watch);
+    if (watch.isProgressWanted) this.progress ??= this.armProgress();
+    this.respond({ watch_id: id, created: true });
+    this.wake(watch); // There may be events since the revision that was asked for.
+  }
+
+  private refusalOf(request: WatchCreateMessage): string | undefined {
+    const range = watchedRange(request);
+    if (isLongerThanKeys(range)) return etcdError('requestTooLarge').message;
+    if (!this.stream.user.may(rangeRight('watch', range))) {
+      const error = etcdError('permissionDenied');
+      this.context.audit.denied(this.stream.user, 'etcdserverpb.Watch/Watch', error);
+      return error.message;
+    }
+    if (range.to !== undefined && range.to <= range.from) return 'mvcc: watcher range is empty';
+    if (request.watch_id !== 0 && this.watches.has(request.watch_id)) {
+      return 'mvcc: duplicate watch ID provided on the WatchStream';
+    }
+    const hasRoom = this.quotaOf(range).take(this.context.nameOf(this.stream.user), placesOf(range));
+    return hasRoom ? undefined : etcdError('tooManyRequests').message;
+  }
+
+  private cancel(id: number): void {
+    const watch = this.watches.get(id);
+    if (watch === undefined) return;
+    this.end(watch);
+    this.respond({ watch_id: id, canceled: true });
+  }
+
+  private end(watch: KeyWatch): void {
+    watch.cancel();
+    if (!this.watches.delete(watch.id)) return;
+    this.quotaOf(watch.range).give(this.context.nameOf(this.stream.user), placesOf(watch.range));
+  }
+
+  private quotaOf(range: KeyRange): Quota {
+    return isSingleKey(range) ? this.shared.keys : this.shared.ranges;
+  }
+
+  private wake(watch: KeyWatch): void {
+    if (!watch.isReady) {
+      watch.isReady = true;
+      this.ready.push(watch);
+    }
+    this.startSending();
+  }
+
+  private startSending(): void {
+    if (this.isSending) return;
+    this.isSending = true;
+    // The store wakes watches while it applies an entry, and may only be read afterwards.
+    process.nextTick(() => {
+      this.sendAll()
+        .catch((thrown: unknown) => this.stream.finish(etcdErrorOf(thrown)))
+        .finally(() => {
+          this.isSending = false;
+          if (this.ready.length > 0) this.startSending();
+        });
+    });
+  }
+
+  private async sendAll(): Promise<void> {
+    const { stream } = this;
+    const caller = { user: stream.user, timeoutMs: Number.POSITIVE_INFINITY };
+    while (this.ready.length > 0 && !stream.signal.aborted) {
+      const ready = this.ready;
+      this.ready = [];
+      for (let at = 0; at < ready.length && !stream.signal.aborted; ) {
+        // One part of a long history takes milliseconds, and so do short events for many watches.
+        at = await this.context.inTurn(caller, () => this.sendSome(ready, at));
+        const next = ready[at];
+        if (next !== undefined && next.readBytes > LONG_BYTES) {
+          // All clients can get the same long value at the same time, and there may be no room for so many copies.
+          if (this.context.memory.isFull) await stream.room();
+          await this.context.inPart(caller, () => this.sendOne(next));
+          at += 1;
+        }
+        if (this.isBehind()) await stream.room();
+      }
+    }
+    if (!this.isProgressDue) return;
+    this.isProgressDue = false;
+    this.respond({ watch_id: NO_WATCH });
+  }
+
+  /**
+   * Sends the next events to some of the watches. Returns the place of the first one that has to wait for another turn, or
+   * whose events are long.
+   */
+  private sendSome(ready: readonly KeyWatch[], from: number): number {
+    let [at, bytes] = [from, 0];
+    for (const end = Math.min(ready.length, from + WATCHES_PER_TURN); at < end && bytes < LONG_BYTES; at += 1) {
+      const watch = ready[at] as KeyWatch;
+      bytes += watch.backlog * SKIPPED_BYTES;
+      if (watch.readNext() > LONG_BYTES) break;
+      bytes += this.sendOne(watch);
+    }
+    return at;
+  }
+
+  private sendOne(watch: KeyWatch): number {
+    watch.isReady = false;
+    return this.watches.get(watch.id) === watch ? this.sendNext(watch) : 0;
+  }
+
+  /** Whether the client has to take events before it gets more. */
+  private isBehind(): boolean {
+    const { waitingBytes } = this.stream;
+    return waitingBytes > WAITING_BYTES_MAX || (waitingBytes > LONG_BYTES && this.context.memory.isFull);
+  }
+
+  /** Returns about how many bytes were sent. Whoever has more to send counts as one that has sent much. */
+  private sendNext(watch: KeyWatch): number {
+    if (!this.stream.user.may(watch.right)) {
+      this.end(watch);
+      this.respond({ watch_id: watch.id, canceled: true, cancel_reason: etcdError('permissionDenied').message });
+      return 0;
+    }
+    const { responses, more, isOver, bytes } = watch.next();
+    for (const { revision, ...response } of responses) this.respond(response, revision);
+    if (isOver) this.end(watch);
+    else if (more) this.wake(watch);
+    return more ? LONG_BYTES : bytes;
+  }
+
+  /** Says that the client has all events up to the present revision, as soon as that is true. */
+  private reportProgress(): void {
+    this.isProgressDue = true;
+    this.startSending();
+  }
+
+  private armProgress(): Timer {
+    return this.context.host.clock.setTimer(PROGRESS_MS, () => this.notifyProgress(), { unref: true });
+  }
+
+  private notifyProgress(): void {
+    this.progress = this.armProgress();
+    for (const watch of this.watches.values()) {
+      if (watch.isProgressWanted && !watch.isRecent && !watch.isReady) this.respond({ watch_id: watch.id });
+      watch.isRecent = false;
+    }
+  }
+
+  private respond(response: Omit<Draft<typeof WatchResponse>, 'header'>, revision?: number): void {
+    this.stream.send({ header: this.context.header(revision), ...response });
+  }
+}
+
+/** Watches keep their range, so one with long keys takes the places of several. */
+function placesOf({ from, to = '' }: KeyRange): number {
+  return 1 + Math.floor((from.length + to.length) / PLACE_BYTES);
+}
+
+const PLACE_BYTES = 256;
+/** The id in answers that concern no watch, or all of them. */
+const NO_WATCH = -1;
+/** With more bytes waiting for the client, no more events are read. */
+const WAITING_BYTES_MAX = 1024 * 1024;
+const LONG_BYTES = 64 * 1024;
+/** To look at a change takes as long as to send so many bytes. */
+const SKIPPED_BYTES = 8;
+const REQUESTS_PER_TURN = 50;
+const WATCHES_PER_TURN = 100;
+/** How often a watch that has asked for it learns the revision while nothing changes. It is etcd's default. */
+const PROGRESS_MS = 600_000;
 /** Most watches of single keys at a director. They are found by the key that has changed. */
 const KEYS_MAX = 200_000;
 /** Most watches of ranges. Each change has to be compared with all of them. */

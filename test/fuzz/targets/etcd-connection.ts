@@ -7,7 +7,7 @@ import { Http2Connection } from '../../../src/etcd/http2/connection.js';
 import { FLAG, FRAME, frameOf, PREFACE, settingsFrame, uint32 } from '../../../src/etcd/http2/frame.js';
 import { encodeHeaders } from '../../../src/etcd/http2/header-encoder.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
-import { PutRequest, PutResponse } from '../../../src/etcd/messages/kv.js';
+import { PutRequest, PutResponse } from '../../../src/etcd/messages.js';
 import { LongChunks } from '../../../src/system/long-chunks.js';
 
 /** A socket that keeps nothing. */

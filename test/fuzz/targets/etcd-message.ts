@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { MalformedBytes } from '../../../src/base/index.js';
-import { TxnRequest } from '../../../src/etcd/messages/kv.js';
+import { TxnRequest } from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { fromJson, toJson } from '../../../src/etcd/protobuf/json.js';

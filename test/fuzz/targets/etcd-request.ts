@@ -1,17 +1,11 @@
 import { MalformedBytes } from '../../../src/base/index.js';
-import * as auth from '../../../src/etcd/messages/auth.js';
-import * as cluster from '../../../src/etcd/messages/cluster.js';
-import * as kv from '../../../src/etcd/messages/kv.js';
-import * as lease from '../../../src/etcd/messages/lease.js';
-import * as maintenance from '../../../src/etcd/messages/maintenance.js';
-import * as recipes from '../../../src/etcd/messages/recipes.js';
-import * as watch from '../../../src/etcd/messages/watch.js';
+import * as messages from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { fromJson } from '../../../src/etcd/protobuf/json.js';
 import type { Schema } from '../../../src/etcd/protobuf/schema.js';
 
-const REQUESTS = Object.entries({ ...auth, ...cluster, ...kv, ...lease, ...maintenance, ...recipes, ...watch })
+const REQUESTS = Object.entries(messages)
   .filter(([name]) => name.endsWith('Request'))
   .map(([, schema]) => schema as Schema);
 

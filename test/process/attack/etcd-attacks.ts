@@ -1,8 +1,7 @@
 /** Attacks on the port for clients of etcd, by one that follows the protocol as far as it wants. */
 import { connect, type Socket } from 'node:net';
 import { formatAddress, type SocketAddress } from '../../../src/base/index.js';
-import { RangeRequest, TxnRequest } from '../../../src/etcd/messages/kv.js';
-import { WatchRequest } from '../../../src/etcd/messages/watch.js';
+import { RangeRequest, TxnRequest, WatchRequest } from '../../../src/etcd/messages.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import type { Draft, Schema } from '../../../src/etcd/protobuf/schema.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';

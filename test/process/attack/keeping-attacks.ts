@@ -1,5 +1,5 @@
 /** Attacks with long requests that a director keeps for as long as it serves them. */
-import { WatchRequest } from '../../../src/etcd/messages/watch.js';
+import { WatchRequest } from '../../../src/etcd/messages.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { prefixRange } from '../../../src/metadata/index.js';
 import { encodeWatchRequests } from '../../../src/metadata/protocol/shared-watch-codec.js';

@@ -1,7 +1,6 @@
 /** Attacks with short requests about leases and locks, and with writes, that make all directors read much. */
 import { formatAddress } from '../../../src/base/index.js';
-import { LeaseLeasesRequest, LeaseTimeToLiveRequest } from '../../../src/etcd/messages/lease.js';
-import { LockRequest } from '../../../src/etcd/messages/recipes.js';
+import { LeaseLeasesRequest, LeaseTimeToLiveRequest, LockRequest } from '../../../src/etcd/messages.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';
 import { type Attack, pause } from './attack.js';
 import { flood, times } from './etcd-attacks.js';

@@ -1,9 +1,8 @@
 import { expect } from 'chai';
-import { WatchRequest } from '../../../src/etcd/messages/watch.js';
+import { WatchRequest } from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
-import { EventEncoder } from '../../../src/etcd/watch/event-encoder.js';
-import { KeyWatch } from '../../../src/etcd/watch/key-watch.js';
+import { EventEncoder, KeyWatch } from '../../../src/etcd/watch/key-watch.js';
 import { type MetadataStore, prefixRange } from '../../../src/metadata/index.js';
 import { del, KvHarness, put } from '../metadata/machine/kv-harness.js';
 

@@ -1,11 +1,11 @@
 import { expect } from 'chai';
 import type { NodeId } from '../../../src/base/index.js';
 import { EtcdContext, type EtcdHost } from '../../../src/etcd/context.js';
-import { LongResponse } from '../../../src/etcd/grpc/long-response.js';
 import type { Call } from '../../../src/etcd/grpc/method.js';
+import { LongResponse } from '../../../src/etcd/grpc/method.js';
 import { range } from '../../../src/etcd/kv/range.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
-import { RangeRequest } from '../../../src/etcd/messages/kv.js';
+import { RangeRequest } from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import type { MetadataUser } from '../../../src/metadata/index.js';

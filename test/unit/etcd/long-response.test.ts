@@ -1,8 +1,8 @@
 import { expect } from 'chai';
-import { LongResponse } from '../../../src/etcd/grpc/long-response.js';
-import { jsonTexts } from '../../../src/etcd/http/json-texts.js';
+import { LongResponse } from '../../../src/etcd/grpc/method.js';
+import { jsonTexts } from '../../../src/etcd/http/json-gateway.js';
 import { mergeSorted } from '../../../src/etcd/kv/merge-sorted.js';
-import { RangeResponse } from '../../../src/etcd/messages/kv.js';
+import { RangeResponse } from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { toJson } from '../../../src/etcd/protobuf/json.js';

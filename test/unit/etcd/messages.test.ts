@@ -1,14 +1,7 @@
 import { join } from 'node:path';
 import { loadSync, type MessageTypeDefinition } from '@grpc/proto-loader';
 import { expect } from 'chai';
-import * as auth from '../../../src/etcd/messages/auth.js';
-import * as cluster from '../../../src/etcd/messages/cluster.js';
-import * as common from '../../../src/etcd/messages/common.js';
-import * as kv from '../../../src/etcd/messages/kv.js';
-import * as lease from '../../../src/etcd/messages/lease.js';
-import * as maintenance from '../../../src/etcd/messages/maintenance.js';
-import * as recipes from '../../../src/etcd/messages/recipes.js';
-import * as watch from '../../../src/etcd/messages/watch.js';
+import * as messages from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import type { Schema } from '../../../src/etcd/protobuf/schema.js';
@@ -25,7 +18,6 @@ interface ProtoField {
 const folder = join(PROJECT_ROOT, 'test/integration/etcd/api');
 const official = loadSync(['rpc.proto', 'v3lock.proto', 'v3election.proto'], { includeDirs: [folder], keepCase: true });
 const PACKAGES = ['etcdserverpb', 'mvccpb', 'v3lockpb', 'v3electionpb', 'authpb'];
-const SCHEMAS = { ...auth, ...cluster, ...common, ...kv, ...lease, ...maintenance, ...recipes, ...watch };
 const TYPES: Readonly<Record<string, readonly string[]>> = {
   integer: ['TYPE_INT64', 'TYPE_UINT64', 'TYPE_INT32', 'TYPE_UINT32'],
   flag: ['TYPE_BOOL'],
@@ -39,7 +31,7 @@ const TYPES: Readonly<Record<string, readonly string[]>> = {
 describe('etcd: messages', () => {
   it('have the fields of the official definitions', () => {
     let compared = 0;
-    for (const [name, schema] of Object.entries(SCHEMAS) as [string, Schema][]) {
+    for (const [name, schema] of Object.entries(messages) as [string, Schema][]) {
       const definition = PACKAGES.map((one) => official[`${one}.${name}`]).find((one) => one !== undefined);
       const fields = (definition as MessageTypeDefinition<object, object>).type as { field: ProtoField[] };
       const expected = fields.field.map((field) => [field.name, field.number, field.label === 'LABEL_REPEATED']);
@@ -53,13 +45,16 @@ describe('etcd: messages', () => {
 
   it('keep numbers of up to 64 bits, also below 0', () => {
     for (const revision of [0, 1, 127, 128, 2 ** 28, 2 ** 31, 2 ** 32 + 5, 2 ** 53 - 1, -1, -(2 ** 40)]) {
-      const bytes = encodeMessage(kv.CompactionRequest, { revision });
-      expect(decodeMessage(kv.CompactionRequest, bytes).revision).to.equal(revision);
+      const bytes = encodeMessage(messages.CompactionRequest, { revision });
+      expect(decodeMessage(messages.CompactionRequest, bytes).revision).to.equal(revision);
     }
   });
 
   it('skip fields that they do not know', () => {
-    const bytes = Buffer.concat([Buffer.from([0x7a, 2, 1, 2, 0x80, 1, 5]), encodeMessage(kv.PutRequest, { key: 'a' })]);
-    expect(decodeMessage(kv.PutRequest, bytes).key).to.equal('a');
+    const bytes = Buffer.concat([
+      Buffer.from([0x7a, 2, 1, 2, 0x80, 1, 5]),
+      encodeMessage(messages.PutRequest, { key: 'a' }),
+    ]);
+    expect(decodeMessage(messages.PutRequest, bytes).key).to.equal('a');
   });
 });

@@ -2,8 +2,8 @@ import { join } from 'node:path';
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import { expect } from 'chai';
 import type { EtcdContext } from '../../../src/etcd/context.js';
+import { etcdMethods } from '../../../src/etcd/gateway.js';
 import { JSON_PATHS } from '../../../src/etcd/http/paths.js';
-import { etcdMethods } from '../../../src/etcd/methods.js';
 import { PROJECT_ROOT, readProjectFile } from '../project/project-root.js';
 
 describe('etcd: the calls of the official definitions', () => {

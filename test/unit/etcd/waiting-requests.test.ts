@@ -5,7 +5,7 @@ import { GrpcError, STATUS } from '../../../src/etcd/grpc/status.js';
 import { FLAG, FRAME, frameOf, uint32 } from '../../../src/etcd/http2/frame.js';
 import { encodeHeaders } from '../../../src/etcd/http2/header-encoder.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
-import { PutRequest, PutResponse } from '../../../src/etcd/messages/kv.js';
+import { PutRequest, PutResponse } from '../../../src/etcd/messages.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { headersFrame, RawClient, REQUEST } from './http2/raw-client.js';
 

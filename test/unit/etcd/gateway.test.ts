@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { LeaderWatch } from '../../../src/etcd/leader-watch.js';
+import { LeaderWatch } from '../../../src/etcd/gateway.js';
 import type { LeadershipView } from '../../../src/raft/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { OneByOne } from '../../../src/etcd/one-by-one.js';
+import { OneByOne } from '../../../src/etcd/context.js';
 
 describe('etcd: the turns of users', () => {
   it('let each user do a few things at once, and the others in the order in which they came', async () => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { ConnectionError } from '../../../src/etcd/http2/frame.js';
-import { HeaderDecoder } from '../../../src/etcd/http2/header-decoder.js';
-import { encodeHeaders } from '../../../src/etcd/http2/header-encoder.js';
+import { ConnectionError } from '../../../../src/etcd/http2/frame.js';
+import { HeaderDecoder } from '../../../../src/etcd/http2/header-decoder.js';
+import { encodeHeaders } from '../../../../src/etcd/http2/header-encoder.js';
 
 function decode(decoder: HeaderDecoder, hex: string): Record<string, string> {
   return Object.fromEntries(decoder.decode(Buffer.from(hex.replaceAll(' ', ''), 'hex')).fields);
