@@ -1,6 +1,5 @@
 import { Listeners, type NodeId } from '../../base/index.js';
-import type { RegistryChange, RegistrySnapshot, RemovalCause } from '../changes.js';
-import type { WorkerRecord } from '../worker-record.js';
+import type { RegistryChange, RegistrySnapshot, RemovalCause, WorkerRecord } from '../worker-record.js';
 
 export type WorkerChange =
   | { readonly type: 'added'; readonly worker: WorkerRecord }

@@ -3,8 +3,8 @@ import {
   certifies,
   type Logger,
   linkSignals,
+  type NodeId,
   RpcError,
-  type SocketAddress,
   sameAddress,
 } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
@@ -17,17 +17,15 @@ import type {
   WorkerKeyRequest,
 } from '../messages.js';
 import { RegistryService } from '../service.js';
-import type { WorkerTicketKeys } from '../ticket-key.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import { checkShare } from './certificate-share.js';
 import type { ClientReports } from './client-reports.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
-import { leaseFor } from './lease-length.js';
-import { recordBytes } from './record-bytes.js';
+import type { WorkerCertificates } from './lost-workers.js';
 import type { RegistryStore } from './registry-store.js';
 import { changeBytes, checkContact, directorsField, watchRegistry } from './watch-stream.js';
-import type { WorkerCertificates } from './worker-certificates.js';
+import { recordBytes } from './worker-codec.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
 export interface RegistryHandlersDependencies {
@@ -69,7 +67,11 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       checkContact(deps.contact);
       const registration = registrationOf(request, context);
       const leaseMs = leaseFor(deps.leaseMs, request.lateMs);
-      const record = await store.register(registration, leaseMs, isAt(context.remote, registration.address));
+      // QUIC has validated the address that the connection comes from, and a worker connects from the socket on which it
+      // listens. Behind an address translation the two differ; then a stale record of another worker at the same address
+      // stays until its lease expires.
+      const ownsAddress = sameAddress(context.remote, registration.address);
+      const record = await store.register(registration, leaseMs, ownsAddress);
       deps.certificates?.seen(record.id, context.peer.notAfterMs);
       logger.info({ worker: record.id, address: record.address, instance: record.instance }, 'worker registered');
       return leaseReply(deps, record.leaseMs, request, context);
@@ -159,15 +161,6 @@ function registrationOf(request: RegisterRequest, context: CallContext): WorkerR
   return { ...keyOf(request, context), address: { host, port: address.port }, bulkPort, tags, methods, version };
 }
 
-/**
- * Whether the worker certainly is at the address that it claims. QUIC has validated the address that the connection
- * comes from, and a worker connects from the socket on which it listens. Behind an address translation the two differ;
- * then a stale record of another worker at the same address stays until its lease expires.
- */
-function isAt(remote: SocketAddress, claimed: SocketAddress): boolean {
-  return sameAddress(remote, claimed);
-}
-
 function leaseReply(
   deps: RegistryHandlersDependencies,
   leaseMs: number,
@@ -185,6 +178,40 @@ function leaseReply(
   };
 }
 
+/**
+ * How long the lease of a worker lasts. A worker that gets little processor time renews late, although it lives and
+ * answers. Its lease lasts so long that it can be late with a renewal, and again with the next one. The length is doubled
+ * as often as needed, so that it rarely changes: each change is a new record of the worker.
+ *
+ * @param leaseMs the option `lease.ttlMs`
+ * @param lateMs how late the timers of the worker have been lately
+ */
+export function leaseFor(leaseMs: number, lateMs = 0): number {
+  let longer = leaseMs;
+  while (longer < LATE_RENEWALS * lateMs && longer < LONGER_MAX * leaseMs) longer *= 2;
+  return longer;
+}
+
+/** The key that seals the TLS session tickets of one node, with an id by which the node says which key it has. */
+export interface TicketKey {
+  readonly id: string;
+  /** 48 bytes, as BoringSSL expects them. */
+  readonly key: Uint8Array;
+}
+
+/** The ticket keys that directors give to workers. */
+export interface WorkerTicketKeys {
+  /** The `id` of the current keys; `undefined` until there are any. */
+  readonly currentId: string | undefined;
+  /**
+   * The key of one worker, which cannot open the tickets of other nodes; `undefined` until there are keys.
+   *
+   * @param certificate the id in the worker's certificate. With a certificate that several share, nobody gets the key that a worker
+   * has with one of its own.
+   */
+  forWorker(id: NodeId, certificate: NodeId): TicketKey | undefined;
+}
+
 /** A client that comes back needs no snapshot if the history reaches back to the last revision that it was told. */
 const REPORT_MS = 30_000;
 const WILDCARDS = new Set(['0.0.0.0', '::']);
@@ -193,3 +220,7 @@ const BYTES_PER_MS = 128 * 1024;
 const SHORT_BYTES = 16 * 1024;
 /** What a turn for reading the history counts. */
 const HISTORY_MS = 1;
+/** A worker renews after a third of its lease, so two thirds are left for two delays and some time to spare. */
+const LATE_RENEWALS = 4;
+/** A dead worker is listed for this many times `lease.ttlMs` at most. */
+const LONGER_MAX = 8;

@@ -1,8 +1,7 @@
 import { Listeners, type NodeId, type SocketAddress, sameAddress } from '../../base/index.js';
-import type { KeyValue, KvWatch, MetadataStore } from '../../metadata/index.js';
-import type { RegistryChange } from '../changes.js';
-import type { WorkerRecord } from '../worker-record.js';
-import { readChanges } from './read-changes.js';
+import type { KeyValue, KvWatch, MetadataStore, WatchEvent } from '../../metadata/index.js';
+import type { RegistryChange, RemovalCause, WorkerRecord } from '../worker-record.js';
+import { CAUSE_KEY, causeOf } from './registration-end.js';
 import { decodeWorker, type LeasedWorker, REGISTRY_RANGE } from './worker-codec.js';
 
 /**
@@ -147,6 +146,39 @@ export class RegisteredWorkers {
 
 function optionsFrom(fromRevision: number) {
   return { range: REGISTRY_RANGE, fromRevision, withPrevious: true };
+}
+
+/** A change, with the lease of the record that was put; 0 for a removal. */
+interface LeasedChange {
+  readonly change: RegistryChange;
+  readonly lease: number;
+}
+
+/**
+ * Converts events of `REGISTRY_RANGE` to changes of workers. The events need previous values, and have to be those of
+ * whole revisions.
+ */
+function readChanges(events: readonly WatchEvent[]): LeasedChange[] {
+  const changes: LeasedChange[] = [];
+  let causeRevision = 0;
+  let cause: RemovalCause = 'expired';
+  for (const { key, revision, item, previous } of events) {
+    if (key === CAUSE_KEY) {
+      causeRevision = revision;
+      cause = causeOf(item);
+    } else if (item !== undefined) {
+      const put = decodeWorker(item);
+      if (put === undefined) continue;
+      changes.push({ change: { type: 'put', revision, worker: put.record }, lease: put.lease });
+    } else {
+      const gone = previous === undefined ? undefined : decodeWorker(previous);
+      if (gone === undefined) continue;
+      const { id, instance } = gone.record;
+      const why = revision === causeRevision ? cause : 'expired';
+      changes.push({ change: { type: 'removed', revision, id, instance, cause: why }, lease: 0 });
+    }
+  }
+  return changes;
 }
 
 const EVENTS_PER_POLL = 1_000;

@@ -1,6 +1,6 @@
 import type { Logger } from '../../base/index.js';
 import { type KeyValue, type MetadataStore, singleKey, type TxnOp } from '../../metadata/index.js';
-import type { RegistryChange, RemovalCause } from '../changes.js';
+import type { RegistryChange, RemovalCause } from '../worker-record.js';
 import { type LeasedWorker, REGISTRY_PREFIX, workerKeyOf } from './worker-codec.js';
 
 /**

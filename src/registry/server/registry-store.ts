@@ -1,7 +1,13 @@
 import { type Clock, type Logger, type NodeId, RpcError, silentLogger } from '../../base/index.js';
 import type { Comparison, MetadataStore, PutOp, TxnOp, TxnReply } from '../../metadata/index.js';
-import type { RegistryChange, RegistrySnapshot } from '../changes.js';
-import type { WorkerKey, WorkerRecord, WorkerRegistration, WorkerState } from '../worker-record.js';
+import type {
+  RegistryChange,
+  RegistrySnapshot,
+  WorkerKey,
+  WorkerRecord,
+  WorkerRegistration,
+  WorkerState,
+} from '../worker-record.js';
 import { compareCertificates } from './certificate-share.js';
 import { IdGuard, type IdGuardDependencies } from './id-guard.js';
 import { RegisteredWorkers } from './registered-workers.js';

@@ -1,10 +1,10 @@
 import { type Clock, pause, RpcError } from '../../base/index.js';
-import type { RegistryChange } from '../changes.js';
 import type { WatchMessage, WatchRequest } from '../messages.js';
+import type { RegistryChange } from '../worker-record.js';
 import type { DirectorDirectory } from './director-directory.js';
 import type { LeaderContact } from './leader-contact.js';
-import { recordBytes } from './record-bytes.js';
 import type { RegistryStore, RegistryWatch } from './registry-store.js';
+import { recordBytes } from './worker-codec.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
 export interface WatchOptions {

@@ -1,5 +1,5 @@
 import { parseOptions } from '../../../src/config/index.js';
-import { leaseFor } from '../../../src/registry/server/lease-length.js';
+import { leaseFor } from '../../../src/registry/server/handlers.js';
 
 const { lease, raft } = parseOptions({});
 /** The time after which QUIC sends the first packet of a handshake again (RFC 9002, section 6.2.2). */

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { nodeId } from '../../../../src/base/index.js';
-import type { RegistryChange } from '../../../../src/registry/changes.js';
 import { LostWorkers, type WorkerRecord } from '../../../../src/registry/index.js';
+import type { RegistryChange } from '../../../../src/registry/worker-record.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
 const MINUTE_MS = 60_000;

@@ -1,10 +1,9 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { nodeId, type RpcError } from '../../../../src/base/index.js';
-import type { RegistryChange } from '../../../../src/registry/changes.js';
 import type { WorkerRecord, WorkerRegistration } from '../../../../src/registry/index.js';
 import { RegistryStore } from '../../../../src/registry/server/registry-store.js';
-import type { WorkerKey } from '../../../../src/registry/worker-record.js';
+import type { RegistryChange, WorkerKey } from '../../../../src/registry/worker-record.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
 import { settle } from '../../../support/settle.js';

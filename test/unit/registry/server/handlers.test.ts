@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { leaseFor } from '../../../../src/registry/server/lease-length.js';
+import { leaseFor } from '../../../../src/registry/server/handlers.js';
 
 describe('the lease of a worker whose timers are late', () => {
   it('is as long as usual for one that is hardly late', () => {
