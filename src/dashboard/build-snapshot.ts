@@ -1,11 +1,20 @@
-import { cutPairs, formatVerdict, isStarved, type NodeReport, problemsOf, type Survey } from '../admin/index.js';
+import {
+  cutPairs,
+  formatVerdict,
+  isStarved,
+  type NodeReport,
+  problemsOf,
+  reportsByGroup,
+  type Survey,
+} from '../admin/index.js';
 import { LatencyHistogram } from '../base/index.js';
 import type { NodeActivity } from '../node/index.js';
-import { groupsOf } from './build-groups.js';
 import type { NodeAnswer } from './node-answers.js';
 import type {
   ClusterSnapshot,
   EventView,
+  GroupMemberView,
+  GroupView,
   MetadataAccess,
   MethodView,
   NodeView,
@@ -196,6 +205,31 @@ function methodsOf(
     })
     .sort((a, b) => Number(a.workers > 0) - Number(b.workers > 0) || b.calls - a.calls || (a.name < b.name ? -1 : 1))
     .slice(0, METHODS_MAX);
+}
+
+/** The Raft groups, each as its leader sees it, with what the members say about themselves. */
+function groupsOf(answers: readonly NodeAnswer[]): GroupView[] {
+  return reportsByGroup(answers).map((reports) => {
+    const { id, name, term, leader, commitIndex, members, lastIndex } = reports[0].group;
+    const views = members.map(({ node, role, match }): GroupMemberView => {
+      const own = reports.find(({ answer }) => answer.member.id === node)?.group;
+      const known = node === leader ? lastIndex : (match ?? own?.lastIndex);
+      return {
+        node,
+        role: node === leader ? 'leader' : role,
+        lag: known === undefined ? undefined : Math.max(0, lastIndex - known),
+        isDiskFull: own?.isDiskFull ?? false,
+        durations: durationsOf(answers, node, name),
+      };
+    });
+    return { id, name, term, leader, commitIndex, members: views };
+  });
+}
+
+function durationsOf(answers: readonly NodeAnswer[], node: string, name: string): GroupMemberView['durations'] {
+  const works = answers.find(({ member }) => member.id === node && member.role === 'director')?.activity?.groups ?? [];
+  const own = works.filter(({ group }) => group === name);
+  return Object.fromEntries(own.map(({ work, durations: { p50Ms, p99Ms } }) => [work, { p50Ms, p99Ms }]));
 }
 
 /** Nodes are asked every two seconds. */

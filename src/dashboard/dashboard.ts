@@ -1,11 +1,10 @@
+import { readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { messageOf, RpcError, type Timer } from '../base/index.js';
+import { FlotillaError, messageOf, RpcError, type Timer } from '../base/index.js';
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
-import { type Asset, assetAt, isAsset, PAGE_HEADERS } from './assets.js';
 import { buildHistory } from './build-history.js';
 import { accessOf, buildSnapshot } from './build-snapshot.js';
 import { changeKey, type KeyReader, listKeys, readKey } from './key-requests.js';
-import { LiveStream } from './live-stream.js';
 import { NodeAnswers } from './node-answers.js';
 import type { MetadataAccess } from './snapshot.js';
 import type { DashboardSource } from './source.js';
@@ -165,6 +164,89 @@ function sendJson(response: ServerResponse, status: number, body: unknown): void
   response.end(JSON.stringify(body));
 }
 
+interface Asset {
+  readonly type: string;
+  readonly body: Buffer;
+}
+
+/**
+ * Whether a path is one of the page's files. They are the same for every cluster and tell nothing about it, so anybody who reaches
+ * the endpoint may read them.
+ */
+function isAsset(path: string): boolean {
+  return Object.hasOwn(FILES, path);
+}
+
+/**
+ * Reads a file of the page; only the first time from the disk.
+ *
+ * @throws RpcError `CLOSED` when the files were left behind, as by a bundler
+ */
+function assetAt(path: string): Asset {
+  const { file, type } = FILES[path] ?? { file: '', type: '' };
+  let asset = loaded.get(path);
+  if (asset === undefined) {
+    try {
+      asset = { type, body: readFileSync(new URL(`./page/${file}`, import.meta.url)) };
+    } catch {
+      const message = 'the files of the dashboard are not beside the code: keep flotilla-rpc external when you bundle';
+      throw RpcError.of('CLOSED', message);
+    }
+    loaded.set(path, asset);
+  }
+  return asset;
+}
+
+/** The browsers that look at the dashboard now. Each gets messages as server-sent events, as fast as it reads them. */
+class LiveStream {
+  private readonly readers = new Map<ServerResponse, Backlog>();
+
+  get count(): number {
+    return this.readers.size;
+  }
+
+  /** @throws FlotillaError `OPTION_INVALID` when too many look already */
+  add(response: ServerResponse): void {
+    if (this.readers.size >= READERS_MAX) {
+      throw new FlotillaError('OPTION_INVALID', `${READERS_MAX} browsers look at this director already; close some`);
+    }
+    response.writeHead(200, {
+      'content-type': 'text/event-stream; charset=utf-8',
+      'cache-control': 'no-store',
+      'x-content-type-options': 'nosniff',
+    });
+    this.readers.set(response, { skipped: 0 });
+    response.on('close', () => this.readers.delete(response));
+  }
+
+  /** Sends an event to one browser, or leaves it out while the browser has not read the last ones. */
+  send(response: ServerResponse, event: string, data: unknown): void {
+    const reader = this.readers.get(response);
+    if (reader === undefined) return;
+    if (response.writableNeedDrain) {
+      reader.skipped += 1;
+      if (reader.skipped > SKIPPED_MAX) response.destroy();
+      return;
+    }
+    reader.skipped = 0;
+    response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
+  }
+
+  responses(): readonly ServerResponse[] {
+    return [...this.readers.keys()];
+  }
+
+  close(): void {
+    for (const response of this.readers.keys()) response.destroy();
+    this.readers.clear();
+  }
+}
+
+interface Backlog {
+  /** Events in a row that were left out. */
+  skipped: number;
+}
+
 /** The rights of those who follow the stream, which are asked again for each message because they may change. */
 const readers = new WeakMap<ServerResponse, Reader>();
 const HEADERS = { 'x-content-type-options': 'nosniff' };
@@ -181,3 +263,30 @@ const KEY = '/dashboard/key';
 const ROUND_MS = 2_000;
 const PAUSE_MS_MIN = 500;
 const HISTORY_MS = 15_000;
+/** The browser loads nothing from elsewhere, and runs and shows nothing that is not in these files. */
+const PAGE_HEADERS = {
+  'content-security-policy': [
+    "default-src 'none'",
+    "script-src 'self'",
+    "style-src 'self'",
+    "img-src 'self'",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+  ].join('; '),
+  'referrer-policy': 'no-referrer',
+  'cross-origin-opener-policy': 'same-origin',
+  'cross-origin-resource-policy': 'same-origin',
+};
+
+const FILES: Readonly<Record<string, { readonly file: string; readonly type: string }>> = {
+  '/': { file: 'index.html', type: 'text/html; charset=utf-8' },
+  '/dashboard/page.js': { file: 'page.js', type: 'text/javascript; charset=utf-8' },
+  '/dashboard/page.css': { file: 'page.css', type: 'text/css; charset=utf-8' },
+  '/dashboard/icon.svg': { file: 'icon.svg', type: 'image/svg+xml' },
+};
+const loaded = new Map<string, Asset>();
+const READERS_MAX = 16;
+/** A browser that reads nothing for this many events is disconnected. It connects again by itself if it still lives. */
+const SKIPPED_MAX = 15;

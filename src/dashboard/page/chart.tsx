@@ -1,4 +1,5 @@
 import { useEffect, useRef } from 'preact/hooks';
+
 import uPlot from 'uplot';
 
 export interface Series {
@@ -97,5 +98,50 @@ function optionsOf(parent: HTMLElement, series: readonly Series[]): uPlot.Option
   };
 }
 
+/** The last hour as a small line. It has no axes: the present number stands beside it. */
+export function Sparkline(props: {
+  readonly values: readonly (number | null)[] | undefined;
+  /** The value at the top. Default: the largest one. */
+  readonly top?: number;
+  readonly label: string;
+}) {
+  const { values = [], top, label } = props;
+  const max = top ?? Math.max(0, ...values.map((value) => value ?? 0));
+  const steps = shownSteps(values.length);
+  const step = SPARK_WIDTH / (steps - 1);
+  const first = steps - values.length;
+  let isOpen = false;
+  const path = values
+    .map((value, at) => {
+      if (value === null) {
+        isOpen = false;
+        return '';
+      }
+      const command = isOpen ? 'L' : 'M';
+      isOpen = true;
+      const y = max === 0 ? SPARK_HEIGHT : SPARK_HEIGHT - (Math.min(value, max) / max) * SPARK_HEIGHT;
+      return `${command}${((first + at) * step).toFixed(1)} ${(y + 1).toFixed(1)}`;
+    })
+    .join('');
+  return (
+    <svg
+      class="spark"
+      viewBox={`0 0 ${SPARK_WIDTH} ${SPARK_HEIGHT + 2}`}
+      preserveAspectRatio="none"
+      role="img"
+      aria-label={label}
+    >
+      <path d={path} />
+    </svg>
+  );
+}
+
+/** Five minutes at least, so that the first figures of a new cluster fill no hour. */
+function shownSteps(known: number): number {
+  return Math.max(20, known);
+}
+
 const HEIGHT = 140;
 const MINUTES = [1, 2, 5, 10, 15, 30];
+const SPARK_WIDTH = 120;
+const SPARK_HEIGHT = 18;

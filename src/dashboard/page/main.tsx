@@ -4,19 +4,39 @@ import { ClusterMap } from './cluster-map.js';
 import { Events } from './events.js';
 import { Groups } from './groups.js';
 import { Keys } from './keys.js';
-import { follow, type LiveState } from './live.js';
+import { follow, type LiveState, session } from './live.js';
 import { Methods } from './methods.js';
-import { SignIn } from './sign-in.js';
 import { Traffic } from './traffic.js';
 import { VerdictLine } from './verdict.js';
 import { Workers } from './workers.js';
 
+/** Asks for the token of the director. */
+function SignIn({ onToken }: { readonly onToken: () => void }) {
+  const wasWrong = session.token !== null;
+  const submit = (event: SubmitEvent): void => {
+    event.preventDefault();
+    const field = (event.currentTarget as HTMLFormElement).elements.namedItem('token') as HTMLInputElement;
+    session.token = field.value.trim();
+    onToken();
+  };
+  return (
+    <form class="sign-in" onSubmit={submit}>
+      <h1>Flotilla</h1>
+      <label for="token">Token of this director</label>
+      <input id="token" name="token" type="password" autocomplete="current-password" required />
+      {wasWrong && <p class="mark bad">The director does not accept this token.</p>}
+      <button type="submit">Show the cluster</button>
+      <p class="note">It is in the file that the director was started with: --http-token FILE.</p>
+    </form>
+  );
+}
+
 function Page() {
   const [state, setState] = useState<LiveState>({ connection: 'connecting' });
-  const [session, setSession] = useState(0);
-  useEffect(() => follow((change) => setState((before) => ({ ...before, ...change }))), [session]);
+  const [attempt, setAttempt] = useState(0);
+  useEffect(() => follow((change) => setState((before) => ({ ...before, ...change }))), [attempt]);
   const { snapshot, history, connection } = state;
-  if (connection === 'unauthorized') return <SignIn onToken={() => setSession(session + 1)} />;
+  if (connection === 'unauthorized') return <SignIn onToken={() => setAttempt(attempt + 1)} />;
   return (
     <>
       <VerdictLine state={state} />

@@ -1,8 +1,7 @@
 import type { ClusterHistory } from '../snapshot.js';
-import { Chart } from './chart.js';
+import { Chart, Sparkline } from './chart.js';
 import { bytes, rate } from './format.js';
 import { Panel } from './panel.js';
-import { Sparkline } from './sparkline.js';
 
 const CLASSES = [
   ['control', 'votes, heartbeats, leases', [1, 3]],

@@ -1,10 +1,9 @@
 import { Fragment } from 'preact';
 import { useState } from 'preact/hooks';
 import type { ClusterHistory, NodeView, WorkerHistory } from '../snapshot.js';
-import { Chart } from './chart.js';
+import { Chart, Sparkline } from './chart.js';
 import { ms, percent, plural, rate } from './format.js';
 import { Mark, Panel } from './panel.js';
-import { Sparkline } from './sparkline.js';
 
 const FIGURES = [
   { column: 'callsPerS', title: 'Calls/s', now: ({ callsPerS }: NodeView) => rate(callsPerS), format: rate },
