@@ -13,14 +13,16 @@ export { checkKvHistory, type KvHistoryResult } from './linearizability-kv.js';
 export { SimulatedClock, type SimulatedClockOptions } from './simulation/clock.js';
 export { SimulatedDisk, type SimulatedDiskOptions } from './simulation/disk.js';
 export { EventTrace } from './simulation/event-trace.js';
-export { fixedLatency, type Latency, longTailLatency, uniformLatency } from './simulation/latency.js';
-export { createMemoryNetwork } from './simulation/memory-network.js';
+export { createMemoryNetwork, testIdentity } from './simulation/memory-network.js';
 export {
+  fixedLatency,
+  type Latency,
   type LinkOptions,
+  longTailLatency,
   type MessageHandler,
   SimulatedNetwork,
   type SimulatedNetworkOptions,
+  uniformLatency,
 } from './simulation/network.js';
 export { SimulatedProcess, type SimulatedProcessOptions } from './simulation/process.js';
-export { testIdentity } from './test-identity.js';
 export { type ProxyDirection, type ProxyPath, UdpProxy, type UdpProxyOptions } from './udp-proxy.js';

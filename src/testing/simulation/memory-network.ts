@@ -1,4 +1,4 @@
-import { Prng } from '../../base/index.js';
+import { type NodeRole, nodeId, type PeerIdentity, Prng } from '../../base/index.js';
 import { parseOptions, schedulerSettings } from '../../config/index.js';
 import { systemClock } from '../../system/index.js';
 import { ClassScheduler } from '../../transport/index.js';
@@ -20,9 +20,23 @@ export function createMemoryNetwork(options: Partial<MemoryNetworkOptions> = {})
     windowBytes: WINDOW_BYTES,
     streamWindowBytes: WINDOW_BYTES,
     datagramLossRate: 0,
-    ...{ streamsMax, idleTimeoutMs, handshakeTimeoutMs, earlyData },
+    streamsMax,
+    idleTimeoutMs,
+    handshakeTimeoutMs,
+    earlyData,
     ...options,
   });
+}
+
+/**
+ * Makes an identity without a certificate, for the endpoints of a `MemoryNetwork`. The fingerprint depends only on role
+ * and id.
+ *
+ * @throws FlotillaError `ID_INVALID`
+ */
+export function testIdentity(role: NodeRole, id: string, notAfterMs = Number.MAX_SAFE_INTEGER): PeerIdentity {
+  const fingerprint = Buffer.from(`${role}/${id}`).toString('hex').padEnd(64, '0').slice(0, 64);
+  return { id: nodeId(id), role, notAfterMs, fingerprint };
 }
 
 const WINDOW_BYTES = 256 * 1_024;

@@ -1,6 +1,5 @@
-import { type Clock, Prng } from '../../base/index.js';
+import { type Clock, Prng, type Random } from '../../base/index.js';
 import { EventTrace } from './event-trace.js';
-import { fixedLatency, type Latency } from './latency.js';
 
 /** The properties of a simulated link. Each rate is a probability between 0 and 1 that applies to every message. */
 export interface LinkOptions {
@@ -211,4 +210,30 @@ function lengthOf(payload: unknown): number {
 function copyOf<T>(payload: T): T {
   if (!(payload instanceof Uint8Array)) return payload;
   return (Buffer.isBuffer(payload) ? Buffer.from(payload) : new Uint8Array(payload)) as T & Uint8Array;
+}
+
+/** Returns the one-way delay of a message in milliseconds. */
+export type Latency = (random: Random) => number;
+
+export function fixedLatency(ms: number): Latency {
+  return () => ms;
+}
+
+export function uniformLatency(minMs: number, maxMs: number): Latency {
+  return (random) => minMs + random.float() * (maxMs - minMs);
+}
+
+/**
+ * Log-normally distributed delays. Half of the messages take less than `medianMs` and a few take much longer, as on
+ * real networks. A `sigma` of 0.25 resembles a good LAN (p99 is 1.8 times the median), 1 a bad one (ten times the
+ * median).
+ */
+export function longTailLatency(medianMs: number, sigma: number): Latency {
+  return (random) => medianMs * Math.exp(sigma * standardNormal(random));
+}
+
+/** A normally distributed number, by the method of Box and Muller (1958). */
+function standardNormal(random: Random): number {
+  const radius = Math.sqrt(-2 * Math.log(1 - random.float()));
+  return radius * Math.cos(2 * Math.PI * random.float());
 }
