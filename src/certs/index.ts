@@ -6,6 +6,10 @@ export {
   type InitializedFile,
   initCertificates,
 } from './init-certificates.js';
-export { ensureNodeCertificate, type NodeCertificateFiles, type NodeCertificateOptions } from './node-certificate.js';
+export {
+  ensureNodeCertificate,
+  type NodeCertificateFiles,
+  type NodeCertificateOptions,
+  workerCertificateId,
+} from './node-certificate.js';
 export { type CertificateInfo, readCertificate } from './read-certificate.js';
-export { workerCertificateId } from './worker-certificate.js';
