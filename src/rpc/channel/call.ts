@@ -28,8 +28,6 @@ export class ClientCall implements PendingCall {
   readonly deadlineMs: number;
   readonly startedMs: number;
   onHeaders: ((headers: Headers) => void) | undefined = undefined;
-  /** Set when the server holds the reply. It is stopped when the call ends. */
-  fetch: { stop(): void } | undefined = undefined;
   private signal: AbortSignal | undefined = undefined;
   private onAbort: (() => void) | undefined = undefined;
   private lane: ClientLane | undefined = undefined;
@@ -97,7 +95,6 @@ export class ClientCall implements PendingCall {
   }
 
   private unwatch(): void {
-    this.fetch?.stop();
     if (this.onAbort !== undefined) this.signal?.removeEventListener('abort', this.onAbort);
   }
 }

@@ -5,7 +5,6 @@ import type { HelloAck } from '../wire/hello.js';
 import { ClientConnection } from './connection.js';
 import { DoubtedConnection } from './doubted-connection.js';
 import type { ChannelOptions } from './options.js';
-import { LongReplies } from './replies/long-replies.js';
 
 /**
  * - `idle`: there is no connection, and the channel does not connect until a call is made.
@@ -53,7 +52,6 @@ export interface ConnectionListener {
  * random part. When it gets old, a new one replaces it, and the old one is closed after its last call.
  */
 export class ConnectionManager {
-  readonly longReplies = new LongReplies((main) => (this.state === 'closed' ? main : this.bulkConnection(main)));
   readonly counters: ChannelCounters = {
     connects: 0,
     connectFailures: 0,
@@ -76,6 +74,8 @@ export class ConnectionManager {
   private bulk: ClientConnection | undefined;
   /** The bulk port could not be reached, so bulk streams use the main connection. */
   private bulkFailed = false;
+  /** For the methods with a recent large reply: how many further calls use the bulk connection. */
+  private readonly bulkCallsLeft = new Map<string, number>();
   /** The number of failed attempts in a row. */
   private attempt = 0;
   private timer: Timer | undefined;
@@ -151,6 +151,27 @@ export class ConnectionManager {
       this.bulk = this.open(bulkEndpoint, { ...target, address: { host: target.address.host, port: bulkPort } });
     }
     return this.bulk;
+  }
+
+  /**
+   * A reply was too large for a lane. The next calls of its method use the bulk connection, so that their replies do not delay
+   * small calls. That holds for several calls, because large and small replies may alternate.
+   */
+  onLargeReply(method: string): void {
+    if (this.current === undefined || this.bulkConnection(this.current) === this.current) return;
+    this.bulkCallsLeft.set(method, CALLS_AFTER_LARGE_REPLY);
+  }
+
+  /**
+   * Whether the next call of a method uses the bulk connection because of an earlier reply; counts the call if so. Such a call
+   * never waits for that connection, whose port may be blocked.
+   */
+  divertsToBulk(method: string): boolean {
+    const left = this.bulkCallsLeft.size === 0 ? undefined : this.bulkCallsLeft.get(method);
+    if (left === undefined || this.bulk?.ack === undefined) return false;
+    if (left > 1) this.bulkCallsLeft.set(method, left - 1);
+    else this.bulkCallsLeft.delete(method);
+    return true;
   }
 
   /** Closes all connections, after passing each to `visit`. */
@@ -262,7 +283,6 @@ export class ConnectionManager {
   private open(endpoint: StreamEndpoint, target: ChannelOptions['target']): ClientConnection {
     const { clock, identity, messageBytesMax, lanes, compression, allCalls } = this.options;
     const connection = new ClientConnection(this, {
-      fetchesReplies: this.options.bulkEndpoint !== undefined,
       ...{ clock, identity, messageBytesMax, lanes, compression, allCalls, peerId: target.id },
       streamsMax: this.options.connectionStreamsMax,
       unreadStreamsMax: this.options.unreadStreamsMax[endpoint === this.options.endpoint ? 'main' : 'bulk'],
@@ -381,3 +401,4 @@ export class ConnectionManager {
 
 /** A handshake that takes longer may be given up. With an idle peer it takes a few round trips. */
 const HANDSHAKE_MS = 1_000;
+const CALLS_AFTER_LARGE_REPLY = 16;

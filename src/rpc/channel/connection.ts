@@ -17,25 +17,9 @@ import { UnreadStreams } from '../messages/unread-streams.js';
 import type { MessageWriter } from '../messages/writer.js';
 import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
-import {
-  abandonFrame,
-  beginFrame,
-  endFrame,
-  FLAG,
-  FRAME,
-  HELD_TOKEN_BYTES,
-  LANE_PAYLOAD_MAX,
-  writeEmptyFrame,
-} from '../wire/frame.js';
+import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writeEmptyFrame } from '../wire/frame.js';
 import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
-import {
-  FEATURES,
-  FETCH_FEATURE,
-  type HelloAck,
-  PROTOCOL_VERSIONS,
-  parseHelloAck,
-  readsCollections,
-} from '../wire/hello.js';
+import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck, readsCollections } from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { abortError, ClientCall, type PendingCall, watchSignals } from './call.js';
 import { CallTable } from './call-table.js';
@@ -44,7 +28,6 @@ import type { ConnectionManager } from './connection-manager.js';
 import type { ClientLane } from './lane.js';
 import { ClientLanes } from './lanes.js';
 import type { ClientConnectionOptions } from './options.js';
-import { ReplyFetch } from './replies/reply-fetch.js';
 import { ReplyStream } from './replies/reply-stream.js';
 import { RequestWriter } from './request-writer.js';
 import { WithdrawnIds } from './withdrawn-ids.js';
@@ -70,7 +53,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** When the frames arrived that are being read. */
   readMs: number;
-  /** When this process last went on after it had stood still, or a part of a reply came over the bulk connection. */
+  /** When this process last went on after it had stood still. */
   private excusedMs = Number.NEGATIVE_INFINITY;
   /** The deadline that was postponed then. */
   private postponedMs = Number.NEGATIVE_INFINITY;
@@ -88,7 +71,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.calls = new CallTable(options.allCalls);
     this.compression = new RequestCompression(options.compression, () => this.ack?.features ?? []);
     this.requests = new RequestWriter(this.compression);
-    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, this.wearOut);
+    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, () => owner.onWornOut(this));
     this.readMs = options.clock.nowMs();
     this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
   }
@@ -241,8 +224,6 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
         return this.onReply(flags, callId, bytes, start, end);
       case FRAME.ERROR:
         return this.onError(callId, bytes, start, end);
-      case FRAME.HELD:
-        return this.onHeld(callId, bytes, start, end);
       case FRAME.HELLO_ACK:
         return this.onHelloAck(bytes, start, end);
       case FRAME.GOING_AWAY:
@@ -258,47 +239,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.close(CLOSE_CODES.PROTOCOL_VIOLATION, `a lane is ${fault}`);
   }
 
-  // Called by fetches
-
-  /** A held reply has arrived over the bulk connection. The CANCEL frame releases it, and its answer frees the id. */
-  onFetched(flags: number, callId: number, bytes: Buffer, start: number, end: number): void {
-    if (end - start < 2) return void this.violation('a reply that ends early');
-    const call = this.calls.get(callId);
-    if (!(call instanceof ClientCall)) return;
-    this.calls.abandon(callId);
-    this.onBatch();
-    this.owner.longReplies.onReply(call.method, end - start);
-    this.deliver(call, flags, bytes, start, end);
-    this.cancel(call, callId, false);
-  }
-
-  /** Asks for a held reply on this connection. */
-  askForHeld(callId: number): void {
-    this.sendEmpty(this.lanes?.control, FRAME.SEND_HERE, 0, callId);
-  }
-
-  /** Further calls get another connection. */
-  readonly wearOut = (): void => this.owner.onWornOut(this);
-
-  /** A peer that is sending a reply is not silent, although nothing may arrive on this connection meanwhile. */
-  onHeardElsewhere(): void {
-    this.excusedMs = this.options.clock.nowMs();
-  }
-
   // Private
-
-  private onHeld(callId: number, bytes: Buffer, start: number, end: number): boolean {
-    if (end - start < HELD_TOKEN_BYTES) return this.violation('a token that ends early');
-    const call = this.calls.get(callId);
-    // The cancellation of the call may have overtaken its request.
-    if (call === undefined) this.sendEmpty(this.lanes?.control, FRAME.CANCEL, 0, callId);
-    if (!(call instanceof ClientCall) || call.fetch !== undefined) return true;
-    const { fetches } = this.owner.longReplies;
-    const fetch = new ReplyFetch(fetches, this, callId, Buffer.from(bytes.subarray(start, start + HELD_TOKEN_BYTES)));
-    call.fetch = fetch;
-    fetches.add(fetch);
-    return true;
-  }
 
   private onReply(flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
     if (end - start < 2) return this.violation('a reply that ends early');
@@ -308,17 +249,12 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       call.fail(RpcError.of('PEER_VIOLATION', 'a reply came on a lane to a call with its own stream'));
       return this.violation('a reply on a lane to a call with its own stream');
     }
-    // If a held reply comes here, the bulk connection does not work, so the next calls of the method stay here too.
-    this.owner.longReplies.onReply(call.method, call.fetch === undefined ? end - start : 0);
-    this.deliver(call, flags, bytes, start, end);
-    return true;
-  }
-
-  private deliver(call: ClientCall, flags: number, bytes: Buffer, start: number, end: number): void {
+    if (end - start > LIMITS.laneFrameBytesMax) this.owner.onLargeReply(call.method);
     const load = bytes.readUInt16BE(start);
     this.owner.onAnswer(load, this.readMs - call.startedMs, call.trafficClass);
     call.onReply(flags, bytes, start + 2, end, this.options.messageBytesMax);
     if (this.calls.size === 0) this.owner.onIdle(this);
+    return true;
   }
 
   private onError(callId: number, bytes: Buffer, start: number, end: number): boolean {
@@ -366,9 +302,8 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   private sayHello(lane: ClientLane): void {
     const mark = beginFrame(lane.out, FRAME.HELLO, 0, 0);
     const { id, role } = this.options.identity;
-    const { messageBytesMax, fetchesReplies } = this.options;
-    const features = FEATURES.filter((feature) => fetchesReplies || feature !== FETCH_FEATURE);
-    const hello = { versions: PROTOCOL_VERSIONS, features, id, role, messageBytesMax };
+    const { messageBytesMax } = this.options;
+    const hello = { versions: PROTOCOL_VERSIONS, features: FEATURES, id, role, messageBytesMax };
     appendMessage(lane.out, encodeMessage(hello));
     endFrame(lane.out, mark);
     lane.written(mark, true);

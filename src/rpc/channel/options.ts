@@ -73,8 +73,6 @@ export interface ClientConnectionOptions {
   readonly lanes: number;
   readonly compression: CompressionPolicy;
   readonly allCalls: CallCount | undefined;
-  /** Whether the node has a bulk endpoint, over which it can fetch long replies. */
-  readonly fetchesReplies: boolean;
   /** After this number of calls with their own stream, the connection should be replaced. */
   readonly streamsMax: number;
   /** When so many streams are not read, the connection should be replaced too. */

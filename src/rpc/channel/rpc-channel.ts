@@ -229,10 +229,7 @@ export class RpcChannel implements Caller {
       onChange: (state) => this.listeners.emit(state),
       onUsable: (early) => this.waiting.release(early),
       onUnavailable: (reason: CloseReason) => this.waiting.failAll(connectError(reason, this.target), true),
-      onBulkSettled: () => {
-        this.connections.longReplies.fetches.proceed();
-        this.waiting.release(false);
-      },
+      onBulkSettled: () => this.waiting.release(false),
       onReplaced: () => this.replacedListeners.emit(),
       onIdle: () => this.wakeWhenIdle(),
       onAnswer: (load, latencyMs, trafficClass) => {
@@ -303,7 +300,7 @@ export class RpcChannel implements Caller {
   /** Whether a unary call uses the bulk connection. A long request does so as well, which is known when it is encoded. */
   private isTransfer({ name }: MethodRef, options: CallOptions | undefined): boolean {
     const priority = options?.priority;
-    return priority === 'bulk' || (priority === undefined && this.connections.longReplies.areLikely(name));
+    return priority === 'bulk' || (priority === undefined && this.connections.divertsToBulk(name));
   }
 
   /** A call that is one of bulk because of its size has the time for calls of bulk. */

@@ -1,4 +1,4 @@
-import { RpcError, type Settle } from '../../base/index.js';
+import { LIMITS, RpcError, type Settle } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import type { ClassLatency } from '../class-latency.js';
 import { watchSignals } from './call.js';
@@ -65,7 +65,7 @@ export class StreamCalls {
       const record = () => {
         if (!call.answered) return;
         latency[options?.priority ?? 'bulk'].record(clock.nowMs() - startedMs);
-        connections.longReplies.onReply(method.name, call.repliedBytes);
+        if (call.repliedBytes > LIMITS.laneFrameBytesMax) connections.onLargeReply(method.name);
       };
       call
         .onlyReply()

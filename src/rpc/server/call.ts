@@ -29,7 +29,7 @@ export class ServerCall implements CallContext {
   countedBytes = 0;
   /** The call has been answered, or nobody waits for the answer any more. */
   done = false;
-  private readonly host: Pick<CallHost, 'connection' | 'heldBytes' | 'peerCalls' | 'server'>;
+  private readonly host: Pick<CallHost, 'connection' | 'peerCalls' | 'server'>;
   private readonly nowMs: () => number;
   private readonly heartbeats: Heartbeats | undefined;
   private controller: AbortController | undefined = undefined;
@@ -41,7 +41,7 @@ export class ServerCall implements CallContext {
     callId: number,
     deadlineMs: number,
     headers: Headers | undefined,
-    host: Pick<CallHost, 'connection' | 'heldBytes' | 'peer' | 'peerCalls' | 'server'>,
+    host: Pick<CallHost, 'connection' | 'peer' | 'peerCalls' | 'server'>,
     startedMs: number,
     nowMs: () => number,
     heartbeats: Heartbeats | undefined,
@@ -67,8 +67,8 @@ export class ServerCall implements CallContext {
   }
 
   get unsentBytes(): number {
-    const { connection, heldBytes, peerCalls } = this.host;
-    return connection.unsentBytes + heldBytes + peerCalls.compressedBytes;
+    const { connection, peerCalls } = this.host;
+    return connection.unsentBytes + peerCalls.compressedBytes;
   }
 
   get client(): CallContext['client'] {

@@ -22,7 +22,6 @@ import type { CallHost, ServerHost, StoppableCall } from './host.js';
 import { IncomingStream } from './incoming-stream.js';
 import { ServerLane } from './lane.js';
 import type { ServedMethod } from './method-table.js';
-import type { RequestMemory } from './options.js';
 import { overloaded } from './overloaded.js';
 import { UnaryCalls } from './unary-calls.js';
 
@@ -52,7 +51,6 @@ export class ServerConnection implements ConnectionHandler, CallHost {
   /** The slots that users' calls on this connection have taken. */
   private userCalls = 0;
   inProgress = 0;
-  heldBytes = 0;
   closed = false;
 
   constructor(server: ServerHost, connection: Connection, onClosed: (connection: ServerConnection) => void) {
@@ -134,7 +132,6 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     if (type === FRAME.REQUEST && this.isTaken(callId)) this.violation(ID_TAKEN);
     else if (type === FRAME.REQUEST) this.unary.onRequest(lane, flags, callId, bytes, start, end);
     else if (type === FRAME.CANCEL) this.calls.get(callId)?.stop(endedByCaller((flags & FLAG.LATE) !== 0));
-    else if (type === FRAME.SEND_HERE) this.calls.get(callId)?.sendHere?.();
     else if (type === FRAME.HELLO) this.violation('a second hello');
     // Frames of unknown types are skipped, because later versions may send them.
     return !this.closed;
@@ -321,17 +318,12 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     const heldBytes = call.messageBytes + bytes;
     const change = heldBytes - (heldBytes % COUNTED_BYTES) - call.countedBytes;
     if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
-    else if (change > 0 && !this.takeMemory(memory, change)) {
+    else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
       counters.refusedOverload++;
       throw overloaded(`${identity.id} has no memory left for messages of this certificate`, limits.retryAfterMs);
     }
     call.messageBytes = heldBytes;
     call.countedBytes += change;
-  }
-
-  private takeMemory(memory: RequestMemory, bytes: number): boolean {
-    const take = (): boolean => memory.take(this.peerCalls.fingerprint, bytes);
-    return take() || this.server.heldReplies.giveWay(bytes, take);
   }
 
   private kindOf(served: ServedMethod): CallKind {

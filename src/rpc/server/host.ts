@@ -11,7 +11,6 @@ import type { Heartbeats } from './heartbeats.js';
 import type { ServerLane } from './lane.js';
 import type { MethodTable, ServedMethod } from './method-table.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
-import type { HeldReplies } from './replies/held-replies.js';
 
 /** The part of the server that its connections and calls use. */
 export interface ServerHost {
@@ -30,7 +29,6 @@ export interface ServerHost {
   readonly clientFor: NonNullable<ServerOptions['clientFor']>;
   readonly compressor: ServerOptions['compressor'];
   readonly requestMemory: ServerOptions['requestMemory'];
-  readonly heldReplies: HeldReplies;
   readonly draining: boolean;
   /** Calls whose handler has not finished. */
   readonly inFlight: number;
@@ -54,8 +52,6 @@ export interface StoppableCall {
   /** The right without which the call may not go on. `undefined` for calls that may finish without it. */
   readonly lastingRight?: string | undefined;
   stop(error: RpcError): void;
-  /** Only a call whose reply is held has it. Sends the reply on the connection of the call. */
-  sendHere?(): void;
 }
 
 /** The part of a connection that its calls use. */
@@ -74,8 +70,6 @@ export interface CallHost {
   readonly closed: boolean;
   /** Calls of this connection whose handler has not finished. */
   readonly inProgress: number;
-  /** Bytes of replies to calls of this connection that are held until the client has fetched them. */
-  heldBytes: number;
   /** Reports the error with which a call was answered, if the peer had no right to make the call. */
   reportForbidden(method: string, error: RpcError): void;
   readonly heartbeats: Heartbeats;

@@ -2,7 +2,6 @@ import { CLOSE_CODES, type Timer } from '../../base/index.js';
 import { SILENT_STREAM_HANDLER, type Stream, type StreamHandler } from '../../transport/index.js';
 import { PREAMBLE_BYTES, STREAM_KIND } from '../wire/frame.js';
 import type { CallHost } from './host.js';
-import { FetchStream } from './replies/fetch-stream.js';
 import { ServerStreamCall } from './stream-call.js';
 
 /** Reads the preamble of a stream from the client, and passes the stream on to the handler for its kind. */
@@ -58,8 +57,6 @@ export class IncomingStream implements StreamHandler {
         return this.owner.openLane(this.stream, kind);
       case STREAM_KIND.CALL:
         return new ServerStreamCall(this.owner, this.stream, classNumber);
-      case STREAM_KIND.FETCH:
-        return new FetchStream(this.owner, this.stream);
       default:
         return undefined;
     }

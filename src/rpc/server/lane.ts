@@ -1,8 +1,17 @@
-import { LIMITS, type RpcError, type SendBuffer } from '../../base/index.js';
-import type { Stream, StreamHandler, TrafficClass } from '../../transport/index.js';
+import { LIMITS, RpcError, type SendBuffer } from '../../base/index.js';
+import { SILENT_STREAM_HANDLER, type Stream, type StreamHandler, type TrafficClass } from '../../transport/index.js';
 import { appendMessage } from '../messages/payload.js';
 import { writeErrorBody } from '../wire/error-body.js';
-import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_LENGTH_MAX } from '../wire/frame.js';
+import {
+  abandonFrame,
+  beginFrame,
+  endFrame,
+  FLAG,
+  FRAME,
+  LANE_LENGTH_MAX,
+  STREAM_KIND,
+  writePreamble,
+} from '../wire/frame.js';
 import { FrameReader } from '../wire/frame-reader.js';
 import { writeHeaders } from '../wire/headers.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
@@ -66,9 +75,9 @@ export class ServerLane implements StreamHandler {
   }
 
   /**
-   * Sends a reply. Returns false, and writes nothing, when it does not fit into a frame of a lane.
+   * Sends a reply. One that does not fit into a frame of a lane gets a unidirectional stream.
    *
-   * @throws RpcError `INPUT_INVALID` when the headers cannot be sent
+   * @throws RpcError `INPUT_INVALID` when the headers cannot be sent, `STREAM_LIMIT`
    */
   reply(
     callId: number,
@@ -77,17 +86,28 @@ export class ServerLane implements StreamHandler {
     compressed: boolean,
     headers: Readonly<Record<string, string>> | undefined,
     now: boolean,
-  ): boolean {
-    if (bodyBytes(encoded) > LIMITS.laneFrameBytesMax) return false;
-    const out = this.out;
-    const mark = out.length;
-    writeReplyFrame(out, callId, load, encoded, compressed, headers);
-    if (out.length - mark > LIMITS.laneFrameBytesMax) {
+  ): void {
+    if (bodyBytes(encoded) <= LIMITS.laneFrameBytesMax) {
+      const out = this.out;
+      const mark = out.length;
+      writeReplyFrame(out, callId, load, encoded, compressed, headers);
+      if (out.length - mark <= LIMITS.laneFrameBytesMax) {
+        this.flush(now);
+        return;
+      }
       abandonFrame(out, mark);
-      return false;
     }
-    this.flush(now);
-    return true;
+    const stream = this.owner.connection.openStream('bulk', SILENT_STREAM_HANDLER, { unidirectional: true });
+    if (stream === undefined) {
+      const message = 'the reply needs a stream of its own and the caller allows no further one';
+      throw RpcError.of('STREAM_LIMIT', message, { maybeExecuted: true });
+    }
+    try {
+      writePreamble(stream.out, STREAM_KIND.REPLY, 2);
+      writeReplyFrame(stream.out, callId, load, encoded, compressed, headers);
+    } finally {
+      stream.end();
+    }
   }
 
   error(callId: number, load: number, error: RpcError, now: boolean): void {
@@ -110,7 +130,7 @@ export class ServerLane implements StreamHandler {
 }
 
 /** The length of a reply's payload, which is a buffer if it is compressed or joined. */
-export function bodyBytes(body: EncodedMessage | Buffer): number {
+function bodyBytes(body: EncodedMessage | Buffer): number {
   return body instanceof Uint8Array ? body.length : encodedBytes(body);
 }
 
@@ -133,7 +153,7 @@ export function writeHeadersOf(out: SendBuffer, mark: number, headers: Readonly<
  *
  * @throws RpcError `INPUT_INVALID` when the headers cannot be sent; nothing is appended then
  */
-export function writeReplyFrame(
+function writeReplyFrame(
   out: SendBuffer,
   callId: number,
   load: number,

@@ -39,7 +39,8 @@ export interface ServerOptions {
   readonly identity: { readonly id: NodeId; readonly role: NodeRole };
   readonly services: readonly Implementation[];
   readonly clock: Clock;
-  readonly random: Random;
+  /** @deprecated The server needs no random numbers. */
+  readonly random?: Random | undefined;
   readonly logger: Logger;
   readonly limits: ServerLimits;
   /** What peers may do. Default: everything, which suits servers without a cluster. */
@@ -59,8 +60,8 @@ export interface ServerOptions {
 
 /** The memory of a node for messages whose calls are in progress. Peers are told apart by their certificates. */
 export interface RequestMemory {
-  /** Returns false when there is none left for the peer. With `isOptional` it does so much earlier, to leave room for requests. */
-  take(fingerprint: string, bytes: number, isOptional?: boolean): boolean;
+  /** Returns false when there is none left for the peer. */
+  take(fingerprint: string, bytes: number): boolean;
   give(fingerprint: string, bytes: number): void;
 }
 

@@ -11,7 +11,6 @@ import { ServerConnection } from './connection.js';
 import type { ServerHost } from './host.js';
 import { MethodTable } from './method-table.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
-import { HeldReplies } from './replies/held-replies.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
 export class RpcServer implements ServerHost {
@@ -54,7 +53,8 @@ export class RpcServer implements ServerHost {
   readonly handlerLatency = new ClassLatency();
   readonly places: CallPlaces;
   readonly stopper: CallStopper;
-  readonly heldReplies: HeldReplies;
+  /** @deprecated The server sends every reply immediately, so there is none to send later. */
+  readonly heldReplies = { sendUnclaimed: (): void => undefined };
   /** @deprecated Use the `compression` of a method in `methods`. This is `undefined` when a function chooses it for each method. */
   readonly compression: CompressionPolicy | undefined;
   draining = false;
@@ -69,7 +69,6 @@ export class RpcServer implements ServerHost {
     this.limits = options.limits;
     this.places = new CallPlaces(options.limits);
     this.stopper = new CallStopper(options.clock);
-    this.heldReplies = new HeldReplies(options.random);
     this.access = options.access ?? ALL_RIGHTS;
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();
@@ -107,7 +106,6 @@ export class RpcServer implements ServerHost {
   startDraining(): void {
     if (this.draining) return;
     this.draining = true;
-    this.heldReplies.sendUnclaimed();
     for (const connection of this.open) connection.sayGoingAway();
   }
 
@@ -128,7 +126,7 @@ export class RpcServer implements ServerHost {
     await pollUntil(this.clock, LINGER_POLL_MS, () => {
       const nowMs = this.clock.nowMs();
       let unsentBytes = 0;
-      for (const { connection, heldBytes } of this.open) unsentBytes += connection.unsentBytes + heldBytes;
+      for (const { connection } of this.open) unsentBytes += connection.unsentBytes;
       if (unsentBytes > 0) quietMs = nowMs;
       if (unsentBytes > 0) return nowMs >= endMs;
       return this.open.size === 0 || nowMs >= quietMs + lingerMs;

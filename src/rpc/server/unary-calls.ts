@@ -14,7 +14,6 @@ import { handlerError, outputError } from './handler-error.js';
 import type { CallHost, StoppableCall } from './host.js';
 import type { ServerLane } from './lane.js';
 import { type ServedMethod, validated } from './method-table.js';
-import { sendLongReply } from './replies/send-long-reply.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
@@ -172,8 +171,7 @@ export class UnaryCalls {
     this.finish(lane, call);
     try {
       const isLast = host.inProgress === 0;
-      const sent = lane.reply(call.callId, host.server.load, body, isCompressed, call.replyHeaders, isLast);
-      if (!sent) sendLongReply(host, lane, call, body, isCompressed);
+      lane.reply(call.callId, host.server.load, body, isCompressed, call.replyHeaders, isLast);
     } catch (thrown) {
       this.answerError(lane, call, outputError(thrown));
       return;

@@ -30,10 +30,7 @@ export const FRAME = {
   REPLY: 0x11,
   ERROR: 0x12,
   CANCEL: 0x13,
-  /** The server holds a long reply, and the body is the token to fetch it. Sent to clients with the feature `fetch`. */
-  HELD: 0x14,
-  /** The client wants a held reply on this connection. */
-  SEND_HERE: 0x15,
+  // 0x14 and 0x15 are reserved: version 0.2.0 uses them for the feature `fetch`.
   /** Head of a call stream: the same body as REQUEST without a payload. */
   OPEN: 0x20,
   /** One message on a call stream. */
@@ -67,14 +64,10 @@ export const STREAM_KIND = {
   CALL: 0x03,
   /** Unidirectional, from the server: one REPLY that is too long for its lane. */
   REPLY: 0x04,
-  /** The token of a held reply from the client, and its REPLY from the server. */
-  FETCH: 0x05,
+  // 0x05 is reserved: version 0.2.0 uses it for the feature `fetch`.
 } as const;
 
 export const PREAMBLE_BYTES = 2;
-
-/** Length of the random token with which a client fetches a held reply. */
-export const HELD_TOKEN_BYTES = 16;
 
 /**
  * Appends a frame header without its length, which {@link endFrame} fills in. Returns the offset of the header relative to

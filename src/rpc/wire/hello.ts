@@ -13,9 +13,6 @@ export const ALPN = 'flotilla/1';
 /** A client with this feature takes anything that arrives on a connection for a sign of life of all its streams. */
 export const HEARTBEAT_FEATURE = 'heartbeat';
 
-/** A client with this feature fetches long replies over its bulk connection. */
-export const FETCH_FEATURE = 'fetch';
-
 /** A peer with this feature decodes the marks of a `Set` and a `Map`. Use {@link readsCollections} to test for it. */
 const COLLECTIONS_FEATURE = 'collections';
 
@@ -24,7 +21,7 @@ export const FEATURES: readonly string[] = [
   'deflate-raw',
   'gzip',
   HEARTBEAT_FEATURE,
-  FETCH_FEATURE,
+
   COLLECTIONS_FEATURE,
 ];
 

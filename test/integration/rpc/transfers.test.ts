@@ -15,13 +15,11 @@ import { collect, failureOf, Gate, MemoryWorld } from './world.js';
 
 const Files = defineService('files', {
   read: serverStream<number, Uint8Array>(),
-  readAll: unary<number, Uint8Array>(),
 });
 const files = implement(Files, {
   read: async function* (count) {
     for (let i = 0; i < count; i += 1) yield new Uint8Array(LIMITS.transferBytes / 2);
   },
-  readAll: (bytes) => new Uint8Array(bytes),
 });
 
 describe('a streaming call', () => {
@@ -33,18 +31,6 @@ describe('a streaming call', () => {
   it('with a priority keeps to it', async () => {
     expect(await classesAfter(4, 'data')).to.deep.equal({ main: ['data'], bulk: [] });
     expect(await classesAfter(1, 'bulk')).to.deep.equal({ main: [], bulk: ['bulk'] });
-  });
-});
-
-describe('a unary call', () => {
-  it('uses the bulk connection when the last two replies of its method were long', async () => {
-    const classes = await classesOf(async (client, world) => {
-      for (const bytes of [100_000, 10, 100_000, 100_000, 100_000, 10, 10]) {
-        expect(await world.run(client.readAll(bytes))).to.have.length(bytes);
-      }
-    });
-    // Three replies are fetched. The fifth and the sixth call have streams of their own, and the others stay on their lane.
-    expect(classes).to.deep.equal({ main: [], bulk: Array(5).fill('bulk') });
   });
 });
 

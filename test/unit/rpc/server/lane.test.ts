@@ -20,8 +20,10 @@ function flushes({ requests, replyBytes }: { requests: number; replyBytes: numbe
   const made: boolean[] = [];
   const flush = (now: boolean) => made.push(now);
   const stream = { out: new SendBuffer(), trafficClass: 'data', flush, isTurnOver: () => false };
-  const onLaneFrame = (lane: ServerLane, _type: number, _flags: number, callId: number) =>
+  const onLaneFrame = (lane: ServerLane, _type: number, _flags: number, callId: number) => {
     lane.reply(callId, 0, Buffer.alloc(replyBytes), false, undefined, true);
+    return true;
+  };
   const owner = { heartbeats: {}, onLaneFrame } as unknown as ServerConnection;
   const frames = new SendBuffer();
   for (let id = 1; id <= requests; id++) endFrame(frames, beginFrame(frames, FRAME.REQUEST, 0, id));
