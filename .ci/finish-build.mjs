@@ -1,29 +1,36 @@
 /**
- * What the compiler leaves undone in `dist`: the commands of package.json become executable (npx runs them as they are),
- * what was compiled from files that are gone goes too, so that deleted tests do not run, and `commit.txt` says from which
- * commit the code was built.
+ * What the compiler leaves undone in `dist`: output of deleted sources is removed, so that deleted tests do not run, `dist` becomes
+ * a package of its own, and `commit.txt` records the commit from which the code was built.
  */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { ENTRIES, subpathOf } from './package/entries.mjs';
 
 const root = join(fileURLToPath(import.meta.url), '../..');
-const { bin } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { name, type } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 
 for (const file of readdirSync(join(root, 'dist'), { recursive: true })) {
   const source = file.replace(/\.(?:js|js\.map|d\.ts)$/, '.ts');
   if (source !== file && !existsSync(join(root, source))) rmSync(join(root, 'dist', file));
 }
-for (const command of Object.values(bin)) {
-  if (existsSync(join(root, command))) chmodSync(join(root, command), 0o755);
-}
+
+// Node.js resolves a package's own name with the nearest package.json. With this one, the examples import `dist/src` like the
+// tests do, instead of a second copy of each class from `lib`.
+const exports = Object.fromEntries(Object.entries(ENTRIES).map(([entry, path]) => [subpathOf(entry), `./${path}.js`]));
+writeIfChanged(join(root, 'dist/package.json'), JSON.stringify({ name, private: true, type, exports }, null, 2));
 
 const commitFile = join(root, 'dist/src/commit.txt');
 // A package that was unpacked within another repository must not take the commit of that one.
 const commit = existsSync(join(root, '.git')) ? gitCommit() : undefined;
 if (commit === undefined) rmSync(commitFile, { force: true });
-else if (!existsSync(commitFile) || readFileSync(commitFile, 'utf8') !== commit) writeFileSync(commitFile, commit);
+else writeIfChanged(commitFile, commit);
+
+/** A build may run while programs of the previous one start, and these must not read a half-written file. */
+function writeIfChanged(file, text) {
+  if (!existsSync(file) || readFileSync(file, 'utf8') !== text) writeFileSync(file, text);
+}
 
 function gitCommit() {
   try {

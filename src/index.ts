@@ -1,5 +1,6 @@
 /**
- * The public API of `flotilla-rpc`, in sections: what users of a cluster need comes first.
+ * The root export of `flotilla-rpc`: what an application needs. Everything else is exported under a subpath, by a file of
+ * `src/entries`, by `src/testing` or by `src/tracing`.
  */
 // biome-ignore-all assist/source/organizeImports: the sections are the order
 
@@ -30,53 +31,22 @@ export {
 
 // The roles, and a whole cluster in one process.
 export { Cluster, type LocalClusterOptions } from './local-cluster.js';
-export {
-  type BackupHeader,
-  Director,
-  type DirectorOptions,
-  type Peers,
-  type RecoveredGroup,
-  type RecoveryOptions,
-  type RecoveryReport,
-  recoverCluster,
-  restoreBackup,
-  type UserGroup,
-  verifyBackup,
-} from './director/index.js';
+export { Director, type DirectorOptions, type Peers, type UserGroup } from './director/index.js';
 export { Worker, type WorkerCounters, type WorkerOptions } from './worker/index.js';
-// Rights: who may do what, for `client.admin` and `context.peer.may`.
-export { type AccessRule, AccessRules, type DeniedCertificate, type KeyLimitUse, OPERATOR } from './access/index.js';
-export {
-  type AdminOptions,
-  type BackupStatus,
-  type MetadataStatus,
-  type ClusterAdmin,
-  type ClusterMember,
-  type ClusterStatus,
-  type DirectorAnswer,
-  DirectorClient,
-  type GroupMember,
-  type GroupStatus,
-  type MembershipChange,
-  type NodeAnswer,
-  type WaitingGroup,
-} from './admin/index.js';
 export {
   ClusterClient,
   type ClusterClientOptions,
   type ClientStats,
-  connectDirectors,
   type ContextClient,
   type WorkerResult,
   type WorkerStats,
 } from './client/index.js';
-export { type AuditEntry, type HttpOption, type LongPacketsStatus, type NodeStats, VERSION } from './node/index.js';
+export { type HttpOption, VERSION } from './node/index.js';
 // Metrics of nodes and clients for Prometheus.
 export { formatMetrics, type MeasuredNode, type Metric, type Sample as MetricSample } from './observability/index.js';
 
-// The registry of workers, usable alone.
-export { connectWorkerRegistry, type DirectoryOptions, type SelectOptions, WorkerRegistry } from './client/index.js';
-export type { WorkerChange, WorkerMethod, WorkerRecord, WorkerState } from './registry/index.js';
+// Workers as clients see them.
+export type { WorkerMethod, WorkerRecord, WorkerState } from './registry/index.js';
 
 // Who belongs to the cluster, by gossip: `director.membership()`, `worker.membership()`.
 export type {
@@ -145,53 +115,15 @@ export {
   type SetupReason,
 } from './base/index.js';
 
-// Balancing: filters, what a strategy of your own implements, and the names of the others.
-export {
-  type Candidate,
-  eligible,
-  type Filter,
-  type PickContext,
-  parseFilter,
-  type Strategy,
-  type Tags,
-  type Usability,
-} from './client/index.js';
-export { STRATEGY_NAMES, type StrategyName } from './config/index.js';
+// Selecting workers.
+export type { Filter, Tags } from './client/index.js';
+export type { StrategyName } from './config/index.js';
 
-// Options, profiles and their documentation.
-export {
-  type ConfigFile,
-  type Duration,
-  loadConfigFile,
-  mergeOptions,
-  OPTION_DOCS,
-  type OptionDoc,
-  type Options,
-  parseConfig,
-  PRESET_NAMES,
-  PRESET_TEXTS,
-  PRESETS,
-  type PresetName,
-  type Size,
-} from './config/index.js';
+// Options.
+export type { Duration, Options, PresetName, Size } from './config/index.js';
 
 // Certificates.
-export {
-  addToDenyList,
-  removeFromDenyList,
-  workerCertificateId,
-  type CertificateInfo,
-  DevelopmentCa,
-  ensureNodeCertificate,
-  formatInitializedFile,
-  type InitCertificatesOptions,
-  type InitializedFile,
-  initCertificates,
-  type NodeCertificateFiles,
-  type NodeCertificateOptions,
-  readCertificate,
-  readDenyList,
-} from './certs/index.js';
+export { ensureNodeCertificate, type NodeCertificateFiles, type NodeCertificateOptions } from './certs/index.js';
 export type { TlsFiles, TlsOptions, TlsPem } from './transport/index.js';
 
 // Nodes and addresses.
@@ -205,46 +137,7 @@ export {
   type SocketAddress,
 } from './base/index.js';
 
-// Write-ahead logs and snapshots on disk: what `flotilla wal` shows and repairs.
-export {
-  type DataDirUser,
-  type EntryRange,
-  type GroupInspection,
-  type GroupRepair,
-  inspectLog,
-  type LogInspection,
-  type LogProblem,
-  type RepairOptions,
-  type RepairReport,
-  repairLog,
-  type SegmentInspection,
-  type SnapshotInspection,
-} from './storage/disk/index.js';
-
-// For those who build on the parts: channels and servers without a cluster, and the seams.
-export {
-  ClassLatency,
-  type ClassLatencySummary,
-  type ChannelCounters,
-  type ChannelState,
-  type ServerCounters,
-  type ServerLimits,
-} from './rpc/index.js';
-export { LatencyHistogram, type LatencySummary } from './base/index.js';
-export {
-  type ChannelOptions,
-  ClassScheduler,
-  createQuicEndpoint,
-  type QuicEndpointOptions,
-  RpcChannel,
-  RpcServer,
-  type ServerOptions,
-  type TransportOptions,
-} from './node/index.js';
-export { createFileSessionStore, createMemorySessionStore, type SchedulerOptions } from './transport/index.js';
-export { letHeapGrow, startWatchdog, systemClock, systemRandom, type WatchdogOptions } from './system/index.js';
-export { type LogLevel, type StandardLoggerOptions, standardLogger } from './system/index.js';
-// Groups of your own: what a replicated state machine implements, and what its users hold.
+// Custom Raft groups: what a replicated state machine implements, and what its users hold.
 export type {
   CommandSettle,
   GroupId,
@@ -255,6 +148,132 @@ export type {
   StateMachine,
 } from './raft/index.js';
 
+// Types that options and results mention.
 export { type Clock, type Logger, type Random, silentLogger, type Timer } from './base/index.js';
-export type { Connection, Endpoint, SessionStore, TrafficClass } from './transport/index.js';
+export type { TrafficClass } from './transport/index.js';
 export type { WorkerRegistration } from './registry/index.js';
+
+// Deprecated aliases. Editors read the tag only from single names, so `.ci/package/types.mjs` copies the comment of each statement
+// to its names.
+/** @deprecated Import it from `flotilla-rpc/admin`. */
+export {
+  type AccessRule,
+  AccessRules,
+  type AdminOptions,
+  type AuditEntry,
+  type BackupHeader,
+  type BackupStatus,
+  type ClusterAdmin,
+  type ClusterMember,
+  type ClusterStatus,
+  connectDirectors,
+  type DataDirUser,
+  type DeniedCertificate,
+  type DirectorAnswer,
+  DirectorClient,
+  type EntryRange,
+  type GroupInspection,
+  type GroupMember,
+  type GroupRepair,
+  type GroupStatus,
+  inspectLog,
+  type KeyLimitUse,
+  type LogInspection,
+  type LogProblem,
+  type LongPacketsStatus,
+  type MembershipChange,
+  type MetadataStatus,
+  type NodeAnswer,
+  type NodeStats,
+  OPERATOR,
+  recoverCluster,
+  type RecoveredGroup,
+  type RecoveryOptions,
+  type RecoveryReport,
+  repairLog,
+  type RepairOptions,
+  type RepairReport,
+  restoreBackup,
+  type SegmentInspection,
+  type SnapshotInspection,
+  verifyBackup,
+  type WaitingGroup,
+} from './entries/admin.js';
+/** @deprecated Import it from `flotilla-rpc/balancing`. */
+export {
+  type Candidate,
+  connectWorkerRegistry,
+  type DirectoryOptions,
+  eligible,
+  parseFilter,
+  type PickContext,
+  type SelectOptions,
+  type Strategy,
+  STRATEGY_NAMES,
+  type Usability,
+  type WorkerChange,
+  WorkerRegistry,
+} from './entries/balancing.js';
+/** @deprecated Import it from `flotilla-rpc/certs`. */
+export {
+  addToDenyList,
+  type CertificateInfo,
+  DevelopmentCa,
+  initCertificates,
+  type InitCertificatesOptions,
+  type InitializedFile,
+  readCertificate,
+  readDenyList,
+  removeFromDenyList,
+} from './entries/certs.js';
+/** @deprecated Import it from `flotilla-rpc/config`. */
+export {
+  type ConfigFile,
+  loadConfigFile,
+  mergeOptions,
+  OPTION_DOCS,
+  type OptionDoc,
+  parseConfig,
+  PRESET_NAMES,
+  PRESETS,
+} from './entries/config.js';
+/** @deprecated Import it from `flotilla-rpc/system`. */
+export {
+  letHeapGrow,
+  type LogLevel,
+  standardLogger,
+  type StandardLoggerOptions,
+  startWatchdog,
+  systemClock,
+  systemRandom,
+  type WatchdogOptions,
+} from './entries/system.js';
+/** @deprecated Import it from `flotilla-rpc/transport`. */
+export {
+  type ChannelCounters,
+  type ChannelOptions,
+  type ChannelState,
+  ClassLatency,
+  type ClassLatencySummary,
+  ClassScheduler,
+  type Connection,
+  createFileSessionStore,
+  createMemorySessionStore,
+  createQuicEndpoint,
+  type Endpoint,
+  LatencyHistogram,
+  type LatencySummary,
+  type QuicEndpointOptions,
+  RpcChannel,
+  RpcServer,
+  type SchedulerOptions,
+  type ServerCounters,
+  type ServerLimits,
+  type ServerOptions,
+  type SessionStore,
+  type TransportOptions,
+} from './entries/transport.js';
+/** @deprecated A helper of the command line; `flotilla certs init` and `flotilla worker` do the same. */
+export { formatInitializedFile, workerCertificateId } from './certs/index.js';
+/** @deprecated The options reference describes the presets. */
+export { PRESET_TEXTS } from './config/index.js';

@@ -1,59 +1,82 @@
-import { copyFileSync, cpSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { rollup } from 'rollup';
+import { ENTRIES } from './entries.mjs';
 
 /**
- * Writes the modules of the npm package to `lib`: the API, the command and the threads, with their common parts in
+ * Writes the modules of the npm package to `lib`: the entry points, the command and the watchdog thread, with their common parts in
  * files that they share. A package of single modules would have more files than most whole applications, and the command
  * would start in twice the time.
  *
  * @param dependencies the packages that stay packages of their own
+ * @returns the names of the values that each entry point exports
  */
 export async function bundle(root, dependencies) {
-  const lib = join(root, 'lib');
-  const source = join(root, 'dist/src');
-  const result = await rollup({
-    input: {
-      index: join(source, 'index.js'),
-      testing: join(source, 'testing/index.js'),
-      tracing: join(source, 'tracing/index.js'),
-      flotilla: join(source, 'cli/main.js'),
-      'watchdog-thread': join(source, 'system/watchdog-thread.js'),
-    },
+  const compiled = (path) => join(root, 'dist', `${path}.js`);
+  const entries = { ...ENTRIES, flotilla: 'src/cli/main', 'watchdog-thread': 'src/system/watchdog-thread' };
+  const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
+  const modules = await rollup({
+    input,
     external: (id) => id.startsWith('node:') || dependencies.some((name) => id === name || id.startsWith(`${name}/`)),
     plugins: [ownParts(root), readSourceMaps],
     onwarn: (warning) => {
       throw new Error(warning.message);
     },
   });
-  await result.write({ dir: lib, format: 'es', sourcemap: true, chunkFileNames: 'part-[hash].js' });
-  if (existsSync(join(source, 'commit.txt'))) copyFileSync(join(source, 'commit.txt'), join(lib, 'commit.txt'));
-  // Directors serve the page from the folder beside their code.
-  cpSync(join(source, 'dashboard/page'), join(lib, 'page'), { recursive: true });
-  for (const name of PARTS) copyFileSync(join(root, `node_modules/${name}/LICENSE`), join(lib, `${name}.LICENSE`));
-  // `require` gets the same modules as `import`, so that a process has one class of each name.
-  for (const name of ['index', 'testing', 'tracing']) {
-    writeFileSync(join(lib, `${name}.cjs`), `'use strict';\nmodule.exports = require('./${name}.js');\n`);
+  const dir = join(root, 'lib');
+  const core = Object.keys(ENTRIES)
+    .filter((name) => name !== 'testing' && name !== 'tracing')
+    .map((name) => input[name]);
+  const { output } = await modules.write({
+    dir,
+    format: 'es',
+    sourcemap: true,
+    chunkFileNames: ({ name }) => (name === 'core' ? 'core.js' : 'part-[hash].js'),
+    // Rollup adds the static imports of these modules to the chunk.
+    manualChunks: (id, { getModuleInfo }) => {
+      const { isEntry, importers } = getModuleInfo(id);
+      return !isEntry && importers.some((importer) => core.includes(importer)) ? 'core' : null;
+    },
+  });
+  // An entry point that only re-exports needs no source map.
+  for (const { fileName, code } of output.filter(({ facadeModuleId }) => core.includes(facadeModuleId))) {
+    writeFileSync(join(dir, fileName), code.replace(/^\/\/# sourceMappingURL=.*\n/m, ''));
+    rmSync(join(dir, `${fileName}.map`));
   }
+  return new Map(output.filter(({ isEntry }) => isEntry).map(({ name, exports }) => [name, exports]));
 }
 
-/**
- * Dependencies that become parts of the package. All who load the same copy of msgpackr share its list of extension types, and its
- * optional addon has an install script and makes nothing faster here. tweetnacl does not work in an application that esbuild has
- * bundled as a module, because it calls `require`.
- */
-export const PARTS = ['msgpackr', 'tweetnacl'];
+/** The licence files of the code in `lib` that comes from other packages. */
+export const LICENSES = {
+  koffi: 'koffi/LICENSE.txt',
+  'matrixai-quic': '@matrixai/quic/LICENSE',
+  msgpackr: 'msgpackr/LICENSE',
+  tweetnacl: 'tweetnacl/LICENSE',
+};
 
+/**
+ * Development dependencies that become parts of the package:
+ *
+ * - msgpackr, because all who load the same copy share its list of extension types. Its optional addon has an install script and
+ *   makes nothing faster here.
+ * - koffi, because its install script makes `pnpm add` fail, although it has nothing to do where a prebuilt addon exists. Those
+ *   addons are the optional dependencies, and must have the version of koffi.
+ * - tweetnacl, because it calls `require`, which fails in an application that esbuild has bundled as a module.
+ */
 function ownParts(root) {
-  const msgpackr = join(root, 'node_modules/msgpackr/index.js');
-  const tweetnacl = join(root, 'node_modules/tweetnacl/nacl-fast.js');
+  const file = (path) => realpathSync(join(root, 'node_modules', path));
+  const parts = new Map([
+    ['koffi', file('koffi/index.js')],
+    ['msgpackr', file('msgpackr/index.js')],
+    ['tweetnacl', file('tweetnacl/nacl-fast.js')],
+  ]);
   return {
     name: 'own-parts',
-    resolveId: (id) => ({ msgpackr, tweetnacl })[id] ?? null,
+    resolveId: (id) => parts.get(id) ?? null,
     transform: (code, id) => {
       // The file with the commit lies beside the code of the package.
       if (id.endsWith('version.js')) return { code: code.replace('../commit.txt', './commit.txt'), map: null };
-      if (id !== tweetnacl) return null;
+      if (id !== parts.get('tweetnacl')) return null;
       const before =
         "import * as crypto from 'node:crypto'; const require = () => crypto; const module = { exports: {} };";
       return { code: `${before}${code}\nexport default module.exports;`, map: null };

@@ -89,9 +89,9 @@ function readArguments() {
   }
 }
 
-/** The folder of package.json, whether this file runs from `examples` or from `dist/examples`. */
+/** The top folder of the clone, whether this file runs from `examples` or from `dist/examples`. */
 function projectRoot(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
-  while (!existsSync(join(folder, 'package.json'))) folder = dirname(folder);
+  while (!existsSync(join(folder, 'package-lock.json'))) folder = dirname(folder);
   return folder;
 }

@@ -1,5 +1,5 @@
 import { relative } from 'node:path';
-import { initCertificates } from 'flotilla-rpc';
+import { initCertificates } from 'flotilla-rpc/certs';
 import { checkExits } from './checks.js';
 import { countTerms } from './count-terms.js';
 import { DemoCluster, removeDemoData } from './demo-cluster.js';

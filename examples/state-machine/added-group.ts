@@ -7,7 +7,8 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { DevelopmentCa, Director, type RpcError } from 'flotilla-rpc';
+import { Director, type RpcError } from 'flotilla-rpc';
+import { DevelopmentCa } from 'flotilla-rpc/certs';
 import { decode, encode, StockMachine } from './stock-machine.js';
 
 const STOCK = 1;

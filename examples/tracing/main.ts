@@ -3,8 +3,8 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { context, propagation, SpanKind, trace } from '@opentelemetry/api';
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node';
-import { Cluster, defineService, implement, unary } from '../../src/index.js';
-import { tracing } from '../../src/tracing/index.js';
+import { Cluster, defineService, implement, unary } from 'flotilla-rpc';
+import { tracing } from 'flotilla-rpc/tracing';
 import { printTrace } from './print-trace.js';
 
 const exporter = new InMemorySpanExporter();

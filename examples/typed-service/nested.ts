@@ -1,5 +1,5 @@
 /** A service whose handlers call another service and keep something in the metadata. */
-import { Cluster, defineService, implement, unary } from '../../src/index.js';
+import { Cluster, defineService, implement, unary } from 'flotilla-rpc';
 
 const Prices = defineService('prices', { get: unary<{ item: string }, number>({ idempotent: true }) });
 const Cart = defineService('cart', { total: unary<{ items: string[] }, number>() });

@@ -4,7 +4,8 @@
  * Usage: `node dist/examples/typed-service/server.js [HOST:PORT]`
  */
 import { once } from 'node:events';
-import { Director, ensureNodeCertificate, formatAddress, initCertificates, Worker } from 'flotilla-rpc';
+import { Director, ensureNodeCertificate, formatAddress, Worker } from 'flotilla-rpc';
+import { initCertificates } from 'flotilla-rpc/certs';
 import { report, shop, text } from './handlers.js';
 
 const dir = 'certs';

@@ -81,6 +81,6 @@ const running = new Set<Program>();
 
 function findRoot(start: string): string {
   let folder = start;
-  while (!existsSync(join(folder, 'package.json'))) folder = dirname(folder);
+  while (!existsSync(join(folder, 'package-lock.json'))) folder = dirname(folder);
   return folder;
 }

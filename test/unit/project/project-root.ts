@@ -12,6 +12,6 @@ export function readProjectFile(path: string): string {
 
 function findRoot(start: string): string {
   let folder = start;
-  while (!existsSync(join(folder, 'package.json'))) folder = dirname(folder);
+  while (!existsSync(join(folder, 'package-lock.json'))) folder = dirname(folder);
   return folder;
 }

@@ -10,10 +10,10 @@ const BINARY = /\.(?:png|ico|gif|jpe?g|woff2?|bin)$/;
 const sources = filesBelow(join(PROJECT_ROOT, 'src')).filter((path) => path.endsWith('.ts'));
 const tests = filesBelow(join(PROJECT_ROOT, 'test')).filter((path) => path.endsWith('.ts'));
 
-/** The rooms of `src`. */
+/** The modules of `src`. Each file of `src/entries` is an entry point itself. */
 function rooms(): string[] {
   return readdirSync(join(PROJECT_ROOT, 'src'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
+    .filter((entry) => entry.isDirectory() && entry.name !== 'entries')
     .map((entry) => `src/${entry.name}`);
 }
 
@@ -41,15 +41,6 @@ describe('the tests', () => {
     const place =
       /^test\/(?:unit|sim|fuzz|integration|process)\/[a-z0-9-]+\/(?:[a-z0-9-]+\/)*[a-z0-9.-]+\.(?:test|slow)\.ts$/;
     expect(tests.filter((path) => /\.(?:test|slow)\.ts$/.test(path) && !place.test(path))).to.deep.equal([]);
-  });
-});
-
-describe('the package', () => {
-  it('has commands that the system can start', () => {
-    const { bin } = JSON.parse(readProjectFile('package.json')) as { bin: Record<string, string> };
-    const mains = Object.values(bin).map((path) => path.replace(/^dist\/(.*)\.js$/, '$1.ts'));
-    expect(mains).to.not.deep.equal([]);
-    for (const main of mains) expect(readProjectFile(main).split('\n')[0]).to.equal('#!/usr/bin/env node');
   });
 });
 

@@ -1,0 +1,17 @@
+/** The entry points of the package: the name of each in `lib`, and its source file without the extension. */
+export const ENTRIES = {
+  index: 'src/index',
+  admin: 'src/entries/admin',
+  balancing: 'src/entries/balancing',
+  certs: 'src/entries/certs',
+  config: 'src/entries/config',
+  system: 'src/entries/system',
+  testing: 'src/testing/index',
+  tracing: 'src/tracing/index',
+  transport: 'src/entries/transport',
+};
+
+/** The key of an entry point in `exports` of package.json. */
+export function subpathOf(entry) {
+  return entry === 'index' ? '.' : `./${entry}`;
+}
