@@ -11,8 +11,8 @@ export {
 } from './connection.js';
 export type { ConnectTarget, DatagramChannel, Endpoint, NodeEndpoint, StreamEndpoint } from './endpoint.js';
 export type { EndpointCounters } from './endpoint-counters.js';
+export type { SchedulerOptions } from './scheduling/class-scheduler.js';
 export { ClassScheduler } from './scheduling/class-scheduler.js';
-export type { SchedulerOptions } from './scheduling/options.js';
 export type { SessionStore } from './session-store.js';
 export { createFileSessionStore } from './tls/file-session-store.js';
 export { loadTlsMaterial, type TlsFiles, type TlsOptions, type TlsPem } from './tls/key-material.js';

@@ -1,11 +1,16 @@
 import {
   CLOSE_CODES,
   type Clock,
+  FlotillaError,
+  isPrivateAddress,
   type Logger,
   messageOf,
+  type NodeRole,
   type PeerIdentity,
   pollUntil,
+  type Random,
   type SocketAddress,
+  serverNameOf,
 } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import {
@@ -13,51 +18,92 @@ import {
   type DatagramChannel,
   type DatagramOptions,
   type DatagramReceiver,
-  type Endpoint,
   isQuicByte,
+  type NodeEndpoint,
 } from '../endpoint.js';
 import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
 import type { SendSchedulerFactory } from '../send-scheduler.js';
+import type { SessionStore } from '../session-store.js';
+import type { TlsOptions } from '../tls/key-material.js';
+import { createMemorySessionStore } from '../tls/memory-session-store.js';
 import { PeerCertificates, type PeerTrust } from '../tls/peer-certificate.js';
-import type { SessionCache } from '../tls/session-cache.js';
+import { SessionCache } from '../tls/session-cache.js';
 import type { BufferBudget } from './buffer-budget.js';
-import { QuicConnection } from './connection/connection.js';
-import { LateAcks } from './connection/late-acks.js';
-import { ConnectionStarter } from './connection/starter.js';
-import type { EndpointParts } from './endpoint-parts.js';
-import { EndpointTimers } from './endpoint-timers.js';
-import { Housekeeping } from './housekeeping.js';
+import { LateAcks } from './connection/ack-delay.js';
+import { type ConnectionHost, QuicConnection } from './connection/connection.js';
+import { EndpointTimers, Housekeeping } from './housekeeping.js';
+import { loadNative, type NativeConfig, type Quiche, withoutZone } from './native.js';
 import type { TransportOptions } from './options.js';
-import type { PeerCosts } from './peer-costs.js';
+import { PeerCosts } from './peer-costs.js';
 import { Acceptor, type Admission } from './socket/acceptor.js';
-import { CONNECTION_ID_BYTES } from './socket/connection-id.js';
-import { DatagramBatch } from './socket/datagram-batch.js';
-import type { DatagramSocket } from './socket/datagram-socket.js';
+import { CONNECTION_ID_BYTES, newConnectionId, takesFragments } from './socket/connection-id.js';
+import { DatagramBatch, DatagramSocket, type SocketBuffers } from './socket/datagram-socket.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
-import { FRAGMENT } from './socket/fragments.js';
+import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
 import { Inbox } from './socket/inbox.js';
 import { type LongHeader, parseLongHeader } from './socket/long-header.js';
 import { StatelessResets } from './socket/stateless-resets.js';
-import { withoutZone } from './socket/without-zone.js';
-import type { TlsContext } from './tls-context.js';
+import { datagramBytesFor, TlsContext } from './tls-context.js';
 import { TurnQueue } from './turn-queue.js';
 import { YoungGarbage } from './young-garbage.js';
 
+export interface QuicEndpointOptions {
+  /** The address to bind. Port 0 takes a free one. `0.0.0.0` binds all IPv4 interfaces, `::` also those of IPv6. */
+  readonly listen: SocketAddress;
+  readonly tls: TlsOptions;
+  readonly transport: TransportOptions;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Makes the send scheduler of each connection (`ClassScheduler`). */
+  readonly scheduler: SendSchedulerFactory;
+  /** Limits what the connections hold in memory. The sockets of a node share one. */
+  readonly buffers: BufferBudget;
+  /** Finds peers whose datagrams cost too much. The sockets of a node share one. Default: one for this socket. */
+  readonly peerCosts?: PeerCosts | undefined;
+  /** Where TLS sessions are kept for resumption. By default they are kept in memory until the endpoint is closed. */
+  readonly sessions?: SessionStore | undefined;
+  /**
+   * The 48-byte key that seals session tickets. Nodes with the same key resume each other's sessions. Default: random.
+   */
+  readonly ticketKey?: Uint8Array | undefined;
+}
+
 /**
- * The {@link Endpoint} of production, which carries client and server connections on one UDP socket.
+ * Makes an endpoint on a new UDP socket.
+ *
+ * @throws FlotillaError `NATIVE_UNAVAILABLE`, `CERT_MISSING`, `CERT_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`,
+ * `OPTION_INVALID`
+ */
+export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint> {
+  const { transport, clock, random, logger } = options;
+  const ticketKey = options.ticketKey ?? random.bytes(TICKET_KEY_BYTES);
+  if (ticketKey.length !== TICKET_KEY_BYTES) {
+    throw new FlotillaError(
+      'OPTION_INVALID',
+      `ticketKey has ${ticketKey.length} bytes: it must have ${TICKET_KEY_BYTES}`,
+    );
+  }
+  const quiche = await loadNative();
+  const tls = await TlsContext.load(quiche, transport, options.tls, clock, logger, ticketKey);
+  const socket = await DatagramSocket.bind(options.listen, transport.socketBufferBytes, transport.segmentation);
+  if (socket.buffers.receiveBytes < transport.socketBufferBytes) {
+    const hint = 'the kernel gave smaller socket buffers than asked for: raise net.core.rmem_max and net.core.wmem_max';
+    logger.info({ askedBytes: transport.socketBufferBytes, ...socket.buffers }, hint);
+  }
+  return new QuicEndpoint(options, quiche, tls, socket);
+}
+
+/**
+ * The endpoint of production, which carries client and server connections on one UDP socket.
  * `createQuicEndpoint` makes it.
  *
- * - *Its owner* calls `listen` to accept connections and `datagrams` to share the port, both at any time, and `connect`
- *   for each connection. `setTicketKey` and `reloadTls` renew keys and certificates. `close` comes last and ends
- *   everything.
- * - *Its connections* call `schedule` when they have work for this turn of the event loop, and `waitForSocket` when the
- *   kernel accepts no more datagrams. `accept` gives them a handler after their handshake. At the end they call
- *   `ended`, when the user has been told, and then `forget`, when no datagram for them matters any more.
+ * Its owner calls `listen` to accept connections and `datagrams` to share the port, both at any time, and `connect` for each
+ * connection. `setTicketKey` and `reloadTls` renew keys and certificates. `close` comes last and ends everything. Its
+ * connections know it only as their {@link ConnectionHost}.
  */
-export class QuicEndpoint implements Endpoint {
+export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly address: SocketAddress;
-  /** The bound address without an IPv6 zone, which quiche cannot read. */
-  readonly nativeAddress: SocketAddress;
   readonly socket: DatagramSocket;
   readonly batch: DatagramBatch;
   readonly options: TransportOptions;
@@ -69,22 +115,18 @@ export class QuicEndpoint implements Endpoint {
   readonly logger: Logger;
   readonly certificates = new PeerCertificates();
   readonly counters: EndpointCounters = newEndpointCounters();
-  readonly inbox: Inbox;
+  readonly inbox: Inbox<QuicConnection>;
   readonly lateAcks: LateAcks;
   readonly garbage: YoungGarbage;
-  /**
-   * Received stream data is read into this buffer and passed to the handlers. One is enough for all connections,
-   * because handlers may not keep the data.
-   */
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
-  /** How many bytes a connection may send before the receivers get a turn. */
   readonly burstBytes: number;
-  private readonly starter: ConnectionStarter;
+  private readonly quiche: Quiche;
+  private readonly random: Random;
   private readonly tls: TlsContext;
   private readonly acceptor: Acceptor;
   private readonly resets: StatelessResets;
   private readonly foreign: ForeignDatagrams;
-  private readonly turns: TurnQueue;
+  private readonly turns: TurnQueue<QuicConnection>;
   private readonly timers: EndpointTimers;
   private readonly housekeeping: Housekeeping<QuicConnection>;
   /**
@@ -92,23 +134,25 @@ export class QuicEndpoint implements Endpoint {
    * chose.
    */
   private readonly routes = new Map<string, QuicConnection>();
+  private readonly idsOf = new Map<QuicConnection, readonly string[]>();
   private readonly live = new Set<QuicConnection>();
   private acceptHandler: ((connection: Connection) => ConnectionHandler) | undefined;
   private closing: Promise<void> | undefined;
 
-  constructor(parts: EndpointParts) {
-    this.socket = parts.socket;
-    this.batch = new DatagramBatch(parts.socket, this.counters);
-    this.options = parts.options;
-    this.tls = parts.tls;
-    this.sessions = parts.sessions;
-    this.scheduler = parts.scheduler;
-    this.buffers = parts.buffers;
-    this.peerCosts = parts.peerCosts;
-    this.clock = parts.clock;
-    this.logger = parts.logger;
-    this.address = parts.socket.address;
-    this.nativeAddress = withoutZone(this.address);
+  constructor(given: QuicEndpointOptions, quiche: Quiche, tls: TlsContext, socket: DatagramSocket) {
+    this.quiche = quiche;
+    this.tls = tls;
+    this.socket = socket;
+    this.address = socket.address;
+    this.options = given.transport;
+    this.scheduler = given.scheduler;
+    this.buffers = given.buffers;
+    this.clock = given.clock;
+    this.random = given.random;
+    this.logger = given.logger;
+    this.sessions = new SessionCache(given.sessions ?? createMemorySessionStore(), tls.sessionOwner);
+    this.peerCosts = given.peerCosts ?? new PeerCosts(given.clock);
+    this.batch = new DatagramBatch(socket, this.counters);
     this.burstBytes = Math.min(Math.max(this.socket.buffers.receiveBytes >>> 2, BURST_BYTES_MIN), BURST_BYTES_MAX);
     this.timers = new EndpointTimers(this.clock);
     this.inbox = new Inbox(this.clock, this.deliver);
@@ -117,8 +161,8 @@ export class QuicEndpoint implements Endpoint {
     this.garbage = new YoungGarbage(this.options.collectAfterBytes);
     this.lateAcks = new LateAcks(this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.socket, this.counters, this.clock);
-    this.starter = new ConnectionStarter(parts, this.resets);
-    this.acceptor = new Acceptor(parts, this.counters, this.starter.newId);
+    const { options, counters, random, clock } = this;
+    this.acceptor = new Acceptor({ quiche, socket, options, counters, random, clock }, this.newId);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
     this.socket.onDatagram(this.onDatagram, (error) => this.logger.warn({ error: error.message }, 'UDP socket error'));
     const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = this.options;
@@ -142,6 +186,11 @@ export class QuicEndpoint implements Endpoint {
     return this.socket.segmentation;
   }
 
+  /** The sizes of the socket's buffers that the kernel has granted. */
+  get socketBuffers(): SocketBuffers {
+    return this.socket.buffers;
+  }
+
   /** What the certificates of peers are checked against. */
   get trust(): PeerTrust {
     return this.tls.trust;
@@ -152,8 +201,7 @@ export class QuicEndpoint implements Endpoint {
   }
 
   connect(target: ConnectTarget, handler: ConnectionHandler): Connection {
-    const connection = new QuicConnection(this, target.address, target);
-    connection.handler = handler;
+    const connection = new QuicConnection(this, target.address, target, handler);
     this.live.add(connection);
     this.housekeeping.schedule();
     if (this.closing !== undefined) connection.close(CLOSE_CODES.NONE, 'the endpoint is closed');
@@ -201,22 +249,18 @@ export class QuicEndpoint implements Endpoint {
     return this.closing;
   }
 
-  /** Calls `runTurn` of the connection once, at the end of this turn of the event loop. */
   schedule(connection: QuicConnection): void {
     this.turns.add(connection);
   }
 
-  /** Calls `runTurn` of the connection when the kernel's send buffer has room again. */
   waitForSocket(connection: QuicConnection): void {
     this.turns.addBlocked(connection);
   }
 
-  /** Returns the handler of an accepted connection, or `undefined` if the node does not listen. */
   accept(connection: Connection): ConnectionHandler | undefined {
     return this.acceptHandler?.(connection);
   }
 
-  /** Closes all connections of a peer whose datagrams cost too much, and refuses its certificate for a minute. */
   refusePeer({ peer }: QuicConnection): void {
     if (peer === undefined || this.peerCosts.isRefused(peer.fingerprint)) return;
     this.peerCosts.refuse(peer.fingerprint);
@@ -227,15 +271,14 @@ export class QuicEndpoint implements Endpoint {
     this.checkCertificates();
   }
 
-  /** The connection has ended for its user. */
   ended(connection: QuicConnection): void {
     this.live.delete(connection);
     this.acceptor.onHandshakeEnd(connection);
   }
 
-  /** Later datagrams for the connection are dropped. */
   forget(connection: QuicConnection): void {
-    for (const route of connection.routes) this.routes.delete(route);
+    for (const id of this.idsOf.get(connection) ?? []) this.routes.delete(id);
+    this.idsOf.delete(connection);
   }
 
   private readonly onDatagram = (datagram: Buffer, host: string, port: number, isLast: boolean): boolean => {
@@ -263,7 +306,7 @@ export class QuicEndpoint implements Endpoint {
   private readonly deliver = (connection: QuicConnection, datagram: Buffer, isLast: boolean): void => {
     try {
       if (datagram[0] !== FRAGMENT) connection.receive(datagram, isLast);
-      else if (connection.confirmed && connection.usable) connection.reassembly?.add(datagram, isLast);
+      else connection.receiveFragments(datagram, isLast);
       if (connection.confirmed) this.acceptor.onHandshakeEnd(connection);
       else if (connection.state === 'closed') this.acceptor.onGarbage(connection.remote.host);
     } catch (error) {
@@ -304,34 +347,63 @@ export class QuicEndpoint implements Endpoint {
   }
 
   private createAccepted(admission: Admission, header: LongHeader, remote: SocketAddress): QuicConnection {
-    const connection = new QuicConnection(this, remote, undefined);
-    try {
-      this.route(connection, this.starter.accept(connection, admission, header.scid));
-    } catch (error) {
-      connection.buffers.close();
-      throw error;
-    }
-    this.route(connection, header.dcid);
+    const { originalId, assignedId } = admission;
+    const ownId = assignedId ?? this.newId(remote.host);
+    const { config, fragmentBytes } = this.configFor(remote.host, takesFragments(ownId) && takesFragments(header.scid));
+    config.setStatelessResetToken(originalId === undefined ? this.resets.tokenFor(ownId) : null);
+    const local = withoutZone(this.address);
+    const native = this.quiche.Connection.accept(ownId, originalId ?? null, local, withoutZone(remote), config);
+    const connection = new QuicConnection(this, remote);
+    connection.start(native, remote, originalId !== undefined, fragmentBytes);
+    this.route(connection, [ownId, header.dcid]);
     this.live.add(connection);
     this.housekeeping.schedule();
     this.acceptor.onHandshakeStart(connection, admission);
     return connection;
   }
 
-  private async dial(connection: QuicConnection, target: ConnectTarget): Promise<void> {
+  private async dial(connection: QuicConnection, { address, role }: ConnectTarget): Promise<void> {
     try {
-      const { host: name } = target.address;
-      const host = this.socket.literal(name) ?? (await this.socket.resolve(name));
-      if (connection.state !== 'closed') this.route(connection, this.starter.connect(connection, target, host));
+      const host = this.socket.literal(address.host) ?? (await this.socket.resolve(address.host));
+      if (connection.state === 'closed') return;
+      const remote = { host, port: address.port };
+      const ownId = this.newId(host, role);
+      const { config, fragmentBytes } = this.configFor(host, takesFragments(ownId));
+      const local = withoutZone(this.address);
+      const native = this.quiche.Connection.connect(serverNameOf(role), ownId, local, withoutZone(remote), config);
+      connection.start(native, remote, true, fragmentBytes);
+      this.route(connection, [ownId]);
     } catch (error) {
       connection.fail(messageOf(error));
     }
   }
 
-  private route(connection: QuicConnection, connectionId: Buffer): void {
-    const id = connectionId.toString('latin1');
-    connection.routes.push(id);
-    this.routes.set(id, connection);
+  /** Makes an id for a connection with `host`. The role of a peer that connects is not known yet, so that peer decides. */
+  private readonly newId = (host: string, role: NodeRole = 'director'): Buffer =>
+    newConnectionId(this.random, this.wantsLongPackets(host, role));
+
+  /**
+   * quiche counts its congestion window in packets, so a connection with long ones takes more than its share of a narrow link. That is
+   * for networks that their owner controls (RFC 8085, section 3.6), not for the internet.
+   */
+  private wantsLongPackets(host: string, role: NodeRole): boolean {
+    const { longPackets, datagramBytesMax } = this.options;
+    if (this.segmentation !== 'on' || !isPrivateAddress(host)) return false;
+    if (longPackets !== 'directors') return longPackets === 'all';
+    const isNarrow = datagramBytesFor(host, datagramBytesMax) < PACKET_BYTES_MAX;
+    return isNarrow && role === 'director' && this.identity.role === 'director';
+  }
+
+  private configFor(host: string, hasLongPackets: boolean): { config: NativeConfig; fragmentBytes?: number } {
+    const datagramBytes = datagramBytesFor(host, this.options.datagramBytesMax);
+    if (!hasLongPackets) return { config: this.tls.configFor(datagramBytes) };
+    return { config: this.tls.configFor(PACKET_BYTES_MAX), fragmentBytes: datagramBytes };
+  }
+
+  private route(connection: QuicConnection, connectionIds: readonly Buffer[]): void {
+    const ids = connectionIds.map((id) => id.toString('latin1'));
+    this.idsOf.set(connection, ids);
+    for (const id of ids) this.routes.set(id, connection);
   }
 
   private readonly runTurn = (connection: QuicConnection): void => {
@@ -373,12 +445,12 @@ export class QuicEndpoint implements Endpoint {
     this.turns.runTurn();
     const endMs = this.clock.nowMs() + CLOSE_WAIT_MS;
     await pollUntil(this.clock, CLOSE_POLL_MS, () => !this.socket.isBlocked() || this.clock.nowMs() >= endMs);
-    for (const connection of new Set(this.routes.values())) connection.abandon();
+    for (const connection of this.idsOf.keys()) connection.abandon();
     await this.socket.close();
   }
 }
 
-export const TICKET_KEY_BYTES = 48;
+const TICKET_KEY_BYTES = 48;
 /** One byte of flags and the connection id. quiche checks the rest. */
 const SHORT_HEADER_BYTES_MIN = 21;
 /** The most that a stream's handler gets at once. If it is full of small calls, they take a few milliseconds. */

@@ -1,5 +1,4 @@
-import { type Clock, READ_MS, STALL_MS } from '../../base/index.js';
-import type { EndpointTimers } from './endpoint-timers.js';
+import { type Clock, READ_MS, STALL_MS, type Timer } from '../../base/index.js';
 
 /**
  * Looks after the connections of an endpoint at intervals, as long as there are some. A connection whose peer has opened and
@@ -59,3 +58,43 @@ export class Housekeeping<Connection> {
 }
 
 const SLICE_MS = 3;
+
+/** The timers of an endpoint. They do not keep the process alive, and all of them end together. */
+export class EndpointTimers {
+  private readonly clock: Clock;
+  private readonly timers = new Set<Timer>();
+  private isCancelled = false;
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  /** Calls `run` after each interval. */
+  every(intervalMs: number, run: () => void): void {
+    this.after(intervalMs, () => {
+      run();
+      this.every(intervalMs, run);
+    });
+  }
+
+  /** Calls `run` once. */
+  after(delayMs: number, run: () => void): void {
+    if (this.isCancelled) return;
+    const timer = this.clock.setTimer(
+      delayMs,
+      () => {
+        this.timers.delete(timer);
+        run();
+      },
+      { unref: true },
+    );
+    this.timers.add(timer);
+  }
+
+  /** Nothing is called any more. */
+  cancel(): void {
+    this.isCancelled = true;
+    for (const timer of this.timers) timer.cancel();
+    this.timers.clear();
+  }
+}

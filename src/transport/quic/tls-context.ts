@@ -1,10 +1,17 @@
-import { createHash } from 'node:crypto';
-import { type Clock, FlotillaError, type Logger, messageOf, type PeerIdentity } from '../../base/index.js';
+import { createHash, createHmac } from 'node:crypto';
+import {
+  type Clock,
+  FlotillaError,
+  isLoopback,
+  LIMITS,
+  type Logger,
+  messageOf,
+  type PeerIdentity,
+} from '../../base/index.js';
 import { loadTlsMaterial, sameMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
 import type { PeerTrust } from '../tls/peer-certificate.js';
 import type { NativeConfig, Quiche } from './native.js';
 import type { TransportOptions } from './options.js';
-import { QuicConfigs } from './quic-configs.js';
 
 /**
  * The key material of an endpoint and the configurations of quiche that are made of it. Both are renewed without a
@@ -20,7 +27,8 @@ export class TlsContext {
   /** The certificates that the cluster denies. */
   private deniedByCluster: readonly string[] = [];
   private present: PeerTrust;
-  private configs: QuicConfigs;
+  /** One for each packet size, shared by client and server connections. A connection keeps the one that it began with. */
+  private configs: Map<number, NativeConfig>;
   private ticketKey: Uint8Array;
   private lastFailure: string | undefined;
 
@@ -41,7 +49,7 @@ export class TlsContext {
     this.material = material;
     this.present = material;
     this.ticketKey = ticketKey;
-    this.configs = this.build(material);
+    this.configs = this.firstConfigs(material);
   }
 
   /** @throws FlotillaError `CERT_MISSING` or `CERT_INVALID` */
@@ -90,12 +98,18 @@ export class TlsContext {
 
   /** Returns the configuration for new connections whose packets have at most `packetBytes`. */
   configFor(packetBytes: number): NativeConfig {
-    return this.configs.for(packetBytes);
+    let config = this.configs.get(packetBytes);
+    if (config === undefined) {
+      config = this.build(this.material, packetBytes);
+      this.configs.set(packetBytes, config);
+    }
+    return config;
   }
 
   setTicketKey(key: Uint8Array): void {
     this.ticketKey = key;
-    this.configs.setTicketKey(key);
+    const effective = this.effectiveTicketKey(this.material);
+    for (const config of this.configs.values()) config.setTicketKey(effective);
   }
 
   /**
@@ -108,7 +122,7 @@ export class TlsContext {
       const material = await loadTlsMaterial(this.source, this.clock);
       this.lastFailure = undefined;
       if (sameMaterial(material, this.material)) return false;
-      this.configs = this.build(material);
+      this.configs = this.firstConfigs(material);
       this.material = material;
       this.updateTrust();
       this.logger.info({ fingerprint: material.identity.fingerprint }, 'certificate files reloaded');
@@ -128,14 +142,66 @@ export class TlsContext {
     this.present = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
   }
 
-  private build(material: TlsMaterial): QuicConfigs {
+  /** Makes the first configuration immediately, to find out whether BoringSSL can use the certificates. */
+  private firstConfigs(material: TlsMaterial): Map<number, NativeConfig> {
+    const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     try {
-      return new QuicConfigs(this.quiche, this.options, material, this.ticketKey);
+      return new Map([[packetBytes, this.build(material, packetBytes)]]);
     } catch (cause) {
       const detail = messageOf(cause);
       throw new FlotillaError('CERT_INVALID', `BoringSSL cannot use the certificates: ${detail}`, { cause });
     }
   }
+
+  /**
+   * Tickets are good only while the node trusts the same authorities. When one is withdrawn, its peers make full
+   * handshakes, which tell them what is wrong, instead of being rejected again and again with a session that looks good.
+   */
+  private effectiveTicketKey(material: TlsMaterial): Uint8Array {
+    return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
+  }
+
+  private build(material: TlsMaterial, datagramBytes: number): NativeConfig {
+    const { quiche, options: o } = this;
+    const config = quiche.Config.withBoringSslCtx(
+      true,
+      false,
+      Buffer.from(material.ca),
+      [Buffer.from(material.key)],
+      [Buffer.from(material.cert)],
+      null,
+    );
+    config.setApplicationProtos([ALPN]);
+    config.setMaxIdleTimeout(o.idleTimeoutMs);
+    config.setMaxRecvUdpPayloadSize(UDP_PAYLOAD_BYTES_MAX);
+    config.setMaxSendUdpPayloadSize(datagramBytes);
+    config.setInitialMaxData(o.connectionWindowBytes);
+    config.setInitialMaxStreamDataBidiLocal(o.streamWindowBytes);
+    config.setInitialMaxStreamDataBidiRemote(o.streamWindowBytes);
+    config.setInitialMaxStreamDataUni(o.streamWindowBytes);
+    config.setMaxConnectionWindow(o.connectionWindowBytes);
+    config.setMaxStreamWindow(o.streamWindowBytes);
+    config.setInitialMaxStreamsBidi(o.streamsMax);
+    config.setInitialMaxStreamsUni(o.streamsMax);
+    config.setActiveConnectionIdLimit(2);
+    config.setDisableActiveMigration(true);
+    config.setCcAlgorithm(CONGESTION_CONTROL[o.congestionControl]);
+    config.setTicketKey(this.effectiveTicketKey(material));
+    if (o.earlyData) config.enableEarlyData();
+    return config;
+  }
 }
 
+/** The largest datagram for the path to `host`. Over IPv6 loopback, the MTU of the interface (65,536) limits it. */
+export function datagramBytesFor(host: string, option: 'auto' | number): number {
+  if (option !== 'auto') return option;
+  if (!isLoopback(host)) return LIMITS.datagramBytesWan;
+  return host === '::1' ? IPV6_LOOPBACK_BYTES : LIMITS.datagramBytesLoopback;
+}
+
+const ALPN = 'flotilla/1';
 const RELOAD_INTERVAL_MS = 5_000;
+const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
+const UDP_PAYLOAD_BYTES_MAX = 65_527;
+/** The MTU of 65,536 less the headers of IPv6 (40) and UDP (8). */
+const IPV6_LOOPBACK_BYTES = 65_488;

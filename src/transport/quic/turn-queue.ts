@@ -1,5 +1,5 @@
 import type { Clock } from '../../base/index.js';
-import type { QuicConnection } from './connection/connection.js';
+import type { InboxPlace } from './socket/inbox.js';
 import { READ_SLICE_MS } from './streams/read-slice.js';
 
 /**
@@ -7,23 +7,23 @@ import { READ_SLICE_MS } from './streams/read-slice.js';
  * datagrams and callbacks. So everything that was written in the turn leaves together. With 64 calls in flight over
  * loopback this gave 133,000 calls per second, and a flush in each microtask 36,000.
  */
-export class TurnQueue {
+export class TurnQueue<Connection extends Queued> {
   private readonly clock: Clock;
-  private readonly run: (connection: QuicConnection) => void;
+  private readonly run: (connection: Connection) => void;
   private readonly isSocketBlocked: () => boolean;
   private readonly isShortTurn: () => boolean;
-  private current: QuicConnection[] = [];
+  private current: Connection[] = [];
   private turn = 0;
   /** Connections whose peers have had their share of a turn. The others come first. */
-  private behind: QuicConnection[] = [];
-  private next: QuicConnection[] = [];
-  private blocked: QuicConnection[] = [];
+  private behind: Connection[] = [];
+  private next: Connection[] = [];
+  private blocked: Connection[] = [];
   private isScheduled = false;
 
   /** @param isShortTurn whether connections that are behind have to wait for another turn */
   constructor(
     clock: Clock,
-    run: (connection: QuicConnection) => void,
+    run: (connection: Connection) => void,
     isSocketBlocked: () => boolean,
     isShortTurn: () => boolean,
   ) {
@@ -33,7 +33,7 @@ export class TurnQueue {
     this.isShortTurn = isShortTurn;
   }
 
-  add(connection: QuicConnection): void {
+  add(connection: Connection): void {
     if (connection.scheduled) return;
     connection.scheduled = true;
     if (connection.isBehind) this.behind.push(connection);
@@ -42,7 +42,7 @@ export class TurnQueue {
   }
 
   /** Schedules a connection for the time when the kernel's send buffer has room. */
-  addBlocked(connection: QuicConnection): void {
+  addBlocked(connection: Connection): void {
     this.blocked.push(connection);
     if (this.blocked.length === 1) this.clock.setTimer(RETRY_MS, this.retryBlocked, { unref: true });
   }
@@ -93,7 +93,7 @@ export class TurnQueue {
     if (behind.length > 0) this.scheduleTurn();
   }
 
-  private runOne(connection: QuicConnection | undefined): void {
+  private runOne(connection: Connection | undefined): void {
     if (connection === undefined) return;
     connection.scheduled = false;
     this.run(connection);
@@ -114,6 +114,15 @@ export class TurnQueue {
     this.blocked = [];
     for (const connection of blocked) this.add(connection);
   };
+}
+
+/** What the queue needs of a connection. */
+export interface Queued {
+  /** Whether the connection is in the queue. Only the queue sets it. */
+  scheduled: boolean;
+  /** Whether its last turn was too short to read everything. */
+  readonly isBehind: boolean;
+  readonly inboxPlace: InboxPlace;
 }
 
 /** How long the connections of one peer may take together before those of others. One that has begun may take longer. */

@@ -1,8 +1,6 @@
 import { assert } from '../../base/index.js';
 import type { TrafficClass } from '../connection.js';
 import type { SendPick, SendScheduler } from '../send-scheduler.js';
-import type { SchedulerOptions } from './options.js';
-import { ReadyList, ScheduledStream } from './ready-list.js';
 
 /**
  * The send scheduler of a connection; see {@link SendScheduler} for the contract. The classes leave in this order:
@@ -20,7 +18,7 @@ import { ReadyList, ScheduledStream } from './ready-list.js';
  */
 export class ClassScheduler implements SendScheduler {
   turnLimited = false;
-  private readonly streams = new Map<number, ClassedStream>();
+  private readonly streams = new Map<number, ScheduledStream>();
   private readonly queues: Readonly<Record<TrafficClass, ClassQueue>>;
   private readonly control: ClassQueue;
   private readonly data: ClassQueue;
@@ -45,7 +43,7 @@ export class ClassScheduler implements SendScheduler {
 
   add(streamId: number, trafficClass: TrafficClass): void {
     if (this.streams.has(streamId)) this.setClass(streamId, trafficClass);
-    else this.streams.set(streamId, new ClassedStream(streamId, this.queues[trafficClass]));
+    else this.streams.set(streamId, new ScheduledStream(streamId, this.queues[trafficClass]));
   }
 
   setClass(streamId: number, trafficClass: TrafficClass): void {
@@ -126,25 +124,16 @@ export class ClassScheduler implements SendScheduler {
   }
 
   /** Holds the invariant that a stream is in a list if and only if bytes wait on it. */
-  private place(stream: ClassedStream): void {
+  private place(stream: ScheduledStream): void {
     if (stream.bytesWaiting < 1) stream.unlink();
     else if (!stream.linked) stream.queue.append(stream, stream.blockedTurn === this.turn);
   }
 }
 
-class ClassedStream extends ScheduledStream {
-  queue: ClassQueue;
-
-  constructor(streamId: number, queue: ClassQueue) {
-    super(streamId);
-    this.queue = queue;
-  }
-}
-
 /** The streams of one class on which bytes wait. */
 class ClassQueue {
-  readonly ready = new ReadyList();
-  private readonly blocked = new ReadyList();
+  readonly ready: ReadyList = new ReadyList(this);
+  private readonly blocked: ReadyList = new ReadyList(this);
   private readonly quantumBytes: number;
 
   constructor(quantumBytes: number) {
@@ -174,3 +163,110 @@ const DATAGRAM_SHARE = 0.4;
 const HEADER_BYTES = 24;
 /** The smallest congestion window a sender may have: 2 datagrams of 1,200 bytes (RFC 9002, section 7.2). */
 const WINDOW_BYTES_MIN = 2_400;
+
+/** How the traffic classes share the send capacity of a connection. */
+export interface SchedulerOptions {
+  /**
+   * Bytes of the send capacity that data and bulk never use, so that a control frame always finds room. The reserve is
+   * never more than a quarter of the congestion window and two fifths of a datagram, because the window would not grow
+   * otherwise.
+   *
+   * With a larger value, more control frames leave at once while the connection is saturated. With a smaller value,
+   * more of a small window is left for data. With 0, a control frame may have to wait a round trip for an
+   * acknowledgement.
+   */
+  readonly controlReserveBytes: number;
+  /**
+   * Bytes that a control or data stream may hand over before the next ready stream of its class.
+   *
+   * A larger value means fewer and longer hand-overs, each of which is a native call. A smaller value means finer
+   * shares between saturated streams. A lane frame above the value is split and interleaved with frames of other lanes.
+   */
+  readonly streamQuantumBytes: number;
+  /**
+   * Bytes that all bulk streams together may hand over in each turn of the event loop.
+   *
+   * A larger value raises the throughput of bulk. With a smaller value, a control or data frame that becomes ready
+   * right after the hand-over waits less, because at most so many bytes leave before it.
+   */
+  readonly bulkQuantumBytes: number;
+}
+
+/**
+ * A stream of the scheduler, which is also a node of the list that it is in:
+ *
+ * ```
+ *   +-> head -> stream -> stream -> stream -+
+ *   +---------------------------------------+      (both directions)
+ * ```
+ *
+ * The links are fields of the stream. So moving a stream to another list, or removing it from the middle of one, needs
+ * no search and no allocation.
+ */
+class ScheduledStream {
+  readonly streamId: number;
+  queue: ClassQueue;
+  /** Bytes that wait on the stream according to the transport. A stream in a list has at least 1. */
+  bytesWaiting = 0;
+  /** Bytes that it may still hand over before the next stream of its class. A ready stream has at least 1. */
+  quantumLeftBytes = 0;
+  /** The last turn in which its flow control accepted no more. The stream is blocked only during that turn. */
+  blockedTurn = -1;
+  next: ScheduledStream = this;
+  previous: ScheduledStream = this;
+
+  constructor(streamId: number, queue: ClassQueue) {
+    this.streamId = streamId;
+    this.queue = queue;
+  }
+
+  get linked(): boolean {
+    return this.next !== this;
+  }
+
+  /** Removes the stream from its list. Does nothing if it is in none. */
+  unlink(): void {
+    this.previous.next = this.next;
+    this.next.previous = this.previous;
+    this.next = this;
+    this.previous = this;
+  }
+}
+
+/** A circular list. Its head is a node without a stream. All methods are O(1). */
+class ReadyList {
+  private readonly head: ScheduledStream;
+
+  constructor(queue: ClassQueue) {
+    this.head = new ScheduledStream(-1, queue);
+  }
+
+  first(): ScheduledStream | undefined {
+    const first = this.head.next;
+    return first === this.head ? undefined : first;
+  }
+
+  /** Moves a stream from its present list, if any, to the end of this one. */
+  append(stream: ScheduledStream): void {
+    stream.unlink();
+    const last = this.head.previous;
+    last.next = stream;
+    stream.previous = last;
+    stream.next = this.head;
+    this.head.previous = stream;
+  }
+
+  /** Moves all streams of `other` to the end of this list and keeps their order. */
+  appendAll(other: ReadyList): void {
+    const first = other.head.next;
+    if (first === other.head) return;
+    const last = other.head.previous;
+    other.head.next = other.head;
+    other.head.previous = other.head;
+    const ownLast = this.head.previous;
+    ownLast.next = first;
+    first.previous = ownLast;
+    last.next = this.head;
+    this.head.previous = last;
+  }
+}

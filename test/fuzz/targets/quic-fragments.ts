@@ -1,7 +1,6 @@
 import { ok } from 'node:assert';
 import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js';
-import { Reassembly } from '../../../src/transport/quic/connection/reassembly.js';
-import { FRAGMENT, Fragmenter, PACKET_BYTES_MAX } from '../../../src/transport/quic/socket/fragments.js';
+import { FRAGMENT, Fragmenter, PACKET_BYTES_MAX, Reassembly } from '../../../src/transport/quic/socket/fragments.js';
 import { JoinedDatagrams } from '../../../src/transport/quic/socket/joined-datagrams.js';
 
 export function seeds(): Uint8Array[] {

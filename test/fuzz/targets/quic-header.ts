@@ -1,6 +1,6 @@
 import { ok } from 'node:assert';
+import { RetryTokens } from '../../../src/transport/quic/socket/acceptor.js';
 import { parseLongHeader, QUIC_VERSION_1 } from '../../../src/transport/quic/socket/long-header.js';
-import { RetryTokens } from '../../../src/transport/quic/socket/retry-token.js';
 
 const tokens = new RetryTokens(Buffer.alloc(32));
 const ids = { client: Buffer.from('client'), server: Buffer.from('server') };

@@ -1,3 +1,5 @@
+import type { Clock } from '../../../base/index.js';
+
 /**
  * Decides when a connection acknowledges what it has received, so that few datagrams carry nothing but an acknowledgement.
  *
@@ -146,3 +148,42 @@ const UNACKNOWLEDGED_MAX = 8;
 /** No datagram of a network is so long. */
 const LONG_PACKET_BYTES = 10_000;
 const UNACKNOWLEDGED_BYTES_MAX = 256 * 1024;
+
+/** A connection whose acknowledgement waits. */
+export interface WaitingConnection {
+  readonly ackDelay: Pick<AckDelay, 'isOverdue' | 'isWaiting'>;
+  /** Sends now, and the acknowledgement with it. */
+  requestFlush(now: true): void;
+}
+
+/**
+ * Ends the wait of acknowledgements that had nothing to leave with: after one to two intervals. One timer serves all
+ * connections of an endpoint. It runs only while one of them waits.
+ */
+export class LateAcks {
+  private readonly clock: Clock;
+  private readonly waiting = new Set<WaitingConnection>();
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  add(connection: WaitingConnection): void {
+    if (this.waiting.size === 0) this.start();
+    this.waiting.add(connection);
+  }
+
+  private start(): void {
+    this.clock.setTimer(INTERVAL_MS, this.check, { unref: true });
+  }
+
+  private readonly check = (): void => {
+    for (const connection of this.waiting) {
+      if (connection.ackDelay.isOverdue()) connection.requestFlush(true);
+      if (!connection.ackDelay.isWaiting) this.waiting.delete(connection);
+    }
+    if (this.waiting.size > 0) this.start();
+  };
+}
+
+const INTERVAL_MS = 10;

@@ -1,111 +1,133 @@
-import { CLOSE_CODES, type PeerIdentity, type SocketAddress } from '../../../base/index.js';
+import { CLOSE_CODES, type Logger, type PeerIdentity, type SocketAddress } from '../../../base/index.js';
 import {
   type CloseReason,
   type Connection,
   type ConnectionHandler,
   type ConnectionState,
   SILENT_CONNECTION_HANDLER,
+  type Stream,
   type StreamHandler,
   type TrafficClass,
 } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import { reasonToDisconnect } from '../../tls/peer-certificate.js';
-import type { BufferAccount } from '../buffer-budget.js';
-import type { QuicEndpoint } from '../endpoint.js';
-import type { NativeConnection } from '../native.js';
+import type { BufferAccount, BufferBudget } from '../buffer-budget.js';
+import { type NativeConnection, withoutZone } from '../native.js';
 import type { CostAccount } from '../peer-costs.js';
-import type { InboxPlace } from '../socket/inbox.js';
-import { StreamIds } from '../streams/ids.js';
-import { StreamReader } from '../streams/reader.js';
-import { QuicStream } from '../streams/stream.js';
-import { StreamWriter } from '../streams/writer.js';
-import { AckDelay } from './ack-delay.js';
-import { ClientSession } from './client-session.js';
+import { Reassembly } from '../socket/fragments.js';
+import type { Inbox, InboxPlace } from '../socket/inbox.js';
+import { type StreamCarrier, type StreamContext, StreamSet } from '../streams/stream-set.js';
+import { AckDelay, type LateAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
-import { DatagramSender, type SendOutcome } from './datagram-sender.js';
-import { guarded } from './guarded.js';
-import { QuicHandshake } from './handshake.js';
-import type { Reassembly } from './reassembly.js';
+import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
+import { Handshake, type HandshakeContext } from './handshake.js';
 import { ConnectionTimer } from './timer.js';
 import { ConnectionUpkeep } from './upkeep.js';
 
 /**
  * A QUIC connection: it drives a connection of quiche, which does no I/O itself, and reports to a handler.
  *
- * - *Beginning*: the endpoint calls `start` once, when it has made the connection of quiche, and then
- *   `sender.unlimit` if the client has answered a Retry.
+ * - *Beginning*: the endpoint calls `start` once, when it has made the connection of quiche.
  * - *Input and output*: the endpoint calls `receive` for each datagram, and `runTurn` at the end of each turn of the
  *   event loop in which the connection has called `endpoint.schedule`. Datagrams leave in `runTurn` and when the timer
  *   fires; only messages whose sender asks for it and a close leave at once.
  * - *Upkeep*: the endpoint calls `housekeep` about once a second, and `recheckPeer` to see whether the peer's
  *   certificate is still valid.
  * - *Use*: the methods of {@link Connection} may be called at any time.
- * - *Streams*: streams, reader and writer call `requestFlush` and `requestRead` when they have work for a turn, and
- *   `adopt`, `shutdown` and `retire` when a stream begins and ends.
+ * - *Parts*: the streams use it as their {@link StreamCarrier}, and the sender as its {@link PacketSource}.
  * - *End*: `close`, `fail` and `refuse` tell the peer and the handler; only the first call counts. `abandon` follows
  *   when nothing is left to send, and frees the connection of quiche.
  *
  * An error closes only this connection: the endpoint catches what its calls throw, and the connection catches the rest.
  */
-export class QuicConnection implements Connection {
+export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   readonly initiator: boolean;
-  readonly endpoint: QuicEndpoint;
-  readonly streams = new Map<number, QuicStream>();
-  readonly reader: StreamReader;
-  readonly writer: StreamWriter;
   readonly buffers: BufferAccount;
-  /** The connection ids under which the endpoint finds this connection. */
-  readonly routes: string[] = [];
-  remote: SocketAddress;
-  state: ConnectionState = 'connecting';
-  resumed = false;
-  peer: PeerIdentity | undefined;
-  handler: ConnectionHandler = SILENT_CONNECTION_HANDLER;
-  native: NativeConnection | undefined;
-  /** Whether the endpoint will call `runTurn` at the end of this turn. */
-  scheduled = false;
-  /** How many streams are paused. */
-  pausedCount = 0;
-  /** Whether the handshake is complete. On a server nothing that arrives from then on is a replay. */
-  confirmed = false;
-  wasOpen = false;
-  private readonly session: ClientSession | undefined;
-  private readonly handshake: QuicHandshake;
-  /** The addresses of received datagrams, as quiche wants them. */
-  readonly path: { from: SocketAddress; to: SocketAddress };
-  private readonly timer: ConnectionTimer;
-  readonly sender: DatagramSender;
-  readonly upkeep: ConnectionUpkeep;
-  /** What the native calls for this peer cost, once its certificate is known. */
-  costs: CostAccount | undefined;
-  inboxPlace: InboxPlace;
-  /** Exists if the peer may send long packets. */
-  reassembly: Reassembly | undefined;
   readonly ackDelay = new AckDelay();
+  /** Belongs to the endpoint's `TurnQueue`, for which a flag here is cheaper than a set of connections. */
+  scheduled = false;
+  private readonly endpoint: ConnectionHost;
+  private readonly handshake: Handshake;
+  private readonly streams: StreamSet;
+  private readonly sender: DatagramSender;
+  private readonly timer: ConnectionTimer;
+  private readonly upkeep: ConnectionUpkeep;
+  /** The addresses of received datagrams, as quiche wants them. */
+  private readonly path: { from: SocketAddress; to: SocketAddress };
+  private quiche: NativeConnection | undefined;
+  private handler: ConnectionHandler;
+  private phase: ConnectionState = 'connecting';
+  private isConfirmed = false;
+  private wasOpen = false;
+  private address: SocketAddress;
+  private identity: PeerIdentity | undefined;
+  /** What the native calls for this peer cost, once its certificate is known. */
+  private costs: CostAccount | undefined;
+  private place: InboxPlace;
+  /** Exists if the peer may send long packets. */
+  private reassembly: Reassembly | undefined;
   /** Whether datagrams have arrived since the last search for stopped streams. */
   private hasReceived = false;
-  private readonly ids: StreamIds;
 
-  /** @param target the peer that this side connects to; `undefined` for an accepted connection */
-  constructor(endpoint: QuicEndpoint, remote: SocketAddress, target: ConnectTarget | undefined) {
+  /** An accepted connection has no `target`, and gets its handler after the handshake. */
+  constructor(
+    endpoint: ConnectionHost,
+    remote: SocketAddress,
+    target?: ConnectTarget,
+    handler: ConnectionHandler = SILENT_CONNECTION_HANDLER,
+  ) {
     this.endpoint = endpoint;
-    this.remote = remote;
+    this.address = remote;
+    this.handler = handler;
     this.initiator = target !== undefined;
-    this.session = target === undefined ? undefined : new ClientSession(endpoint.sessions, target);
-    this.handshake = new QuicHandshake(this, target, this.session);
-    this.ids = new StreamIds(this.initiator);
-    this.path = { from: remote, to: endpoint.nativeAddress };
-    this.upkeep = new ConnectionUpkeep(endpoint.options, endpoint.counters, endpoint.clock);
-    this.sender = new DatagramSender(this);
-    this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
-    this.reader = new StreamReader(this);
+    this.path = { from: remote, to: withoutZone(endpoint.address) };
+    this.place = endpoint.inbox.strangers;
     this.buffers = endpoint.buffers.open(this);
-    this.inboxPlace = endpoint.inbox.strangers;
-    this.writer = new StreamWriter(this, endpoint.scheduler());
+    this.handshake = new Handshake(endpoint, target);
+    this.streams = new StreamSet(this, endpoint);
+    this.sender = new DatagramSender(this, endpoint);
+    this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
+    this.upkeep = new ConnectionUpkeep(endpoint.options, endpoint.counters, endpoint.clock, () => {
+      if (this.usable) endpoint.schedule(this);
+    });
   }
 
   get local(): SocketAddress {
     return this.endpoint.address;
+  }
+
+  get remote(): SocketAddress {
+    return this.address;
+  }
+
+  get state(): ConnectionState {
+    return this.phase;
+  }
+
+  get peer(): PeerIdentity | undefined {
+    return this.identity;
+  }
+
+  get resumed(): boolean {
+    return this.handshake.resumed;
+  }
+
+  /** The connection of quiche, from `start` until `abandon`. */
+  get native(): NativeConnection | undefined {
+    return this.quiche;
+  }
+
+  /** Whether the handshake is complete. On a server nothing that arrives from then on is a replay. */
+  get confirmed(): boolean {
+    return this.isConfirmed;
+  }
+
+  get inboxPlace(): InboxPlace {
+    return this.place;
+  }
+
+  get isSilent(): boolean {
+    return this.upkeep.isSilent;
   }
 
   get earlyData(): boolean {
@@ -127,11 +149,11 @@ export class QuicConnection implements Connection {
 
   /** Whether the last turn was too short to read everything. */
   get isBehind(): boolean {
-    return this.usable && this.reader.isBehind;
+    return this.usable && this.streams.reader.isBehind;
   }
 
   get unsentBytes(): number {
-    return this.writer.unsentBytes;
+    return this.streams.writer.unsentBytes;
   }
 
   get heardMs(): number {
@@ -139,21 +161,15 @@ export class QuicConnection implements Connection {
   }
 
   readonly rttMs = (): number => this.native?.pathStats()[0]?.rtt ?? 0;
-  readonly streamsLeft = () => this.ids.left(this.native);
 
   openStream(
     trafficClass: TrafficClass,
     handler: StreamHandler,
     options?: { readonly unidirectional?: boolean },
-  ): QuicStream | undefined {
+  ): Stream | undefined {
     const { native } = this;
     if (native === undefined || !this.usable) return undefined;
-    const id = this.ids.next(native, options?.unidirectional === true);
-    if (id === undefined) return undefined;
-    const stream = new QuicStream(this, id, trafficClass, handler);
-    this.adopt(native, stream);
-    this.ids.opened(id);
-    return stream;
+    return this.streams.open(native, trafficClass, handler, options?.unidirectional === true);
   }
 
   close(code: number, reason: string): void {
@@ -165,16 +181,29 @@ export class QuicConnection implements Connection {
     this.refuse(reasons.closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
   }
 
-  /** Takes over the connection of quiche. The connecting side then sends its first datagram. */
-  start(native: NativeConnection, remote: SocketAddress, nativeRemote: SocketAddress): void {
-    this.native = native;
-    this.remote = remote;
-    this.path.from = nativeRemote;
-    if (this.session === undefined) this.sender.limitToReceived();
-    else {
-      this.session.offer(native);
-      this.requestTurn();
+  /**
+   * Takes over the connection of quiche. The connecting side then sends its first datagram.
+   *
+   * @param isValidated whether the peer has proved its address, or this side has chosen it
+   * @param fragmentBytes the length of a datagram, if quiche is configured for long packets
+   */
+  start(
+    native: NativeConnection,
+    remote: SocketAddress,
+    isValidated: boolean,
+    fragmentBytes: number | undefined,
+  ): void {
+    this.quiche = native;
+    this.address = remote;
+    this.path.from = withoutZone(remote);
+    if (!isValidated) this.sender.limitToReceived();
+    if (fragmentBytes !== undefined) {
+      this.reassembly = new Reassembly(this, this.endpoint.counters);
+      this.sender.limitDatagrams(fragmentBytes);
     }
+    if (!this.initiator) return;
+    this.handshake.offerSession(native);
+    this.requestTurn();
   }
 
   /**
@@ -195,25 +224,40 @@ export class QuicConnection implements Connection {
     if (this.costs?.end(startMs, datagram.length) === true) this.endpoint.refusePeer(this);
     this.upkeep.onReceived(this.endpoint.clock.nowMs(), datagram.length);
     this.ackDelay.onDatagram(datagram.length, this.confirmed && this.usable);
-    if (!this.confirmed) this.handshake.advance(native);
+    if (!this.confirmed) this.advanceHandshake(native);
     if (this.usable) {
-      if (!isLast) this.reader.isPending = true;
-      else if (!this.reader.pump(native)) this.ackDelay.onNothingDelivered();
+      if (!isLast) this.streams.reader.isPending = true;
+      else if (!this.streams.reader.pump(native)) this.ackDelay.onNothingDelivered();
       this.hasReceived = true;
     }
     this.endpoint.schedule(this);
   }
 
+  /** Like {@link receive}, for fragments of long packets. */
+  receiveFragments(fragments: Buffer, isLast: boolean): void {
+    if (this.confirmed && this.usable) this.reassembly?.add(fragments, isLast);
+  }
+
+  /** Handles what may be a stateless reset. quiche compares the token. Returns whether it has ended the connection. */
+  receiveReset(datagram: Buffer, host: string, port: number): boolean {
+    const { native, remote } = this;
+    if (native === undefined || !this.initiator || remote.port !== port || remote.host !== host) return false;
+    native.recv(Buffer.from(datagram), this.path);
+    if (!native.isClosed()) return false;
+    this.requestTurn();
+    return true;
+  }
+
   /** Does the work of one turn: reads what was put off, sends what waits, and sets the timer. */
   runTurn(): void {
     const { native } = this;
-    if (this.reader.isPending) this.ackDelay.requestSend();
-    const isReading = native !== undefined && this.usable && this.reader.runTurn(native);
+    if (this.streams.reader.isPending) this.ackDelay.requestSend();
+    const isReading = native !== undefined && this.usable && this.streams.reader.runTurn(native);
     if (isReading) this.requestTurn();
     if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
     if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
-    const next = this.ackDelay.next(this.writer.needsRoom, this.buffers.keptBytes > 0);
+    const next = this.ackDelay.next(this.streams.writer.needsRoom, this.buffers.keptBytes > 0);
     if (next === 'send') this.transmit();
     else if (next === 'again') this.endpoint.schedule(this);
     else if (next === 'wait') this.endpoint.lateAcks.add(this);
@@ -226,47 +270,49 @@ export class QuicConnection implements Connection {
     else this.requestTurn();
   }
 
-  /** Reads at the end of this turn. It cannot read at once, because the receive buffer may be in use. */
-  requestRead(): void {
-    this.reader.isPending = true;
-    this.requestTurn();
+  onStream(stream: Stream): StreamHandler {
+    return this.handler.onStream(this, stream);
   }
 
-  /** Registers a new stream. */
-  adopt(native: NativeConnection, stream: QuicStream): void {
-    this.writer.add(native, stream);
-    this.streams.set(stream.id, stream);
-    this.reader.add(stream);
+  onWholeMessage(): void {
+    this.ackDelay.onWholeMessage();
   }
 
-  /** Forgets a stream if both of its directions have ended. */
-  retire(stream: QuicStream): void {
-    if (!stream.localDone || !stream.remoteDone) return;
-    if (!this.streams.delete(stream.id)) return;
-    stream.keep(Number.NEGATIVE_INFINITY);
-    this.reader.remove(stream);
+  fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more' {
+    return this.usable && this.streams.writer.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
   }
 
-  /** Sends STOP_SENDING (direction 0) or RESET_STREAM (direction 1). */
-  shutdown(streamId: number, direction: 0 | 1, code: number): void {
+  writePacket(native: NativeConnection, buffer: Buffer): number {
+    const { costs } = this;
+    const startMs = costs?.begin() ?? 0;
     try {
-      this.native?.streamShutdown(streamId, direction, code);
-    } catch {
-      // The stream has already ended, so there is nothing to tell the peer.
+      const size = native.send(buffer)?.[0] ?? 0;
+      if (costs?.end(startMs, size) === true) this.endpoint.refusePeer(this);
+      return size;
+    } catch (error) {
+      this.sendFailed(native, error);
+      return 0;
     }
-    if (direction === 0) this.upkeep.stopped.add(streamId);
   }
 
-  /** Ends an overdue or worn-out connection, and keeps a quiet one alive. */
+  /** Ends an overdue or worn-out connection, releases stopped streams, and keeps a quiet connection alive. */
   housekeep(nowMs: number): void {
-    const { native, upkeep } = this;
+    const { native, upkeep, streams } = this;
     if (this.state === 'closed') return;
-    const reason = upkeep.reasonToEnd(this, nowMs);
-    if (reason !== undefined) this.refuse(reason);
-    this.buffers.countHidden(upkeep.receivedBytes, this.reader.readBytes, this.sender.sentBytes);
+    const { handshakeTimeoutMs, streamsMax } = this.endpoint.options;
+    // `wasOpen` would be wrong here: 0-RTT data opens a server's side before the client has proved that it exists.
+    if (!this.confirmed && upkeep.isHandshakeOverdue(nowMs)) {
+      this.refuse(reasons.closedHere('timeout', 0, `no connection within ${handshakeTimeoutMs} ms`, false));
+    } else if (!this.initiator && this.usable && (upkeep.isTooOld(nowMs) || streams.isWornOut(streamsMax))) {
+      const message = 'the connection has reached its maximum age or number of streams';
+      this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+    }
+    this.buffers.countHidden(upkeep.receivedBytes, streams.reader.readBytes, this.sender.sentBytes);
     if (native === undefined || !this.usable) return;
     this.findStoppedStreams(native);
-    if (upkeep.wantsToSend(native, nowMs, this)) this.requestTurn();
+    upkeep.countLosses(native, nowMs);
+    const isSwept = streams.sweep(native);
+    if ((this.initiator && upkeep.keepAlive(native, nowMs)) || isSwept) this.requestTurn();
   }
 
   /** Closes the connection if the peer's certificate has expired or was put on the deny list. */
@@ -280,12 +326,41 @@ export class QuicConnection implements Connection {
   /** Frees the connection of quiche. Datagrams that arrive later are dropped. */
   abandon(): void {
     this.timer.cancel();
-    this.native = undefined;
+    this.quiche = undefined;
     this.endpoint.forget(this);
   }
 
+  /** Called after each datagram until the handshake is complete. A server opens earlier if it accepts 0-RTT data. */
+  private advanceHandshake(native: NativeConnection): void {
+    if (native.isEstablished()) {
+      this.isConfirmed = true;
+      this.sender.unlimit();
+    } else if (this.initiator || !native.isInEarlyData()) return;
+    if (this.state !== 'connecting' && this.state !== 'early') return;
+    const verdict = this.handshake.verify(native);
+    if ('fingerprint' in verdict) this.open(verdict);
+    else this.refuse(verdict);
+  }
+
+  private open(peer: PeerIdentity): void {
+    const { endpoint } = this;
+    this.identity = peer;
+    this.costs = endpoint.peerCosts.accountOf(peer.fingerprint);
+    this.place = endpoint.inbox.placeOf(peer.fingerprint);
+    const handler = this.initiator ? this.handler : endpoint.accept(this);
+    if (handler === undefined) {
+      this.close(CLOSE_CODES.GOING_AWAY, 'this node does not accept connections');
+      return;
+    }
+    this.handler = handler;
+    this.phase = 'open';
+    this.wasOpen = true;
+    this.handshake.onOpen(this.earlyData);
+    handler.onOpen(this);
+  }
+
   /** quiche could not make a datagram: either TLS has failed, or there is an internal error. */
-  sendFailed(native: NativeConnection, error: unknown): void {
+  private sendFailed(native: NativeConnection, error: unknown): void {
     if (this.state === 'closed') this.abandon();
     else if (native.localError() === null) this.fail(`internal error: ${String(error)}`);
     else this.onNativeError(native);
@@ -319,7 +394,11 @@ export class QuicConnection implements Connection {
     if (native === undefined) return;
     this.ackDelay.onSent(this.buffers.keptBytes > 0);
     const outcome = this.send(native);
-    if (this.initiator && this.state === 'connecting' && this.handshake.offerEarlyData(native)) this.send(native);
+    if (this.initiator && this.state === 'connecting' && this.handshake.offerEarlyData(native)) {
+      this.phase = 'early';
+      this.handler.onOpen(this);
+      this.send(native);
+    }
     if (this.native === undefined) return;
     // A failed handshake of a stranger is not worth a draining period, nor is a close that cannot be sent.
     const isWorthDraining = (this.confirmed || this.initiator) && native.isDraining();
@@ -346,10 +425,10 @@ export class QuicConnection implements Connection {
 
   /** quiche has no event for a stream that the peer has stopped, so all streams are checked now and then. */
   private findStoppedStreams(native: NativeConnection): void {
-    if (!this.upkeep.isStopScanDue(this)) return;
+    if (!this.upkeep.isStopScanDue(this.streams.byId.size)) return;
     this.hasReceived = false;
-    this.writer.checkAllStopped(native);
-    if (this.confirmed) this.session?.save(native);
+    this.streams.writer.checkAllStopped(native);
+    if (this.confirmed) this.handshake.saveFirstSession(native);
   }
 
   /** quiche or TLS has refused what the peer sent. The connection is closed, and the next datagram tells the peer why. */
@@ -368,25 +447,23 @@ export class QuicConnection implements Connection {
     this.sender.allowBurst();
     if (native !== undefined) {
       // During the handshake the peer needs our part of it before it can read the close.
-      guarded(this.endpoint.logger, () => this.send(native));
-      guarded(this.endpoint.logger, () => native.close(true, reason.code, reasons.peerText(reason.message)));
+      this.guarded(() => this.send(native));
+      this.guarded(() => native.close(true, reason.code, reasons.peerText(reason.message)));
     }
     this.finish(reason);
     this.sender.allowBurst();
     // If a probe timer fired before the end of this turn, quiche would send a probe instead of the close.
-    if (native !== undefined) guarded(this.endpoint.logger, () => this.send(native));
+    if (native !== undefined) this.guarded(() => this.send(native));
   }
 
   /** Tells the user that the connection has ended. Every end passes here, and only the first one counts. */
   private finish(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { native, handler, endpoint } = this;
-    this.state = 'closed';
-    if (reason.reason === 'UNAUTHENTICATED') this.session?.forget();
-    else if (native !== undefined && this.confirmed)
-      guarded(this.endpoint.logger, () => this.session?.saveLatest(native));
-    for (const stream of this.streams.values()) stream.connectionEnded();
-    this.streams.clear();
+    this.phase = 'closed';
+    if (reason.reason === 'UNAUTHENTICATED') this.handshake.forgetSession();
+    else if (native !== undefined && this.confirmed) this.guarded(() => this.handshake.saveSession(native));
+    this.streams.close();
     this.buffers.close();
     if (this.wasOpen) endpoint.counters.connectionsClosed += 1;
     else endpoint.counters.handshakesFailed += 1;
@@ -394,6 +471,39 @@ export class QuicConnection implements Connection {
     if (native === undefined) this.abandon();
     else this.requestTurn();
     this.handler = SILENT_CONNECTION_HANDLER;
-    queueMicrotask(() => guarded(this.endpoint.logger, () => handler.onClosed(this, reason)));
+    queueMicrotask(() => this.guarded(() => handler.onClosed(this, reason)));
   }
+
+  /** Runs one step of closing. An error is logged, so that the next steps are taken all the same. */
+  private guarded(step: () => void): void {
+    try {
+      step();
+    } catch (error) {
+      this.endpoint.logger.error(
+        { error: error instanceof Error ? error.stack : String(error) },
+        'closing a connection',
+      );
+    }
+  }
+}
+
+/** What a connection needs of its endpoint: the resources that all connections share, and a place to report to. */
+export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext {
+  readonly address: SocketAddress;
+  readonly logger: Logger;
+  readonly buffers: BufferBudget;
+  readonly inbox: Pick<Inbox<QuicConnection>, 'strangers' | 'placeOf'>;
+  readonly lateAcks: LateAcks;
+  /** Calls `runTurn` of the connection once, at the end of this turn of the event loop. */
+  schedule(connection: QuicConnection): void;
+  /** Calls `runTurn` of the connection when the kernel's send buffer has room again. */
+  waitForSocket(connection: QuicConnection): void;
+  /** Returns the handler of an accepted connection, or `undefined` if the node does not listen. */
+  accept(connection: QuicConnection): ConnectionHandler | undefined;
+  /** Closes all connections of a peer whose datagrams cost too much, and rejects its certificate for a minute. */
+  refusePeer(connection: QuicConnection): void;
+  /** The connection has ended for its user. */
+  ended(connection: QuicConnection): void;
+  /** Later datagrams for the connection are dropped. */
+  forget(connection: QuicConnection): void;
 }

@@ -1,9 +1,11 @@
-import { LIMITS } from '../../../base/index.js';
+import { type Clock, LIMITS, type SocketAddress } from '../../../base/index.js';
+import type { ConnectionState } from '../../connection.js';
+import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
 import { takesFragments } from '../socket/connection-id.js';
+import type { DatagramBatch } from '../socket/datagram-socket.js';
 import { FRAGMENT_BYTES_MAX, Fragmenter, HEADER_BYTES } from '../socket/fragments.js';
 import { TransferSlice } from '../transfer-slice.js';
-import type { QuicConnection } from './connection.js';
 import { LongPackets } from './long-packets.js';
 
 /** With `more` the connection needs another turn. With `blocked` the kernel's buffer is full. */
@@ -15,7 +17,8 @@ export type SendOutcome = 'done' | 'more' | 'blocked';
  * leaves, so that the socket buffer of the receiver does not overflow. And the kernel's buffer may be full.
  */
 export class DatagramSender {
-  private readonly connection: QuicConnection;
+  private readonly source: PacketSource;
+  private readonly context: SenderContext;
   /** Bytes that may still be sent before the peer's address is validated (RFC 9000, section 8.1). */
   private allowance = Number.POSITIVE_INFINITY;
   /** Whether quiche holds bytes that the burst limit has held back. */
@@ -33,8 +36,9 @@ export class DatagramSender {
   /** Datagrams sent since the connection was closed. */
   private closeDatagrams = 0;
 
-  constructor(connection: QuicConnection) {
-    this.connection = connection;
+  constructor(source: PacketSource, context: SenderContext) {
+    this.source = source;
+    this.context = context;
   }
 
   /** The peer's address is not validated, so the peer gets nothing before it has sent something. */
@@ -71,16 +75,16 @@ export class DatagramSender {
   /** Sends what may leave now. */
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
-    return this.connection.endpoint.batch.flush() ? outcome : 'blocked';
+    return this.context.batch.flush() ? outcome : 'blocked';
   }
 
   private sendBurst(native: NativeConnection): SendOutcome {
-    const { connection } = this;
-    if (this.datagramBytes === 0 && connection.confirmed) this.chooseSizes(native);
-    const startMs = connection.endpoint.clock.nowMs();
-    const isLong = this.long?.packets.areAllowed(startMs, connection.heardMs) === true;
+    const { source } = this;
+    if (this.datagramBytes === 0 && source.confirmed) this.chooseSizes(native);
+    const startMs = this.context.clock.nowMs();
+    const isLong = this.long?.packets.areAllowed(startMs, source.heardMs) === true;
     this.slice.begin(startMs, isLong);
-    let outcome = this.fill(native);
+    let outcome: SendOutcome = source.fill(native, this.hasBacklog);
     for (let packets = 0; ; packets += 1) {
       // quiche 0.18 itself sends more than three times what it has received. To stay below the limit, nothing is sent
       // unless a whole datagram is allowed.
@@ -92,15 +96,15 @@ export class DatagramSender {
       const sent = isLong ? this.sendLong(native) : this.sendShort(native);
       if (sent === 'blocked') return 'blocked';
       if (sent === 'done') {
-        if (!this.hasBacklog || !connection.usable) return outcome;
+        if (!this.hasBacklog || !source.usable) return outcome;
         this.hasBacklog = false;
-        outcome = this.fill(native);
-      } else if (connection.state === 'closed' && this.isCloseStuck(native)) return 'done';
+        outcome = source.fill(native, this.hasBacklog);
+      } else if (source.state === 'closed' && this.isCloseStuck(native)) return 'done';
     }
   }
 
   private isBurstOver(packets: number, isLong: boolean): boolean {
-    const { burstBytes, clock } = this.connection.endpoint;
+    const { burstBytes, clock } = this.context;
     const isTime = packets > 0 && packets % (isLong ? CLOCK_PACKETS.long : CLOCK_PACKETS.short) === 0;
     return this.burst >= burstBytes || (isTime && this.slice.isOver(clock.nowMs()));
   }
@@ -112,63 +116,46 @@ export class DatagramSender {
     if (!takesFragments(peerId)) return;
     this.pathBytes = Math.min(this.datagramBytes, FRAGMENT_BYTES_MAX);
     this.datagramBytes = this.pathBytes;
-    const packets = new LongPackets(() => native.stats().lost, this.connection.endpoint.clock.nowMs());
+    const packets = new LongPackets(() => native.stats().lost, this.context.clock.nowMs());
     this.long = { packets, fragmenter: new Fragmenter(peerId, this.datagramBytes) };
   }
 
   /** Sends a packet in one datagram. Returns `done` if there was none. */
   private sendShort(native: NativeConnection): SendOutcome {
-    const { endpoint, remote } = this.connection;
-    const place = endpoint.batch.next(remote.host, remote.port, this.datagramBytes);
+    const { batch } = this.context;
+    const { remote } = this.source;
+    const place = batch.next(remote.host, remote.port, this.datagramBytes);
     const bytesMax = Math.min(this.allowance, this.pathBytes);
-    const size = this.write(native, bytesMax < place.length ? place.subarray(0, bytesMax) : place);
+    const size = this.source.writePacket(native, bytesMax < place.length ? place.subarray(0, bytesMax) : place);
     if (size === 0) return 'done';
     this.count(size, 1);
-    return endpoint.batch.add(size) ? 'more' : 'blocked';
+    return batch.add(size) ? 'more' : 'blocked';
   }
 
   /** Sends a packet in as many datagrams as it needs. Returns `done` if there was none. */
   private sendLong(native: NativeConnection): SendOutcome {
-    const { endpoint, remote } = this.connection;
+    const { batch } = this.context;
+    const { remote } = this.source;
     const { packets, fragmenter } = this.long as NonNullable<DatagramSender['long']>;
-    const size = this.write(native, fragmenter.packet);
+    const size = this.source.writePacket(native, fragmenter.packet);
     if (size === 0) return 'done';
     const datagrams = fragmenter.datagramsOf(size);
     if (datagrams > 1) {
       packets.onSent();
-      endpoint.counters.fragmentsSent += datagrams;
-      endpoint.counters.bytesSent += datagrams * HEADER_BYTES;
+      this.context.counters.fragmentsSent += datagrams;
+      this.context.counters.bytesSent += datagrams * HEADER_BYTES;
     }
     this.count(size, datagrams);
-    return fragmenter.send(size, endpoint.batch, remote.host, remote.port) ? 'more' : 'blocked';
+    return fragmenter.send(size, batch, remote.host, remote.port) ? 'more' : 'blocked';
   }
 
   private count(size: number, datagrams: number): void {
-    const { counters } = this.connection.endpoint;
+    const { counters } = this.context;
     this.allowance -= size;
     this.sentBytes += size;
     this.burst += size + datagrams * DATAGRAM_OVERHEAD_BYTES;
     counters.datagramsSent += datagrams;
     counters.bytesSent += size;
-  }
-
-  private fill(native: NativeConnection): SendOutcome {
-    const { connection } = this;
-    return connection.usable && connection.writer.fill(native, this.hasBacklog) ? 'more' : 'done';
-  }
-
-  /** Writes one packet into `buffer` and returns its size, or 0 if there is nothing to send. */
-  private write(native: NativeConnection, buffer: Buffer): number {
-    const { costs } = this.connection;
-    const startMs = costs?.begin() ?? 0;
-    try {
-      const written = native.send(buffer);
-      if (costs?.end(startMs, written?.[0] ?? 0) === true) this.connection.endpoint.refusePeer(this.connection);
-      return written === null ? 0 : written[0];
-    } catch (error) {
-      this.connection.sendFailed(native, error);
-      return 0;
-    }
   }
 
   /**
@@ -179,6 +166,28 @@ export class DatagramSender {
     this.closeDatagrams += 1;
     return this.closeDatagrams >= CLOSE_DATAGRAMS_MAX && !native.isDraining();
   }
+}
+
+/** What the sender needs of its connection. */
+export interface PacketSource {
+  readonly remote: SocketAddress;
+  readonly state: ConnectionState;
+  readonly usable: boolean;
+  readonly confirmed: boolean;
+  readonly heardMs: number;
+  /** Passes the unsent bytes of the streams to quiche; see `StreamWriter.fill`. */
+  fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
+  /** Writes one packet into `buffer` and returns its size, or 0 if there is nothing to send. */
+  writePacket(native: NativeConnection, buffer: Buffer): number;
+}
+
+/** What the senders of an endpoint share. */
+export interface SenderContext {
+  readonly clock: Clock;
+  readonly counters: EndpointCounters;
+  readonly batch: DatagramBatch;
+  /** How many bytes a connection may send before the receivers get a turn. */
+  readonly burstBytes: number;
 }
 
 /** About what a datagram occupies in the receiver's socket buffer beyond its payload. */

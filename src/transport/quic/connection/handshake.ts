@@ -1,92 +1,101 @@
-import { CLOSE_CODES } from '../../../base/index.js';
+import type { Clock, PeerIdentity } from '../../../base/index.js';
+import type { CloseReason } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
+import type { EndpointCounters } from '../../endpoint-counters.js';
+import type { PeerCertificates, PeerTrust } from '../../tls/peer-certificate.js';
+import { type SessionCache, sessionKey } from '../../tls/session-cache.js';
 import type { NativeConnection } from '../native.js';
-import type { ClientSession } from './client-session.js';
+import type { TransportOptions } from '../options.js';
+import type { PeerCosts } from '../peer-costs.js';
 import { certificateRefused, tooCostly } from './close-reason.js';
-import type { QuicConnection } from './connection.js';
 
-/** Brings a connection from `connecting` to `open`: it checks the peer's certificate and allows 0-RTT data. */
-export class QuicHandshake {
+/** The TLS side of a connection: the check of the peer's certificate and, on a client, resumption and 0-RTT data. */
+export class Handshake {
   /** Whether this side has offered 0-RTT data. */
   offeredEarlyData = false;
-  private readonly connection: QuicConnection;
+  /** Whether a session ticket has shortened the handshake. */
+  resumed = false;
+  private offeredSession = false;
+  private isSessionSaved = false;
+  private readonly context: HandshakeContext;
   private readonly target: ConnectTarget | undefined;
-  private readonly session: ClientSession | undefined;
+  /** Only a client stores its session. */
+  private readonly sessionKey: string | undefined;
 
-  /** Both `target` and `session` are `undefined` for an accepted connection. */
-  constructor(connection: QuicConnection, target: ConnectTarget | undefined, session: ClientSession | undefined) {
-    this.connection = connection;
+  /** @param target `undefined` for an accepted connection */
+  constructor(context: HandshakeContext, target: ConnectTarget | undefined) {
+    this.context = context;
     this.target = target;
-    this.session = session;
+    this.sessionKey = target === undefined ? undefined : sessionKey(target.role, target.address);
   }
 
-  /** Checks the progress of the handshake. Called after each datagram until the handshake is complete. */
-  advance(native: NativeConnection): void {
-    const { connection } = this;
-    if (native.isEstablished()) {
-      connection.confirmed = true;
-      connection.sender.unlimit();
-    } else if (connection.initiator || !native.isInEarlyData()) return;
-    if (connection.state === 'connecting' || connection.state === 'early') this.open(native);
+  /** Offers the stored session, if there is one. Must be called before the first datagram is sent. */
+  offerSession(native: NativeConnection): void {
+    const session = this.sessionKey === undefined ? undefined : this.context.sessions.find(this.sessionKey);
+    if (session === undefined) return;
+    try {
+      native.setSession(session);
+      this.offeredSession = true;
+    } catch {
+      // BoringSSL cannot read it.
+      this.forgetSession();
+    }
   }
 
-  /**
-   * Lets the user of a client send 0-RTT data after the first flight, if the session allows it.
-   *
-   * @returns whether the user may have written something
-   */
+  /** Returns whether a client may send 0-RTT data after its first flight. */
   offerEarlyData(native: NativeConnection): boolean {
-    const { connection, session, target } = this;
-    if (session?.offered !== true || !connection.endpoint.options.earlyData || target?.earlyData === false)
-      return false;
-    if (!native.isInEarlyData()) return false;
-    this.offeredEarlyData = true;
-    connection.state = 'early';
-    connection.handler.onOpen(connection);
-    return true;
+    const isWanted = this.offeredSession && this.context.options.earlyData && this.target?.earlyData !== false;
+    this.offeredEarlyData = isWanted && native.isInEarlyData();
+    return this.offeredEarlyData;
   }
 
-  private open(native: NativeConnection): void {
-    const { connection, target } = this;
-    const { endpoint, initiator } = connection;
-    connection.resumed = native.isResumed();
-    const chain = native.peerCertChain() ?? [];
-    const purpose = initiator ? 'server' : 'client';
-    const check = endpoint.certificates.check(chain, purpose, target ?? {}, endpoint.trust, endpoint.clock.wallMs());
-    if (!check.accepted) {
-      connection.refuse(certificateRefused(check.why, false));
-      return;
-    }
-    const { fingerprint } = check.identity;
-    if (endpoint.peerCosts.isRefused(fingerprint)) {
-      connection.refuse(tooCostly(false));
-      return;
-    }
-    connection.peer = check.identity;
-    connection.costs = endpoint.peerCosts.accountOf(fingerprint);
-    connection.inboxPlace = endpoint.inbox.placeOf(fingerprint);
-    if (target === undefined) {
-      const handler = endpoint.accept(connection);
-      if (handler === undefined) {
-        connection.close(CLOSE_CODES.GOING_AWAY, 'this node does not accept connections');
-        return;
-      }
-      connection.handler = handler;
-    }
-    this.session?.onHandshake(connection.resumed);
-    connection.state = 'open';
-    connection.wasOpen = true;
-    this.count();
-    connection.handler.onOpen(connection);
+  /** Returns the identity in the peer's certificate, or the reason to reject the peer. */
+  verify(native: NativeConnection): PeerIdentity | CloseReason {
+    const { certificates, trust, clock, peerCosts } = this.context;
+    this.resumed = native.isResumed();
+    const purpose = this.target === undefined ? 'client' : 'server';
+    const check = certificates.check(native.peerCertChain() ?? [], purpose, this.target ?? {}, trust, clock.wallMs());
+    if (!check.accepted) return certificateRefused(check.why, false);
+    return peerCosts.isRefused(check.identity.fingerprint) ? tooCostly(false) : check.identity;
   }
 
-  private count(): void {
-    const { endpoint, resumed, earlyData, initiator } = this.connection;
-    const { counters } = endpoint;
-    if (resumed) counters.handshakesResumed += 1;
+  /** The connection is open. A session that the server did not accept is deleted. */
+  onOpen(hasEarlyData: boolean): void {
+    const { counters } = this.context;
+    if (this.offeredSession && !this.resumed) this.forgetSession();
+    if (this.resumed) counters.handshakesResumed += 1;
     else counters.handshakesFull += 1;
-    if (resumed && earlyData) counters.handshakesEarlyData += 1;
-    if (initiator) counters.connectionsOpened += 1;
-    else counters.connectionsAccepted += 1;
+    if (this.resumed && hasEarlyData) counters.handshakesEarlyData += 1;
+    if (this.target === undefined) counters.connectionsAccepted += 1;
+    else counters.connectionsOpened += 1;
   }
+
+  /** Stores the session when the server's ticket has arrived, and does nothing from then on. */
+  saveFirstSession(native: NativeConnection): void {
+    if (!this.isSessionSaved) this.saveSession(native);
+  }
+
+  /** Stores the latest session. Called at the end, because the server may have sent a newer ticket. */
+  saveSession(native: NativeConnection): void {
+    if (this.sessionKey === undefined) return;
+    const session = native.session();
+    if (session === null) return;
+    this.isSessionSaved = true;
+    this.context.sessions.save(this.sessionKey, session);
+  }
+
+  forgetSession(): void {
+    if (this.sessionKey !== undefined) this.context.sessions.delete(this.sessionKey);
+  }
+}
+
+/** What the handshakes of an endpoint share. */
+export interface HandshakeContext {
+  readonly clock: Clock;
+  readonly counters: EndpointCounters;
+  readonly options: TransportOptions;
+  readonly sessions: SessionCache;
+  readonly certificates: PeerCertificates;
+  readonly trust: PeerTrust;
+  readonly peerCosts: PeerCosts;
 }

@@ -1,10 +1,12 @@
 import dgram from 'node:dgram';
 import dns from 'node:dns/promises';
 import net from 'node:net';
-import { FlotillaError, formatAddress, type SocketAddress } from '../../../base/index.js';
-import { JoinedDatagrams } from './joined-datagrams.js';
+import { MessageChannel, type MessagePort } from 'node:worker_threads';
+import { FlotillaError, formatAddress, messageOf, type SocketAddress } from '../../../base/index.js';
+import type { EndpointCounters } from '../../endpoint-counters.js';
+import { JOINED_BYTES_MAX, JoinedDatagrams } from './joined-datagrams.js';
 import { ReceiveSlice } from './receive-slice.js';
-import { Segmentation } from './segmentation.js';
+import { handleOf } from './udp-handle.js';
 
 /** The sizes that the kernel reports for the socket's buffers. Linux reports about twice what was asked for. */
 export interface SocketBuffers {
@@ -221,3 +223,176 @@ function askForBuffers(socket: dgram.Socket, bytes: number): void {
 
 const SEND_BUFFER_BYTES = 65_536;
 const REFUSALS: ReadonlySet<string | undefined> = new Set(['EINVAL', 'EIO', 'EMSGSIZE']);
+
+/**
+ * Collects datagrams for one address that leave with one call, if the kernel can cut them. They are written one behind the
+ * other into the send buffer of the socket. A datagram that is shorter than the others ends the batch.
+ *
+ * All connections of a socket share one batch. Each of them calls `flush` when it has sent everything. Another one may send before
+ * that, when the first tells its user that there is room again.
+ */
+export class DatagramBatch {
+  private readonly socket: Pick<DatagramSocket, 'send' | 'sendBuffer' | 'segmentation'>;
+  private readonly counters: EndpointCounters;
+  private bytes = 0;
+  private segmentBytes = 0;
+  /** One view of the send buffer for each datagram of a batch. */
+  private places: Buffer[] = [];
+  private placesIn: Buffer | undefined;
+  private placeBytes = 0;
+  private host = '';
+  private port = 0;
+
+  constructor(socket: DatagramBatch['socket'], counters: EndpointCounters) {
+    this.socket = socket;
+    this.counters = counters;
+  }
+
+  /**
+   * Returns the buffer for the next datagram, which goes to `host` and `port`.
+   *
+   * @param segmentBytes the length of the longest datagram to the address; 0 if each has to leave by itself
+   */
+  next(host: string, port: number, segmentBytes: number): Buffer {
+    const { socket } = this;
+    if (this.bytes > 0 && (this.port !== port || this.host !== host)) this.flush();
+    this.host = host;
+    this.port = port;
+    if (segmentBytes === 0 || segmentBytes > JOINED_BYTES_MAX || socket.segmentation !== 'on') {
+      this.segmentBytes = 0;
+      return socket.sendBuffer;
+    }
+    this.segmentBytes = segmentBytes;
+    if (this.placesIn !== socket.sendBuffer || this.placeBytes !== segmentBytes) this.divide(segmentBytes);
+    return this.places[this.bytes / segmentBytes] as Buffer;
+  }
+
+  /** Adds the datagram that was written into the buffer. Returns false if the kernel's buffer is full. */
+  add(size: number): boolean {
+    this.bytes += size;
+    const { segmentBytes, places } = this;
+    if (segmentBytes > 0 && size === segmentBytes && this.bytes < segmentBytes * places.length) return true;
+    return this.flush();
+  }
+
+  /** Sends what was added. Returns false if the kernel's buffer is full. */
+  flush(): boolean {
+    const { bytes, segmentBytes, host, port } = this;
+    if (bytes === 0) return true;
+    this.bytes = 0;
+    if (segmentBytes === 0 || bytes <= segmentBytes) return this.socket.send(bytes, host, port);
+    this.counters.datagramsCut += Math.ceil(bytes / segmentBytes);
+    return this.socket.send(bytes, host, port, segmentBytes);
+  }
+
+  private divide(segmentBytes: number): void {
+    const { sendBuffer } = this.socket;
+    const count = Math.min(SEGMENTS_MAX, Math.floor(BATCH_BYTES_MAX / segmentBytes));
+    this.places = Array.from({ length: count }, (_, i) =>
+      sendBuffer.subarray(i * segmentBytes, (i + 1) * segmentBytes),
+    );
+    this.placesIn = sendBuffer;
+    this.placeBytes = segmentBytes;
+  }
+}
+
+/** Linux cuts a message into at most 64 datagrams (UDP_MAX_SEGMENTS), newer versions into 128. */
+const SEGMENTS_MAX = 64;
+/** The longest message of a UDP socket over IPv4. */
+const BATCH_BYTES_MAX = 65_507;
+
+/**
+ * Lets the kernel cut and join datagrams (UDP_SEGMENT and UDP_GRO, udp(7)), which Linux can since version 5.0. One `send`
+ * then leaves as up to 64 datagrams of the same length, and datagrams of the same sender arrive as one message. With 1,350
+ * bytes, this takes a tenth of the processor time that single datagrams need.
+ *
+ * Node.js has no functions for these options, so the optional package `koffi` calls `setsockopt`. Without it, on other
+ * systems and on paths that refuse it, each datagram is sent and received by itself.
+ */
+class Segmentation {
+  private readonly setOption: SetOption;
+  private readonly socket: number;
+  /** The present value of UDP_SEGMENT. Longer messages are cut into datagrams of this length; 0 cuts none. */
+  segmentBytes = 0;
+
+  private constructor(setOption: SetOption, socket: number) {
+    this.setOption = setOption;
+    this.socket = socket;
+  }
+
+  /** Turns it on for a bound socket. Returns a text that tells the reason if that is not possible. */
+  static async of(socket: dgram.Socket): Promise<Segmentation | string> {
+    if (process.platform !== 'linux') return `not on ${process.platform}`;
+    const { fd } = handleOf(socket);
+    if (typeof fd !== 'number' || fd < 0) return `not with Node.js ${process.version}`;
+    try {
+      loading ??= loadSetOption();
+      const segmentation = new Segmentation(await loading, fd);
+      if (!segmentation.cutAt(0) || !segmentation.set(UDP_GRO, 1))
+        return 'the kernel does not know UDP_SEGMENT and UDP_GRO';
+      return segmentation;
+    } catch (error) {
+      return `the optional package koffi does not load: ${messageOf(error).split('\n')[0]}`;
+    }
+  }
+
+  /** Whether a message of `bytes` leaves as a single datagram. */
+  keepsWhole(bytes: number): boolean {
+    return this.segmentBytes === 0 || bytes <= this.segmentBytes;
+  }
+
+  /** Cuts messages that are longer than `segmentBytes` from now on; 0 cuts none. Returns false if the kernel refuses. */
+  cutAt(segmentBytes: number): boolean {
+    if (this.segmentBytes === segmentBytes) return true;
+    if (!this.set(UDP_SEGMENT, segmentBytes)) return false;
+    this.segmentBytes = segmentBytes;
+    return true;
+  }
+
+  private set(option: number, value: number): boolean {
+    VALUE.writeInt32LE(value);
+    return this.setOption(this.socket, SOL_UDP, option, VALUE, VALUE.length) === 0;
+  }
+}
+
+type SetOption = (socket: number, level: number, option: number, value: Buffer, length: number) => number;
+
+let loading: Promise<SetOption> | undefined;
+
+async function loadSetOption(): Promise<SetOption> {
+  const { default: koffi } = await import('koffi');
+  return koffi.load(null).func('int setsockopt(int, int, int, void *, uint32_t)');
+}
+
+const SOL_UDP = 17;
+const UDP_SEGMENT = 103;
+const UDP_GRO = 104;
+const VALUE = Buffer.alloc(4);
+
+/**
+ * Frees the memory of a long message from a socket at once. Otherwise it waits for the garbage collector, which a transfer then starts ten
+ * times a second, and which stops the process for up to 10 ms each time.
+ *
+ * JavaScript can only give memory away: here to a port whose other end is closed, so that nobody gets it. That takes 1 us.
+ *
+ * @param last the last datagram of the message, whose others nobody uses any more either. Node.js gives each message memory of its
+ * own
+ */
+export function freeMemory({ buffer, byteOffset, length }: Buffer): void {
+  const isEnd = byteOffset + length === buffer.byteLength;
+  if (buffer.byteLength < FREED_BYTES_MIN || !isEnd || !(buffer instanceof ArrayBuffer)) return;
+  nowhere ??= openNowhere();
+  nowhere.postMessage(null, [buffer]);
+}
+
+let nowhere: MessagePort | undefined;
+
+function openNowhere(): MessagePort {
+  const { port1, port2 } = new MessageChannel();
+  port1.unref();
+  port2.close();
+  return port1;
+}
+
+/** Smaller messages are left to the garbage collector. */
+const FREED_BYTES_MIN = 16_384;

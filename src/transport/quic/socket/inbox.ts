@@ -1,6 +1,5 @@
 import { type Clock, FixedQueue } from '../../../base/index.js';
-import type { QuicConnection } from '../connection/connection.js';
-import { freeMemory } from './free-memory.js';
+import { freeMemory } from './datagram-socket.js';
 
 /**
  * Shares the processor time for received datagrams among the peers. A peer is everyone with one certificate, or all those
@@ -18,11 +17,11 @@ import { freeMemory } from './free-memory.js';
  * one queue with room for ten thousand small datagrams. Node.js reads only 32 of them in a turn. So while there are more, most
  * turns are short: they do nothing for those who wait.
  */
-export class Inbox {
+export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   /** The place of all connections whose peer has not shown a certificate. */
   readonly strangers = new InboxPlace();
   private readonly clock: Clock;
-  private readonly handle: DatagramHandler;
+  private readonly handle: DatagramHandler<Connection>;
   private readonly places = new Map<string, InboxPlace>();
   /** The peers whose datagrams wait. The first one is next. */
   private readonly waiting: InboxPlace[] = [];
@@ -39,7 +38,7 @@ export class Inbox {
   private messageBytes = 0;
 
   /** @param handle must not throw */
-  constructor(clock: Clock, handle: DatagramHandler) {
+  constructor(clock: Clock, handle: DatagramHandler<Connection>) {
     this.clock = clock;
     this.handle = handle;
   }
@@ -60,7 +59,7 @@ export class Inbox {
    *
    * @param isLast false if others have arrived together with it, which follow
    */
-  add(connection: QuicConnection, datagram: Buffer, isLast: boolean): boolean {
+  add(connection: Connection, datagram: Buffer, isLast: boolean): boolean {
     const { inboxPlace: place } = connection;
     this.arrivedInTurn += 1;
     if (!this.isScheduled) this.schedule();
@@ -127,7 +126,7 @@ export class Inbox {
 
   private run(place: InboxPlace, { connection, datagram, isLast, isWhole }: Arrived): void {
     const startMs = this.clock.nowMs();
-    this.handle(connection, datagram, isLast);
+    this.handle(connection as Connection, datagram, isLast);
     if (isWhole) freeMemory(datagram);
     place.spentMs += this.clock.nowMs() - startMs;
   }
@@ -147,14 +146,15 @@ export class InboxPlace {
 }
 
 interface Arrived {
-  readonly connection: QuicConnection;
+  /** The connection that was given to `add`. */
+  readonly connection: unknown;
   readonly datagram: Buffer;
   readonly isLast: boolean;
   /** Whether the memory of its message can be freed after it. */
   readonly isWhole: boolean;
 }
 
-type DatagramHandler = (connection: QuicConnection, datagram: Buffer, isLast: boolean) => void;
+type DatagramHandler<Connection> = (connection: Connection, datagram: Buffer, isLast: boolean) => void;
 
 /** Enough for some hundred datagrams without work behind them. */
 const DIRECT_MS = 1;

@@ -2,7 +2,6 @@ import { createHmac, randomFillSync } from 'node:crypto';
 import { hostname } from 'node:os';
 import { type Clock, formatAddress } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
-import type { QuicConnection } from '../connection/connection.js';
 import { CONNECTION_ID_BYTES } from './connection-id.js';
 import type { DatagramSocket } from './datagram-socket.js';
 
@@ -43,26 +42,10 @@ export class StatelessResets {
    * Handles a datagram with a short header whose connection is not known: it may be a reset for one of `connections`, and is answered
    * with one otherwise if `isServer` is set.
    */
-  receive(
-    datagram: Buffer,
-    host: string,
-    port: number,
-    connections: Iterable<QuicConnection>,
-    isServer: boolean,
-  ): void {
+  receive(datagram: Buffer, host: string, port: number, connections: Iterable<Resettable>, isServer: boolean): void {
     if (datagram.length < RESET_BYTES || (datagram.length > RESET_BYTES && !isServer) || !this.hasTime()) return;
     if (datagram.length > RESET_BYTES) this.answer(datagram, host, port);
-    else for (const connection of connections) this.offer(connection, datagram, host, port);
-  }
-
-  /** quiche compares the token, and ends the connection if it is the right one. */
-  private offer(connection: QuicConnection, datagram: Buffer, host: string, port: number): void {
-    const { native, remote, initiator } = connection;
-    if (native === undefined || !initiator || remote.port !== port || remote.host !== host) return;
-    native.recv(Buffer.from(datagram), connection.path);
-    if (!native.isClosed()) return;
-    this.counters.resetsReceived += 1;
-    connection.requestFlush(false);
+    else for (const each of connections) if (each.receiveReset(datagram, host, port)) this.counters.resetsReceived += 1;
   }
 
   private answer(datagram: Buffer, host: string, port: number): void {
@@ -86,6 +69,12 @@ export class StatelessResets {
     this.left -= 1;
     return true;
   }
+}
+
+/** A connection that a stateless reset may end. */
+interface Resettable {
+  /** Returns whether the datagram has ended the connection. */
+  receiveReset(datagram: Buffer, host: string, port: number): boolean;
 }
 
 const TOKEN_BYTES = 16;

@@ -1,10 +1,9 @@
-import { CLOSE_CODES } from '../../../base/index.js';
-import { SILENT_STREAM_HANDLER } from '../../connection.js';
-import type { QuicConnection } from '../connection/connection.js';
-import { type NativeConnection, SHUTDOWN_READ } from '../native.js';
-import { resetCodeIn } from './errors.js';
+import { CLOSE_CODES, type Clock } from '../../../base/index.js';
+import type { StreamHandler, TrafficClass } from '../../connection.js';
+import type { EndpointCounters } from '../../endpoint-counters.js';
+import { type NativeConnection, resetCodeIn } from '../native.js';
+import type { YoungGarbage } from '../young-garbage.js';
 import { ReadSlice } from './read-slice.js';
-import { QuicStream } from './stream.js';
 
 /**
  * Reads received bytes from quiche and passes them to the handlers of the streams.
@@ -17,9 +16,7 @@ import { QuicStream } from './stream.js';
  * Handlers run while the connection reads, and a peer can make megabytes readable at once, for example by filling a gap
  * last. So a connection reads only for a slice of each turn. It goes on in the next turn, with other streams first.
  */
-export class StreamReader {
-  /** How many streams the peer has opened so far. */
-  peerStreamsSeen = 0;
+export class StreamReader<S extends ReceivingStream> {
   /** How many bytes of streams have been read. */
   readBytes = 0;
   /** Whether there may be more to read in the next turn. */
@@ -27,8 +24,10 @@ export class StreamReader {
   /** How many chunks of data the handlers have got so far. */
   private chunks = 0;
   private scannedThisTurn = false;
-  private readonly connection: QuicConnection;
-  private readonly lanes: QuicStream[] = [];
+  private pausedCount = 0;
+  private readonly streams: ReadStreams<S>;
+  private readonly context: ReaderContext;
+  private readonly lanes: S[] = [];
   /** The id of the next bidirectional stream that the peer opens. Checking it directly saves most scans. */
   private nextPeerStream: number;
   private readonly slice: ReadSlice;
@@ -37,22 +36,22 @@ export class StreamReader {
   /** Where the next scan begins in the list of readable streams, if the last slice was used up. */
   private scanFrom = 0;
   /** The stream that had more data when the slice was used up. The lanes are read without it in the next turn. */
-  private lastRead: QuicStream | undefined;
+  private lastRead: S | undefined;
   /** Streams whose handlers have put data back. */
-  private readonly held: QuicStream[] = [];
+  private readonly held: S[] = [];
 
-  constructor(connection: QuicConnection) {
-    this.connection = connection;
-    this.nextPeerStream = connection.initiator ? 1 : 0;
-    this.slice = new ReadSlice(connection.endpoint.clock);
+  constructor(streams: ReadStreams<S>, context: ReaderContext, isClient: boolean) {
+    this.streams = streams;
+    this.context = context;
+    this.nextPeerStream = isClient ? 1 : 0;
+    this.slice = new ReadSlice(context.clock);
   }
 
-  add(stream: QuicStream): void {
+  add(stream: S): void {
     if (this.lanes.length < LANES_MAX && (stream.id & 2) === 0) this.lanes.push(stream);
   }
 
-  remove(stream: QuicStream): void {
-    if (!this.isOwn(stream.id)) this.connection.buffers.change(-STREAM_BYTES);
+  remove(stream: S): void {
     const at = this.lanes.indexOf(stream);
     if (at >= 0) this.lanes.splice(at, 1);
   }
@@ -87,27 +86,33 @@ export class StreamReader {
 
   /** Returns false if other streams may be readable, but the list was already made in this turn. */
   private readAll(native: NativeConnection): boolean {
-    const { connection, slice } = this;
+    const { streams, slice } = this;
     this.readLanes(native);
     this.readHeld(native);
-    while (connection.usable && !slice.isOver && native.streamReadable(this.nextPeerStream)) {
+    while (streams.usable && !slice.isOver && native.streamReadable(this.nextPeerStream)) {
       const stream = this.open(native, this.nextPeerStream);
       if (stream !== undefined && !stream.paused && !stream.remoteDone) this.read(native, stream);
     }
-    if (!connection.usable || slice.isOver) return true;
+    if (!streams.usable || slice.isOver) return true;
     if (!native.isReadable()) return true;
     if (this.scannedThisTurn) return false;
-    this.scannedThisTurn = connection.pausedCount > 0;
+    this.scannedThisTurn = this.pausedCount > 0;
     this.scan(native);
     return true;
   }
 
+  setPaused(stream: S, paused: boolean): void {
+    if (stream.paused !== paused) this.pausedCount += paused ? 1 : -1;
+    stream.paused = paused;
+  }
+
   /**
-   * Reads and drops the data of a stream that is about to be stopped. Otherwise it would count against the flow control
+   * Stops reading a stream. Its unread data is read and dropped, because it would otherwise count against the flow control
    * of the connection.
    */
-  discard(stream: QuicStream): void {
-    const { native } = this.connection;
+  discard(native: NativeConnection | undefined, stream: S): void {
+    this.endRemote(stream);
+    stream.held = undefined;
     if (native === undefined) return;
     try {
       while (native.streamReadable(stream.id)) {
@@ -121,7 +126,7 @@ export class StreamReader {
   }
 
   private readLanes(native: NativeConnection): void {
-    const { connection, lanes, slice } = this;
+    const { streams, lanes, slice } = this;
     // After a slice that was used up, only the first lane (control) is read here. The others take turns in the scan.
     const end = this.isBehind ? 1 : LANES_MAX;
     for (let i = 0; i < Math.min(end, lanes.length); i += 1) {
@@ -130,15 +135,15 @@ export class StreamReader {
       if (stream === undefined || stream.paused || stream.remoteDone) continue;
       if (!native.streamReadable(stream.id)) continue;
       this.read(native, stream);
-      if (!connection.usable || slice.isOver) return;
+      if (!streams.usable || slice.isOver) return;
       if (lanes[i] !== stream) i -= 1;
     }
   }
 
   /** Reads on where handlers have stopped. Each of them gets one attempt, because it may stop again. */
   private readHeld(native: NativeConnection): void {
-    for (let left = this.held.length; left > 0 && this.connection.usable && !this.slice.isOver; left -= 1) {
-      const stream = this.held.shift() as QuicStream;
+    for (let left = this.held.length; left > 0 && this.streams.usable && !this.slice.isOver; left -= 1) {
+      const stream = this.held.shift() as S;
       if (stream.held === undefined) continue;
       if (stream.paused) this.held.push(stream);
       else this.read(native, stream);
@@ -146,14 +151,14 @@ export class StreamReader {
   }
 
   private scan(native: NativeConnection): void {
-    const { connection } = this;
+    const { streams } = this;
     const ids = [...native.readable()];
     const from = this.isBehind ? this.scanFrom : 0;
     for (let i = 0; i < ids.length; i += 1) {
       const id = ids[(from + i) % ids.length] as number;
-      const stream = connection.streams.get(id) ?? this.open(native, id);
+      const stream = streams.byId.get(id) ?? this.open(native, id);
       if (stream !== undefined && !stream.paused && !stream.remoteDone) this.read(native, stream);
-      if (!connection.usable) return;
+      if (!streams.usable) return;
       if (this.slice.isOver) {
         this.scanFrom = from + i + 1;
         return;
@@ -161,33 +166,20 @@ export class StreamReader {
     }
   }
 
-  private open(native: NativeConnection, id: number): QuicStream | undefined {
-    const { connection } = this;
-    if (this.isOwn(id)) {
-      connection.shutdown(id, SHUTDOWN_READ, CLOSE_CODES.CANCELLED);
-      return undefined;
-    }
-    this.peerStreamsSeen += 1;
+  private open(native: NativeConnection, id: number): S | undefined {
+    const stream = this.streams.accept(native, id);
+    if (stream === undefined) return undefined;
     if ((id & 2) === 0 && id >= this.nextPeerStream) this.nextPeerStream = id + 4;
-    const stream = new QuicStream(connection, id, 'data', SILENT_STREAM_HANDLER);
-    connection.adopt(native, stream);
-    connection.buffers.change(STREAM_BYTES);
-    stream.handler = connection.handler.onStream(connection, stream);
     // A stream with a few bytes takes as long as some hundred bytes on a lane.
     this.slice.onRead(OPENED_BYTES);
-    return connection.usable ? stream : undefined;
+    return this.streams.usable ? stream : undefined;
   }
 
-  /** Whether this side has opened the stream. */
-  private isOwn(id: number): boolean {
-    return ((id & 1) === 0) === this.connection.initiator;
-  }
-
-  private read(native: NativeConnection, stream: QuicStream): void {
-    const { connection } = this;
-    const buffer = connection.endpoint.receiveBuffer;
+  private read(native: NativeConnection, stream: S): void {
+    const { streams, context } = this;
+    const buffer = context.receiveBuffer;
     // This comes first, because quiche forgets the code of a STOP_SENDING when a reset of the stream has been read.
-    if (!stream.localDone) connection.writer.checkStopped(native, stream);
+    streams.checkStopped(native, stream);
     for (;;) {
       let data: Buffer;
       let fin: boolean;
@@ -202,8 +194,8 @@ export class StreamReader {
           data = buffer.subarray(0, result[0]);
           fin = result[1];
           this.readBytes += result[0];
-          connection.endpoint.garbage.count(result[0]);
-          connection.endpoint.counters[RECEIVED[stream.trafficClass]] += result[0];
+          context.garbage.count(result[0]);
+          context.counters[RECEIVED[stream.trafficClass]] += result[0];
         } catch (error) {
           this.onError(stream, error);
           return;
@@ -221,12 +213,12 @@ export class StreamReader {
       }
       if (fin) {
         this.slice.onRead(size);
-        this.connection.retire(stream);
+        this.streams.retire(stream);
         return;
       }
       this.slice.onRead(size);
       const isAll = size < buffer.length && !wasHeld;
-      if (isAll || stream.paused || stream.remoteDone || !connection.usable) return;
+      if (isAll || stream.paused || stream.remoteDone || !streams.usable) return;
       if (this.slice.isOver) {
         this.lastRead = stream;
         return;
@@ -234,22 +226,51 @@ export class StreamReader {
     }
   }
 
-  private endRemote(stream: QuicStream): void {
+  private endRemote(stream: S): void {
     stream.remoteDone = true;
-    if (stream.paused) this.connection.pausedCount -= 1;
-    stream.paused = false;
+    this.setPaused(stream, false);
   }
 
-  private onError(stream: QuicStream, error: unknown): void {
+  private onError(stream: S, error: unknown): void {
     this.endRemote(stream);
     stream.handler.onReset(resetCodeIn(error) ?? CLOSE_CODES.CANCELLED);
-    this.connection.retire(stream);
+    this.streams.retire(stream);
   }
 }
 
+/** The receiving half of a stream. */
+export interface ReceivingStream {
+  readonly id: number;
+  readonly trafficClass: TrafficClass;
+  readonly handler: StreamHandler;
+  /** The handler will get no more data. */
+  remoteDone: boolean;
+  paused: boolean;
+  /** What the handler has put back, to get it again in a later turn. */
+  held: { readonly data: Buffer; readonly fin: boolean } | undefined;
+}
+
+interface ReadStreams<S> {
+  readonly byId: ReadonlyMap<number, S>;
+  /** False once the connection has ended, which any call of a handler may cause. */
+  readonly usable: boolean;
+  /** Makes the stream for an unknown id that has data. Returns `undefined` if it is an ended stream of this side. */
+  accept(native: NativeConnection, id: number): S | undefined;
+  /** Finds out whether the peer has stopped the sending half. */
+  checkStopped(native: NativeConnection, stream: S): void;
+  retire(stream: S): void;
+}
+
+/** What the readers of an endpoint share. */
+export interface ReaderContext {
+  readonly clock: Clock;
+  readonly counters: EndpointCounters;
+  readonly garbage: YoungGarbage;
+  /** Stream data is read into it and passed to the handlers. One is enough, because handlers may not keep the data. */
+  readonly receiveBuffer: Buffer;
+}
+
 const LANES_MAX = 12;
-/** About what a stream takes here and in quiche. A peer can open many and send nothing on them. */
-const STREAM_BYTES = 3_072;
 const OPENED_BYTES = 1_024;
 const DISCARD = Buffer.allocUnsafeSlow(65_536);
 /** The counters of the endpoint. */

@@ -1,24 +1,26 @@
-import { CLOSE_CODES, LIMITS } from '../../../base/index.js';
-import type { TrafficClass } from '../../connection.js';
-import type { SendScheduler } from '../../send-scheduler.js';
-import type { QuicConnection } from '../connection/connection.js';
-import type { NativeConnection } from '../native.js';
-import { stopCodeIn } from './errors.js';
-import type { QuicStream } from './stream.js';
+import { CLOSE_CODES, type Clock, LIMITS, type SendBuffer } from '../../../base/index.js';
+import type { StreamHandler, TrafficClass } from '../../connection.js';
+import type { EndpointCounters } from '../../endpoint-counters.js';
+import type { SendScheduler, SendSchedulerFactory } from '../../send-scheduler.js';
+import type { BufferAccount } from '../buffer-budget.js';
+import { type NativeConnection, stopCodeIn } from '../native.js';
+import type { YoungGarbage } from '../young-garbage.js';
 
 /** Passes the unsent bytes of the streams to quiche, in the order that the scheduler chooses. */
-export class StreamWriter {
+export class StreamWriter<S extends SendingStream> {
   /** Bytes that wait in the buffers of all streams. */
   unsentBytes = 0;
-  private readonly connection: QuicConnection;
+  private readonly streams: WrittenStreams<S>;
+  private readonly context: WriterContext;
+  private readonly buffers: BufferAccount;
   private readonly scheduler: SendScheduler;
   /** Streams of which only the FIN has to be sent, which needs no capacity. */
-  private readonly ending: QuicStream[] = [];
+  private readonly ending: S[] = [];
   /**
    * A stream of class control. quiche tells capacity per stream only, and the window of this one is hardly ever used
    * up, so its capacity is that of the connection.
    */
-  private capacityStream: QuicStream | undefined;
+  private capacityStream: S | undefined;
   private windowAskedMs = 0;
   /**
    * How many bytes had been received when a write took nearly all capacity; -1 after a later one with enough. The capacity does not count
@@ -26,9 +28,11 @@ export class StreamWriter {
    */
   private tightAtBytes = -1;
 
-  constructor(connection: QuicConnection, scheduler: SendScheduler) {
-    this.connection = connection;
-    this.scheduler = scheduler;
+  constructor(streams: WrittenStreams<S>, context: WriterContext, buffers: BufferAccount) {
+    this.streams = streams;
+    this.context = context;
+    this.buffers = buffers;
+    this.scheduler = context.scheduler();
   }
 
   /** Whether bytes may wait for room in a window, here or in quiche. */
@@ -36,7 +40,7 @@ export class StreamWriter {
     return this.unsentBytes > 0 || this.tightAtBytes >= 0;
   }
 
-  add(native: NativeConnection, stream: QuicStream): void {
+  add(native: NativeConnection, stream: S): void {
     if (stream.localDone) return;
     this.scheduler.add(stream.id, stream.trafficClass);
     if (stream.trafficClass === 'control') this.capacityStream ??= stream;
@@ -44,9 +48,8 @@ export class StreamWriter {
   }
 
   /** The class of a stream has changed. */
-  setClass(stream: QuicStream): void {
-    const { native } = this.connection;
-    if (native === undefined || stream.localDone) return;
+  setClass(native: NativeConnection, stream: S): void {
+    if (stream.localDone) return;
     this.scheduler.setClass(stream.id, stream.trafficClass);
     if (stream.trafficClass === 'control') this.capacityStream ??= stream;
     else if (this.capacityStream === stream) this.capacityStream = undefined;
@@ -57,42 +60,33 @@ export class StreamWriter {
     }
   }
 
-  /**
-   * Adds `bytes` to the unsent bytes. If there are too many, because the peer does not read, closes the connection and
-   * returns false.
-   */
-  countUnsent(bytes: number): boolean {
-    this.changeUnsent(bytes);
-    if (!this.connection.usable) return false;
-    if (this.unsentBytes <= LIMITS.connectionBufferBytesMax) return true;
-    this.connection.refuse({
-      by: 'local',
-      code: CLOSE_CODES.EXCESSIVE_LOAD,
-      message: `more than ${LIMITS.connectionBufferBytesMax} bytes wait for a peer that does not read them`,
-      reason: 'OVERLOADED',
-      wasOpen: true,
-    });
-    return false;
+  /** Counts what was written to the stream since the last call. This may close connections, also this one. */
+  count(stream: S): void {
+    const waiting = stream.out.length;
+    if (waiting > LIMITS.streamBufferHighWaterBytes) stream.drainOwed = true;
+    const added = waiting - stream.countedBytes;
+    stream.countedBytes = waiting;
+    this.changeUnsent(added);
   }
 
   private changeUnsent(bytes: number): void {
     this.unsentBytes += bytes;
-    this.connection.buffers.change(bytes);
+    this.buffers.change(bytes);
   }
 
   /** Bytes or a FIN wait on the stream. */
-  markReady(stream: QuicStream): void {
+  markReady(stream: S): void {
     if (stream.countedBytes > 0) this.scheduler.markReady(stream.id, stream.countedBytes);
     else if (stream.ending) this.ending.push(stream);
   }
 
   /** Drops the unsent bytes of a stream. Nothing more is sent on it. */
-  drop(stream: QuicStream): void {
+  drop(stream: S): void {
     stream.localDone = true;
     this.changeUnsent(-stream.countedBytes);
     stream.countedBytes = 0;
     stream.drainOwed = false;
-    stream.unsent.clear();
+    stream.out.clear();
     this.scheduler.remove(stream.id);
     if (this.capacityStream === stream) this.capacityStream = undefined;
   }
@@ -103,12 +97,13 @@ export class StreamWriter {
    * @param hasBacklog whether quiche holds bytes from before. The capacity that it tells does not count them, so with
    * each acknowledgement it would accept a whole window again. Then only a few bytes are passed, mainly for control
    * frames, which overtake the backlog.
+   * @param receivedBytes how many bytes the connection has received so far
    * @returns whether another turn is needed, because only the bulk quantum has held bytes back
    */
-  fill(native: NativeConnection, hasBacklog: boolean): boolean {
+  fill(native: NativeConnection, hasBacklog: boolean, receivedBytes: number): boolean {
     if (this.ending.length > 0) this.sendFins(native);
     if (this.unsentBytes === 0) return false;
-    const { scheduler, connection } = this;
+    const { scheduler, streams } = this;
     scheduler.beginTurn();
     let capacity = this.capacity(native);
     const { unsentBytes } = this;
@@ -116,31 +111,30 @@ export class StreamWriter {
     for (;;) {
       const pick = scheduler.pick(capacity);
       if (pick === null) break;
-      const stream = connection.streams.get(pick.streamId);
+      const stream = streams.byId.get(pick.streamId);
       if (stream === undefined) {
         scheduler.remove(pick.streamId);
         continue;
       }
       const accepted = this.handOver(native, stream, pick.bytesMax);
-      if (!connection.usable) return false;
+      if (!streams.usable) return false;
       if (accepted >= 0) capacity = capacity === Number.POSITIVE_INFINITY ? capacity : capacity - accepted;
     }
-    this.noteRoom(hasBacklog ? 0 : capacity, unsentBytes - this.unsentBytes);
+    this.noteRoom(hasBacklog ? 0 : capacity, unsentBytes - this.unsentBytes, receivedBytes);
     if (this.unsentBytes > 0 && capacity > 0 && !hasBacklog && !scheduler.turnLimited) this.measureWindow(native);
     return scheduler.turnLimited;
   }
 
-  private noteRoom(leftBytes: number, passedBytes: number): void {
-    const { receivedBytes } = this.connection.upkeep;
+  private noteRoom(leftBytes: number, passedBytes: number, receivedBytes: number): void {
     if (leftBytes < passedBytes * HEADER_SHARE + HEADER_BYTES) this.tightAtBytes = receivedBytes;
     else if (receivedBytes !== this.tightAtBytes) this.tightAtBytes = -1;
   }
 
   /** Returns how many bytes quiche has accepted, or -1 if the stream has ended. */
-  private handOver(native: NativeConnection, stream: QuicStream, bytesMax: number): number {
-    const { unsent } = stream;
-    const chunk = unsent.view(bytesMax);
-    const isLast = stream.ending && chunk.length === unsent.length;
+  private handOver(native: NativeConnection, stream: S, bytesMax: number): number {
+    const { out } = stream;
+    const chunk = out.view(bytesMax);
+    const isLast = stream.ending && chunk.length === out.length;
     let accepted: number;
     try {
       accepted = native.streamSend(stream.id, chunk, isLast) ?? 0;
@@ -149,9 +143,9 @@ export class StreamWriter {
       return -1;
     }
     if (accepted > 0) {
-      this.connection.endpoint.counters[SENT[stream.trafficClass]] += accepted;
-      unsent.consume(accepted);
-      this.connection.endpoint.garbage.count(accepted);
+      this.context.counters[SENT[stream.trafficClass]] += accepted;
+      out.consume(accepted);
+      this.context.garbage.count(accepted);
       stream.countedBytes -= accepted;
       this.changeUnsent(-accepted);
     }
@@ -179,31 +173,31 @@ export class StreamWriter {
   }
 
   /** The FIN has been handed over. */
-  private finish(stream: QuicStream): void {
+  private finish(stream: S): void {
     stream.localDone = true;
     this.scheduler.remove(stream.id);
     if (this.capacityStream === stream) this.capacityStream = undefined;
-    this.connection.retire(stream);
+    this.streams.retire(stream);
   }
 
   /** The peer has stopped the stream. */
-  private onError(stream: QuicStream, error: unknown): void {
+  private onError(stream: S, error: unknown): void {
     if (stream.localDone) return;
     this.drop(stream);
     stream.handler.onStopped(stopCodeIn(error) ?? CLOSE_CODES.CANCELLED);
-    this.connection.retire(stream);
+    this.streams.retire(stream);
   }
 
   /** Finds the streams that the peer has stopped, also those on which nothing waits. */
   checkAllStopped(native: NativeConnection): void {
-    for (const stream of this.connection.streams.values()) {
+    for (const stream of this.streams.byId.values()) {
       if (!stream.localDone) this.checkStopped(native, stream);
-      if (!this.connection.usable) return;
+      if (!this.streams.usable) return;
     }
   }
 
   /** Finds out whether the peer has stopped the stream. */
-  checkStopped(native: NativeConnection, stream: QuicStream): void {
+  checkStopped(native: NativeConnection, stream: S): void {
     try {
       native.streamCapacity(stream.id);
     } catch (error) {
@@ -222,12 +216,46 @@ export class StreamWriter {
   }
 
   private measureWindow(native: NativeConnection): void {
-    const now = this.connection.endpoint.clock.nowMs();
+    const now = this.context.clock.nowMs();
     if (now - this.windowAskedMs < WINDOW_INTERVAL_MS) return;
     this.windowAskedMs = now;
     const path = native.pathStats()[0];
     if (path !== undefined) this.scheduler.setWindow(path.cwnd, path.pmtu);
   }
+}
+
+/** The sending half of a stream. */
+export interface SendingStream {
+  readonly id: number;
+  readonly trafficClass: TrafficClass;
+  readonly handler: StreamHandler;
+  readonly out: SendBuffer;
+  /** `end()` was called. */
+  readonly ending: boolean;
+  /**
+   * Nothing more will be sent. quiche has got FIN or RESET_STREAM, or the peer has stopped the stream, or it is a
+   * unidirectional stream of the peer.
+   */
+  localDone: boolean;
+  /** How many bytes of `out` are included in `unsentBytes`. */
+  countedBytes: number;
+  /** Whether `out` has passed the high-water mark, so that the handler is waiting for `onDrained`. */
+  drainOwed: boolean;
+}
+
+interface WrittenStreams<S> {
+  readonly byId: ReadonlyMap<number, S>;
+  /** False once the connection has ended, which any call of a handler may cause. */
+  readonly usable: boolean;
+  retire(stream: S): void;
+}
+
+/** What the writers of an endpoint share. */
+export interface WriterContext {
+  readonly clock: Clock;
+  readonly counters: EndpointCounters;
+  readonly garbage: YoungGarbage;
+  readonly scheduler: SendSchedulerFactory;
 }
 
 /** The counters of the endpoint. */

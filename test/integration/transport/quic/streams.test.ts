@@ -1,7 +1,9 @@
 import { expect } from 'chai';
 import { LIMITS } from '../../../../src/base/index.js';
+import { systemClock } from '../../../../src/system/index.js';
 import type { Connection } from '../../../../src/transport/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
+import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import {
   closeEndpoints,
   connect,
@@ -17,13 +19,16 @@ import {
   write,
 } from './support.js';
 
-async function pair(onStream?: (stream: WatchedStream) => void, transport = {}): Promise<[Connection, Watched[]]> {
+async function pair(
+  onStream?: (stream: WatchedStream) => void,
+  transport = {},
+): Promise<[Connection, Watched[], QuicEndpoint]> {
   const server = await endpoint('worker', 'w1', { transport });
   const client = await endpoint('client', 'c1', { transport });
   const accepted = onStream === undefined ? listenEcho(server) : listen(server, onStream);
   const connection = await connect(client, server).open();
   await until('the server to accept', () => accepted[0]?.connection?.state === 'open');
-  return [connection, accepted];
+  return [connection, accepted, client];
 }
 
 describe('a QUIC stream', () => {
@@ -69,19 +74,18 @@ describe('a QUIC stream', () => {
   }
 
   it('sends one burst in a turn, however many messages are to leave at once', async () => {
-    const [connection] = await pair(undefined, { socketBufferBytes: 65_536 });
-    const { sender, endpoint: own } = connection as QuicConnection;
+    const [connection, , own] = await pair(undefined, { socketBufferBytes: 65_536 });
     const watched = openStream(connection);
     const echoed = () => watched.chunks.reduce((sum, { length }) => sum + length, 0);
     // This opens the windows, which would be the limit otherwise.
     write(watched, Buffer.alloc(4_000_000));
     await until('the first echo', () => echoed() === 4_000_000);
-    const before = sender.sentBytes;
+    const before = own.counters.bytesSent;
     for (let i = 0; i < 100; i += 1) {
       watched.stream?.out.append(Buffer.alloc(10_000));
       watched.stream?.flush(true);
     }
-    expect(sender.sentBytes - before).to.be.at.most(own.burstBytes + 20_000);
+    expect(own.counters.bytesSent - before).to.be.at.most(own.burstBytes + 20_000);
     await until('the second echo', () => echoed() === 5_000_000);
   });
 
@@ -127,7 +131,7 @@ describe('a QUIC stream', () => {
     watched.stream?.stop(88);
     const quic = connection as QuicConnection;
     await until('the reset that answers the stop', () => quic.native?.streamFinished(watched.stream?.id ?? 0) === true);
-    quic.housekeep(quic.endpoint.clock.nowMs());
+    quic.housekeep(systemClock.nowMs());
     write(watched, ' and after');
     watched.stream?.end();
     await until('the end', () => accepted[0]?.streams[0]?.fin === true);

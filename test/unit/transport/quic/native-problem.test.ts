@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { nativeProblem, thisPlatform } from '../../../../src/transport/quic/native-problem.js';
+import { nativeProblem, thisPlatform } from '../../../../src/transport/quic/native.js';
 
 describe('the error of a platform without the QUIC addon', () => {
   const cause = new Error('Cannot find module\nRequire stack');

@@ -16,7 +16,7 @@ describe('TurnQueue', () => {
   let isBlocked: boolean;
   let isShort: boolean;
   let onRun: (connection: QuicConnection) => void;
-  let queue: TurnQueue;
+  let queue: TurnQueue<QuicConnection>;
 
   beforeEach(() => {
     clock = new SimulatedClock();

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
-import { AckDelay } from '../../../../../src/transport/quic/connection/ack-delay.js';
-import { LateAcks } from '../../../../../src/transport/quic/connection/late-acks.js';
+import { AckDelay, LateAcks } from '../../../../../src/transport/quic/connection/ack-delay.js';
 
 describe('LateAcks', () => {
   it('lets an acknowledgement leave alone within the 25 ms that peers expect, and then needs no timer', async () => {

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { newEndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
-import { DatagramBatch } from '../../../../../src/transport/quic/socket/datagram-batch.js';
-import { freeMemory } from '../../../../../src/transport/quic/socket/free-memory.js';
+import { DatagramBatch, freeMemory } from '../../../../../src/transport/quic/socket/datagram-socket.js';
 
 describe('DatagramBatch', () => {
   function setUp(segmentation = 'on') {

@@ -3,13 +3,13 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { Prng } from '../../../../../src/base/index.js';
 import { newEndpointCounters } from '../../../../../src/transport/endpoint-counters.js';
-import { Reassembly } from '../../../../../src/transport/quic/connection/reassembly.js';
 import { newConnectionId, takesFragments } from '../../../../../src/transport/quic/socket/connection-id.js';
 import {
   FRAGMENT_BYTES_MAX,
   Fragmenter,
   fragmentEnd,
   PACKET_BYTES_MAX,
+  Reassembly,
 } from '../../../../../src/transport/quic/socket/fragments.js';
 import { JoinedDatagrams } from '../../../../../src/transport/quic/socket/joined-datagrams.js';
 

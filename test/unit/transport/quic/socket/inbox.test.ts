@@ -9,7 +9,7 @@ describe('the inbox of a socket', () => {
   let nowMs: number;
   let handled: string[];
   let costMs: number;
-  let inbox: Inbox;
+  let inbox: Inbox<QuicConnection>;
 
   beforeEach(() => {
     const clock = new SimulatedClock();

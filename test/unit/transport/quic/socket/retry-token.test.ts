@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { RETRY_TOKEN_LIFE_MS, RetryTokens } from '../../../../../src/transport/quic/socket/retry-token.js';
+import { RETRY_TOKEN_LIFE_MS, RetryTokens } from '../../../../../src/transport/quic/socket/acceptor.js';
 
 const KEY = new Uint8Array(32).fill(1);
 const ORIGINAL = Buffer.from('original id');

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { ALL_PER_S, SOURCE_PER_S, SourceBudget } from '../../../../../src/transport/quic/socket/source-budget.js';
+import { ALL_PER_S, SOURCE_PER_S, SourceBudget } from '../../../../../src/transport/quic/socket/acceptor.js';
 
 describe('the budget for datagrams that open no connection', () => {
   function attempts(budget: SourceBudget, host: string, nowMs: number, isRefunded = false): number {
