@@ -1,7 +1,7 @@
 import { accessSync, constants } from 'node:fs';
 import { join } from 'node:path';
 import { OPERATOR } from '../access/index.js';
-import type { DirectorClient } from '../admin/index.js';
+import { askDirectors, type ClusterAdmin, type DirectorClient, directorFor, GRACE_MS } from '../admin/index.js';
 import { RpcError } from '../base/index.js';
 import { ensureNodeCertificate } from '../certs/index.js';
 import { ClusterClient, type ClusterClientOptions, connectDirectors } from '../client/index.js';
@@ -106,6 +106,14 @@ function withHint(error: unknown): unknown {
   const hint =
     'start a cluster with `flotilla up`, or give its address with --connect and its certificates with --certs';
   return RpcError.of('CONNECT_FAILED', `${error.message}; ${hint}`, { cause: error });
+}
+
+/** Runs `use` with the administration of the cluster, at any director that answers. */
+export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
+  return await withDirectors(flags, async (client) => {
+    const { address } = directorFor(await askDirectors(client, GRACE_MS.any), undefined);
+    return await use(client.admin(address));
+  });
 }
 
 const CONNECT_TIMEOUT_MS = 5_000;

@@ -70,6 +70,9 @@ function oneLine(text: string): string {
   return text.trim().replaceAll(/\s*\n\s*/g, ' ');
 }
 
+/** Waits for a command to end. `work` resolves to the exit code of the process. */
+export type Finish = (work: Promise<number>) => Promise<void>;
+
 /** Advice for command line users, appended to messages that the library also gives to programs. */
 const HINTS: Readonly<Record<string, string>> = {
   NO_WORKER: '; see `flotilla members`',

@@ -1,2 +1,1 @@
-export { createProgram } from './program.js';
-export { run } from './run.js';
+export { createProgram, run } from './program.js';

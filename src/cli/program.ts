@@ -1,25 +1,26 @@
-import { Command } from 'commander';
+import { Command, CommanderError } from 'commander';
 import { VERSION } from '../node/index.js';
+import { toJson } from '../observability/index.js';
 import { addAccess } from './commands/access.js';
-import { addBackup } from './commands/backup.js';
+import { addBackup, addRestore } from './commands/backup.js';
 import { addCall } from './commands/call.js';
 import { addCertificates } from './commands/certs.js';
 import { addDirector } from './commands/director.js';
 import { addDoctor } from './commands/doctor.js';
-import type { Finish } from './commands/finish.js';
 import { addKeys } from './commands/keys.js';
 import { addKeyValue } from './commands/kv.js';
 import { addLoadtest } from './commands/loadtest.js';
 import { addMember } from './commands/member.js';
 import { addMembers } from './commands/members.js';
 import { addRecover } from './commands/recover.js';
-import { addRestore } from './commands/restore.js';
 import { addStatus } from './commands/status.js';
 import { addTop } from './commands/top.js';
 import { addTune } from './commands/tune.js';
 import { addUp } from './commands/up.js';
 import { addWal } from './commands/wal.js';
 import { addWorker } from './commands/worker.js';
+import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf, type Finish } from './failure.js';
+import { printError } from './output/print.js';
 
 /**
  * The parser of the command line. It starts the command that was given and hands its promise to `finish`. For wrong
@@ -55,6 +56,33 @@ export function createProgram(finish: Finish): Command {
   addTune(program, finish);
   addWal(program, finish);
   return program;
+}
+
+/**
+ * Runs one command and prints its error, if any. `args` has neither the program nor the script name. Resolves to the
+ * exit code.
+ */
+export async function run(args: readonly string[]): Promise<number> {
+  let exitCode = EXIT_OK;
+  const program = createProgram(async (work) => {
+    exitCode = await work;
+  });
+  try {
+    await program.parseAsync(args, { from: 'user' });
+    return exitCode;
+  } catch (error) {
+    // A command that needs a subcommand was given none, and commander has printed its help.
+    if (error instanceof CommanderError && error.code === 'commander.help') return EXIT_USAGE;
+    const failedCode = exitCodeOf(error);
+    if (failedCode === EXIT_OK) return EXIT_OK;
+    printError(wantsJson(args) ? toJson(errorJson(error)) : errorLine(error));
+    return failedCode;
+  }
+}
+
+function wantsJson(args: readonly string[]): boolean {
+  const end = args.indexOf('--');
+  return (end === -1 ? args : args.slice(0, end)).includes('--json');
 }
 
 const AFTER_HELP = `

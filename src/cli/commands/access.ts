@@ -4,14 +4,13 @@ import type { Command } from 'commander';
 import type { AccessRules, KeyLimitUse } from '../../access/index.js';
 import { type NodeRole, nodeId } from '../../base/index.js';
 import { readCertificate } from '../../certs/index.js';
-import { withAdmin } from '../cluster/with-admin.js';
+import { withAdmin } from '../connect-client.js';
+import type { Finish } from '../failure.js';
 import { EXIT_FAILED, EXIT_OK, UsageError } from '../failure.js';
 import { sizeInBytes, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
-import { formatBytes } from '../output/format-bytes.js';
+import { type Column, formatBytes, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-import { type Column, formatTable } from '../output/table.js';
-import type { Finish } from './finish.js';
 
 type Flags = ConnectFlags & JsonFlags;
 

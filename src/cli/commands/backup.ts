@@ -1,16 +1,24 @@
+import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
 import { askDirectors, type DirectorClient, directorFor, GRACE_MS } from '../../admin/index.js';
 import { FlotillaError } from '../../base/index.js';
-import { type BackupHeader, verifyBackup } from '../../director/index.js';
+import { type BackupHeader, restoreBackup, verifyBackup } from '../../director/index.js';
 import { withDirectors } from '../connect-client.js';
-import { EXIT_OK } from '../failure.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { wholeNumber } from '../input/flags.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
-import { formatBytes } from '../output/format-bytes.js';
+import {
+  addCerts,
+  addConnect,
+  addJson,
+  type CommonFlags,
+  type ConnectFlags,
+  type JsonFlags,
+} from '../input/shared-options.js';
+import { formatBytes } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { writeAtomically } from '../output/write-file.js';
-import type { Finish } from './finish.js';
+import { makeDataDirectory } from '../serving/data-directory.js';
 
 interface BackupFlags extends ConnectFlags, JsonFlags {
   readonly timeout: number;
@@ -56,4 +64,49 @@ async function fetchBackup(directors: DirectorClient, timeoutMs: number): Promis
 
 function describe(file: string, sizeBytes: number, { revision, clusterId }: BackupHeader): string {
   return `wrote ${file}: ${formatBytes(sizeBytes)}, revision ${revision} of cluster ${clusterId}, verified`;
+}
+
+interface RestoreFlags extends CommonFlags, JsonFlags {
+  readonly data: string;
+}
+
+export function addRestore(program: Command, finish: Finish): void {
+  const command = program
+    .command('restore')
+    .description(
+      'Prepare the empty data directory of a director, so that a new cluster begins with the data of a backup.',
+    )
+    .argument('<FILE>', 'a file written by `flotilla backup`')
+    .requiredOption('--data <DIR>', 'data directory of one director of the new cluster; created if missing');
+  addJson(addCerts(command)).action((file: string, flags: RestoreFlags) => finish(runRestore(file, flags)));
+}
+
+async function runRestore(file: string, { data, json }: RestoreFlags): Promise<number> {
+  const backup = await readBackup(file);
+  makeDataDirectory(data);
+  const header = await restoreBackup(backup, data);
+  if (json) printJson({ file, data, ...header });
+  else print(afterRestore(file, data, header.revision));
+  return EXIT_OK;
+}
+
+/** Tells the user what to do next. */
+function afterRestore(file: string, data: string, revision: number): string {
+  return [
+    `prepared ${data} with revision ${revision} of ${file}`,
+    'Repeat this with the same file for every director of the new cluster, then start them together:',
+    `  flotilla director --id ID --listen HOST:PORT --data ${data} --peers ID=HOST:PORT,...`,
+  ].join('\n');
+}
+
+async function readBackup(file: string): Promise<Buffer> {
+  try {
+    return await readFile(file);
+  } catch (error) {
+    const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);
+    throw new FlotillaError(
+      'FILE_UNUSABLE',
+      `${file} cannot be read (${why}); give a file written by \`flotilla backup\``,
+    );
+  }
 }

@@ -3,12 +3,12 @@ import { RpcError } from '../../base/index.js';
 import type { ClusterClient, WorkerResult } from '../../client/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import { connectClient, connectWithin, findMethod, withClient } from '../connect-client.js';
+import type { Finish } from '../failure.js';
 import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, UsageError } from '../failure.js';
 import { filter, wholeNumber } from '../input/flags.js';
 import { readJson, readJsonLines } from '../input/read-input.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson, toReadable } from '../output/print.js';
-import type { Finish } from './finish.js';
 
 interface CallFlags extends ConnectFlags, JsonFlags {
   readonly filter?: string;

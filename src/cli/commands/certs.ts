@@ -12,7 +12,8 @@ import {
   readDenyList,
   removeFromDenyList,
 } from '../../certs/index.js';
-import { withAdmin } from '../cluster/with-admin.js';
+import { withAdmin } from '../connect-client.js';
+import type { Finish } from '../failure.js';
 import { EXIT_OK } from '../failure.js';
 import { hostList, positiveNumber, wholeNumber } from '../input/flags.js';
 import {
@@ -23,9 +24,8 @@ import {
   type ConnectFlags,
   type JsonFlags,
 } from '../input/shared-options.js';
+import { formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-import { formatTable } from '../output/table.js';
-import type { Finish } from './finish.js';
 
 interface InitFlags extends JsonFlags {
   readonly dir?: string;

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { formatAddress } from '../../base/index.js';
 import { ensureNodeCertificate } from '../../certs/index.js';
-import { mergeOptions, type Size } from '../../config/index.js';
+import { type Duration, mergeOptions, type Options, type Size } from '../../config/index.js';
 import { Director } from '../../director/index.js';
 import { letHeapGrow } from '../../system/index.js';
-import { UsageError } from '../failure.js';
-import { addBackupFlags, type BackupFlags, backupOptions } from '../input/backup-flags.js';
+import { type Finish, UsageError } from '../failure.js';
 import {
   address,
   addressList,
+  durationText,
   ETCD_HTTP_WRITES,
   etcdAddress,
   httpAddress,
@@ -17,6 +17,7 @@ import {
   peerList,
   reachableAddress,
   sizeText,
+  wholeNumber,
 } from '../input/flags.js';
 import {
   HTTP,
@@ -27,11 +28,9 @@ import {
   type MetadataAccess,
 } from '../input/http-flags.js';
 import { addServingNode, type NodeServingFlags, servingOptionsOf } from '../input/shared-options.js';
-import { auditFile } from '../serving/audit-file.js';
 import { makeDataDirectory } from '../serving/data-directory.js';
-import { createLogger } from '../serving/logging.js';
+import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
-import type { Finish } from './finish.js';
 
 interface DirectorFlags extends NodeServingFlags, HttpFlags, BackupFlags {
   readonly id: string;
@@ -153,4 +152,41 @@ function checkMembership({ id, data, peers, join }: DirectorFlags): void {
       `option '--${option}' needs option '--data': a director that can lose its log and votes must not join others`,
     );
   }
+}
+
+/** Flags for the group `backup` of the options. They take precedence over those of the file `--config`. */
+interface BackupFlags {
+  readonly backupFolder?: string;
+  readonly backupCommand?: string;
+  readonly backupInterval?: Duration;
+  readonly backupKeep?: number;
+  readonly backupKeepFor?: Duration;
+}
+
+function addBackupFlags(command: Command): Command {
+  return command
+    .option(
+      '--backup-folder <DIR>',
+      'make scheduled backups of the metadata in this folder, and verify each; give it to all directors (default: none)',
+    )
+    .option(
+      '--backup-command <COMMAND>',
+      'run this in a shell for each scheduled backup, with its path as FLOTILLA_BACKUP (default: none)',
+    )
+    .option('--backup-interval <TIME>', 'time between two scheduled backups, such as 30m (default: 6h)', durationText)
+    .option(
+      '--backup-keep <COUNT>',
+      'number of backups that stay in the folder (default: 28)',
+      wholeNumber(1, 1_000_000),
+    )
+    .option('--backup-keep-for <TIME>', 'remove older ones, such as 720h (default: any age stays)', durationText);
+}
+
+function backupOptions(flags: BackupFlags): Options {
+  const { backupFolder: folder, backupCommand: command, backupInterval: intervalMs } = flags;
+  const { backupKeep: keepCount, backupKeepFor: keepMs } = flags;
+  const given = Object.entries({ folder, command, intervalMs, keepCount, keepMs }).filter(
+    ([, value]) => value !== undefined,
+  );
+  return given.length === 0 ? {} : { backup: Object.fromEntries(given) };
 }

@@ -1,14 +1,22 @@
+import { open, readFile, unlink } from 'node:fs/promises';
+import { join } from 'node:path';
 import type { Command } from 'commander';
-import { askDirectors, GRACE_MS } from '../../admin/index.js';
+import {
+  type AnsweringDirector,
+  askDirectors,
+  type ClusterMember,
+  type DirectorClient,
+  GRACE_MS,
+  type NodeReport,
+  problemsOf,
+  type Reach,
+  type Survey,
+} from '../../admin/index.js';
+import { formatDuration, messageOf } from '../../base/index.js';
 import { withDirectors } from '../connect-client.js';
-import { checkCluster } from '../doctor/cluster-checks.js';
-import type { Finding } from '../doctor/finding.js';
-import { checkLinks } from '../doctor/link-checks.js';
-import { diskSpeed, fileLimit, socketBuffers } from '../doctor/machine-checks.js';
-import { EXIT_FAILED, EXIT_OK } from '../failure.js';
+import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
-import type { Finish } from './finish.js';
 
 interface DoctorFlags extends ConnectFlags, JsonFlags {
   readonly data?: string;
@@ -57,4 +65,186 @@ function describe({ check, state, found, todo }: Finding): string {
   return todo === undefined ? line : `${line}\n         ${todo}`;
 }
 
+/** The result of one check of `flotilla doctor`. */
+interface Finding {
+  readonly check: string;
+  readonly state: 'ok' | 'warning' | 'failed';
+  /** What was found. */
+  readonly found: string;
+  /** What to do; missing when there is nothing to do. */
+  readonly todo?: string;
+}
+
+function ok(check: string, found: string): Finding {
+  return { check, state: 'ok', found };
+}
+
+function warning(check: string, found: string, todo: string): Finding {
+  return { check, state: 'warning', found, todo };
+}
+
+/** The largest buffer that the kernel gives a UDP socket. Bursts that do not fit are lost and sent again. */
+async function socketBuffers(): Promise<Finding[]> {
+  const found: Finding[] = [];
+  for (const name of ['rmem_max', 'wmem_max']) {
+    const text = await readFile(`/proc/sys/net/core/${name}`, 'utf8').catch(() => undefined);
+    if (text === undefined) continue; // another system than Linux
+    const bytes = Number(text);
+    const check = `socket buffers (net.core.${name})`;
+    const isEnough = bytes >= BUFFER_BYTES;
+    found.push(
+      isEnough
+        ? ok(check, `${bytes} bytes`)
+        : warning(
+            check,
+            `${bytes} bytes`,
+            `run \`sysctl -w net.core.${name}=${BUFFER_BYTES}\`, and keep it in /etc/sysctl.d`,
+          ),
+    );
+  }
+  return found;
+}
+
+/** The number of files and sockets that a process may open. */
+async function fileLimit(): Promise<Finding[]> {
+  const text = await readFile('/proc/self/limits', 'utf8').catch(() => '');
+  const limit = /^Max open files\s+(\d+|unlimited)/m.exec(text)?.[1];
+  if (limit === undefined) return [];
+  const isEnough = limit === 'unlimited' || Number(limit) >= FILES;
+  return [
+    isEnough
+      ? ok('open files', limit)
+      : warning('open files', limit, `raise it to ${FILES}: \`ulimit -n\`, or LimitNOFILE in the systemd unit`),
+  ];
+}
+
+/** How long the disk of a data directory takes for a small durable write, which every write of the metadata waits for. */
+async function diskSpeed(dir: string): Promise<Finding[]> {
+  const path = join(dir, `.doctor-${process.pid}`);
+  const check = `disk of ${dir}`;
+  const times: number[] = [];
+  try {
+    const file = await open(path, 'wx');
+    try {
+      const bytes = Buffer.alloc(WRITE_BYTES, 1);
+      for (let at = 0; at < WRITES; at += 1) {
+        const startedMs = performance.now();
+        await file.write(bytes, 0, bytes.length, (at % WRITES_IN_PLACE) * WRITE_BYTES);
+        await file.datasync();
+        times.push(performance.now() - startedMs);
+      }
+    } finally {
+      await file.close();
+      await unlink(path);
+    }
+  } catch (error) {
+    const why = error instanceof Error ? error.message : String(error);
+    return [{ check, state: 'failed', found: why, todo: 'check its path, owner and free space' }];
+  }
+  const p99Ms = times.sort((a, b) => a - b)[Math.floor(WRITES * 0.99)] ?? 0;
+  const found = `${p99Ms.toFixed(1)} ms for 99 % of ${WRITES} durable writes`;
+  if (p99Ms <= DISK_MS) return [ok(check, found)];
+  return [warning(check, found, 'use an SSD that no other program syncs, or a larger raft.electionTimeoutMs')];
+}
+
+/** Compares what the nodes of a cluster say with each other, and with the clock of this machine. */
+function checkCluster(
+  survey: Survey,
+  members: readonly ClusterMember[],
+  wallMs: number,
+  reports: readonly NodeReport[],
+): Finding[] {
+  const problems = problemsOf(survey, members, wallMs, reports).map(({ what, todo, state }): Finding => {
+    return { check: 'cluster', state: state === 'down' ? 'failed' : 'warning', found: what, todo };
+  });
+  return [
+    ...(problems.length === 0 ? [ok('cluster', 'nothing is wrong')] : problems),
+    ...certificates(reports, wallMs),
+    ...clocks(survey, wallMs),
+    versions(members),
+    ...segmentation(survey),
+  ];
+}
+
+/** Those that end soon are among the problems. */
+function certificates(reports: readonly NodeReport[], wallMs: number): Finding[] {
+  const ends = reports.flatMap(({ member, activity: { certificateNotAfterMs: endMs } }) => {
+    return endMs === undefined ? [] : [{ id: member.id, leftMs: endMs - wallMs }];
+  });
+  const [first] = ends.sort((a, b) => a.leftMs - b.leftMs);
+  if (first === undefined || first.leftMs <= 0) return [];
+  const found = `${ends.length} nodes have valid ones; that of ${first.id} ends first, in ${formatDuration(first.leftMs)}`;
+  return [ok('certificates', found)];
+}
+
+/** Certificates and gossip compare times of different machines. */
+function clocks({ answering }: Survey, wallMs: number): Finding[] {
+  return answering.flatMap(({ status }) => {
+    if (status.wallMs === undefined) return [];
+    const offMs = Math.abs(status.wallMs - wallMs);
+    const check = `clock of ${status.id}`;
+    // The answer has travelled, and others were waited for.
+    if (offMs < CLOCK_MS) return [ok(check, `within ${formatDuration(CLOCK_MS)} of this machine`)];
+    return [warning(check, `${formatDuration(offMs)} away from this machine`, 'run an NTP client on both machines')];
+  });
+}
+
+function versions(members: readonly ClusterMember[]): Finding {
+  const found = [...new Set(members.map(({ version }) => version ?? 'before 0.2.0'))].sort();
+  if (found.length <= 1) return ok('versions', `all nodes run ${found[0] ?? 'an unknown version'}`);
+  return warning(
+    'versions',
+    `nodes run ${found.join(', ')}`,
+    'finish the upgrade; `flotilla members` shows who runs what',
+  );
+}
+
+/** Cutting datagrams in the kernel saves most of the processor time of large transfers. */
+function segmentation({ answering }: Survey): Finding[] {
+  return answering.flatMap(({ status: { id, segmentation: state } }) => {
+    if (state === undefined) return [];
+    const check = `segmentation offload of ${id}`;
+    if (state === 'on') return [ok(check, 'on')];
+    return [warning(check, state, 'transfers need more processor time; Linux 5.0 and newer can do it')];
+  });
+}
+
+/** Lets this machine and every director ask all nodes for a sign of life in each traffic class. */
+async function checkLinks(
+  client: DirectorClient,
+  directors: readonly AnsweringDirector[],
+  members: readonly ClusterMember[],
+): Promise<Finding[]> {
+  const here = client.reach(members, REACH_MS).then((reaches) => linksFrom('this machine', reaches));
+  const there = directors.map(async ({ address, status: { id } }): Promise<Finding[]> => {
+    try {
+      return linksFrom(id, await client.admin(address).reach({ timeoutMs: 5 * REACH_MS }));
+    } catch (error) {
+      const todo = 'use the certificate of an operator (--as); older directors cannot tell';
+      return [warning(`links from ${id}`, `unknown: ${messageOf(error)}`, todo)];
+    }
+  });
+  return (await Promise.all([here, ...there])).flat();
+}
+
+function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
+  const cut = reaches.flatMap(({ to, problems }) =>
+    problems.map(({ trafficClass, address, why }): Finding => {
+      const check = `link from ${from} to ${to} (${trafficClass})`;
+      const todo = `let UDP pass to ${address} and back; check that ${to} runs and advertises that address`;
+      return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
+    }),
+  );
+  return cut.length > 0 ? cut : [ok(`links from ${from}`, `${reaches.length} nodes answer to control, data and bulk`)];
+}
+
 const MEMBERS_MS = 2_000;
+const BUFFER_BYTES = 4_194_304;
+const FILES = 65_536;
+const WRITES = 200;
+const WRITES_IN_PLACE = 50;
+const WRITE_BYTES = 4_096;
+/** Etcd asks the same of its disks. */
+const DISK_MS = 10;
+const CLOCK_MS = 10_000;
+const REACH_MS = 3_000;

@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { askDirectors, directorFor, GRACE_MS } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
+import type { Finish } from '../failure.js';
 import { EXIT_OK } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
-import type { Finish } from './finish.js';
 
 interface KeysFlags extends ConnectFlags, JsonFlags {
   readonly tickets: boolean;

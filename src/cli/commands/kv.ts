@@ -1,13 +1,10 @@
 import type { Command } from 'commander';
+import type { Finish } from '../failure.js';
 import { wholeNumber } from '../input/flags.js';
 import { addConnect, addJson } from '../input/shared-options.js';
-import type { DeleteFlags, PutFlags } from '../kv/change-keys.js';
-import { addKv, addRead, type KvFlags, MAX_REVISION, type ReadFlags } from '../kv/options.js';
-import type { RangeFlags } from '../kv/read-keys.js';
-import { addSelection } from '../kv/select-keys.js';
+import type { DeleteFlags, PutFlags, RangeFlags, WatchFlags } from '../kv/keys.js';
+import { addKv, addRead, addSelection, type KvFlags, MAX_REVISION, type ReadFlags } from '../kv/options.js';
 import type { ExportFlags } from '../kv/transfer-keys.js';
-import type { WatchFlags } from '../kv/watch-keys.js';
-import type { Finish } from './finish.js';
 
 export function addKeyValue(program: Command, finish: Finish): void {
   const kv = program
@@ -29,7 +26,7 @@ function addGet(kv: Command, finish: Finish): void {
   addRead(get)
     .description('Print the value of a key unchanged. The exit code is 1 when the key does not exist.')
     .action((key: string, flags: ReadFlags) =>
-      finish(import('../kv/read-keys.js').then(({ runGet }) => runGet(key, flags))),
+      finish(import('../kv/keys.js').then(({ runGet }) => runGet(key, flags))),
     );
 }
 
@@ -45,7 +42,7 @@ function addPut(kv: Command, finish: Finish): void {
       wholeNumber(100, 604_800_000),
     );
   addKv(put).action((key: string, value: string, flags: PutFlags) =>
-    finish(import('../kv/change-keys.js').then(({ runPut }) => runPut(key, value, flags))),
+    finish(import('../kv/keys.js').then(({ runPut }) => runPut(key, value, flags))),
   );
 }
 
@@ -59,7 +56,7 @@ function addDelete(kv: Command, finish: Finish): void {
       'instead of KEY: delete all keys that begin with PREFIX, at most 10,000 (default: none)',
     );
   addKv(del).action((key: string | undefined, flags: DeleteFlags) =>
-    finish(import('../kv/change-keys.js').then(({ runDelete }) => runDelete(key, flags))),
+    finish(import('../kv/keys.js').then(({ runDelete }) => runDelete(key, flags))),
   );
 }
 
@@ -70,7 +67,7 @@ function addRange(kv: Command, finish: Finish): void {
     .option('--keys-only', 'print the keys without their values', false)
     .option('--count', 'print only the number of keys', false);
   addRead(range).action((prefix: string | undefined, flags: RangeFlags) =>
-    finish(import('../kv/read-keys.js').then(({ runRange }) => runRange(prefix, flags))),
+    finish(import('../kv/keys.js').then(({ runRange }) => runRange(prefix, flags))),
   );
 }
 
@@ -83,7 +80,7 @@ function addWatch(kv: Command, finish: Finish): void {
       wholeNumber(1, MAX_REVISION),
     );
   addJson(addConnect(watch)).action((prefix: string | undefined, flags: WatchFlags) =>
-    finish(import('../kv/watch-keys.js').then(({ runWatch }) => runWatch(prefix, flags))),
+    finish(import('../kv/keys.js').then(({ runWatch }) => runWatch(prefix, flags))),
   );
 }
 
@@ -94,7 +91,7 @@ function addTransaction(kv: Command, finish: Finish): void {
     .argument('<JSON>', 'the transaction; - reads it from standard input')
     .addHelpText('after', TRANSACTION_HELP);
   addKv(txn).action((document: string, flags: KvFlags) =>
-    finish(import('../kv/run-transaction.js').then(({ runTransaction }) => runTransaction(document, flags))),
+    finish(import('../kv/transaction.js').then(({ runTransaction }) => runTransaction(document, flags))),
   );
 }
 

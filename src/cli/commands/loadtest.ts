@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import type { Finish } from '../failure.js';
 import { filter, positiveNumber, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson } from '../input/shared-options.js';
-import type { LoadFlags } from '../load/flags.js';
-import type { Finish } from './finish.js';
+import type { LoadFlags } from '../load/run-loadtest.js';
 
 export function addLoadtest(program: Command, finish: Finish): void {
   const command = program

@@ -1,12 +1,23 @@
 import type { Command } from 'commander';
-import type { AdminOptions, ClusterAdmin, MembershipChange } from '../../admin/index.js';
-import { changeMember } from '../cluster/change-member.js';
+import {
+  type AdminOptions,
+  askDirectors,
+  type ClusterAdmin,
+  type DirectorClient,
+  directorFor,
+  GRACE_MS,
+  type GroupStatus,
+  groupViews,
+  type MembershipChange,
+  type Survey,
+} from '../../admin/index.js';
+import { formatDuration, REASONS, RpcError } from '../../base/index.js';
 import { withDirectors } from '../connect-client.js';
-import { EXIT_OK } from '../failure.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { identifier, reachableAddress, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
-import type { Finish } from './finish.js';
+import { ProgressLine } from '../output/progress-line.js';
 
 interface MemberFlags extends ConnectFlags, JsonFlags {
   readonly group?: number;
@@ -88,6 +99,124 @@ function nextStep(id: string, directors: readonly string[]): string {
   ].join('\n');
 }
 
+interface MemberChangeOptions {
+  /** The director to add, promote, demote, remove or make the leader. */
+  readonly id: string;
+  /** The change removes the director, so the request goes to another one if possible. */
+  readonly isRemoval: boolean;
+  /** Show how much of the log the director has while the change waits for it to catch up. */
+  readonly showsProgress: boolean;
+  /** Time for the whole change, repeated attempts included. */
+  readonly timeoutMs: number;
+  /** The only group to change; `undefined` for all. */
+  readonly group: number | undefined;
+  readonly request: (admin: ClusterAdmin, options: AdminOptions) => Promise<MembershipChange>;
+}
+
+interface ChangedMember {
+  readonly groups: MembershipChange;
+  /** Addresses of the directors that answered before the change. */
+  readonly directors: readonly string[];
+}
+
+/**
+ * Changes the membership of the directors' groups. When the director that was asked is lost or gives up leadership
+ * meanwhile, the request is repeated until `timeoutMs` is over.
+ *
+ * @throws RpcError `CONNECT_FAILED` when no director answers, and everything that `ClusterAdmin` throws
+ */
+async function changeMember(client: DirectorClient, options: MemberChangeOptions): Promise<ChangedMember> {
+  const deadlineMs = performance.now() + options.timeoutMs;
+  /** An earlier attempt may have made the change although its reply was lost. */
+  let mayBeDone = false;
+  for (;;) {
+    const survey = await askDirectors(client, GRACE_MS.any);
+    const directors = survey.answering.map(({ status }) => status.address);
+    const { address } = directorFor(survey, options.isRemoval ? options.id : undefined);
+    const timeoutMs = Math.max(1, Math.round(deadlineMs - performance.now()));
+    const watch = options.showsProgress ? new CatchUpWatch(client, options.id, leaderOf(survey) ?? address) : undefined;
+    try {
+      watch?.start();
+      const groups = await options.request(client.admin(address), { timeoutMs, group: options.group });
+      // An earlier attempt, whose answer was lost, has made the change.
+      return { groups: mayBeDone ? groups.map(({ unchanged: _, ...group }) => group) : groups, directors };
+    } catch (thrown) {
+      const error = RpcError.from(thrown);
+      mayBeDone ||= error.maybeExecuted;
+      if (!isWorthRepeating(error) || performance.now() >= deadlineMs - PAUSE_MS) throw error;
+    } finally {
+      watch?.stop();
+    }
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
+  }
+}
+
+function leaderOf(survey: Survey): string | undefined {
+  return groupViews(survey)[0]?.leader?.address;
+}
+
+/**
+ * Whether another director, or the same one a little later, may accept the request. `GROUP_WAITING` names the directors to
+ * restart or to ask, which is for the operator to do.
+ */
+function isWorthRepeating({ reason }: RpcError): boolean {
+  return REASONS[reason].passing === 'yes' && reason !== 'GROUP_WAITING';
+}
+
+/** Shows on stderr how much of the log a learner has, while `member promote` waits for it to catch up. */
+class CatchUpWatch {
+  private readonly client: DirectorClient;
+  private readonly id: string;
+  private readonly leader: string;
+  private readonly line = new ProgressLine();
+  private timer: NodeJS.Timeout | undefined;
+  private isStopped = false;
+
+  /** @param leader `HOST:PORT` of the leader: only the leader knows how far the other members are */
+  constructor(client: DirectorClient, id: string, leader: string) {
+    this.client = client;
+    this.id = id;
+    this.leader = leader;
+  }
+
+  start(): void {
+    this.timer = setTimeout(() => void this.refresh(), INTERVAL_MS);
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    clearTimeout(this.timer);
+    this.line.end();
+  }
+
+  private async refresh(): Promise<void> {
+    try {
+      const { groups } = await this.client.status(this.leader, { timeoutMs: ASK_TIMEOUT_MS });
+      const texts = groups.flatMap((group) => catchUpText(group, this.id) ?? []);
+      if (!this.isStopped && texts[0] !== undefined) this.line.show(texts[0]);
+    } catch {
+      // The membership change that runs meanwhile reports the error.
+    }
+    if (!this.isStopped) this.start();
+  }
+}
+
+/**
+ * How much of the log a learner has, as text. `undefined` when it has caught up, or when the status does not come from
+ * the group's leader.
+ */
+export function catchUpText({ members, lastIndex, snapshotIndex }: GroupStatus, id: string): string | undefined {
+  const member = members.find(({ node }) => node === id);
+  if (member?.match === undefined || member.isCaughtUp === true) return undefined;
+  const silentMs = member.silentMs ?? 0;
+  if (silentMs > SILENT_MS) {
+    return `waiting for ${id}, which has been silent for ${formatDuration(silentMs)}: is it running?`;
+  }
+  const share = lastIndex === 0 ? 100 : Math.floor((100 * member.match) / lastIndex);
+  const what = member.match < snapshotIndex ? 'is receiving the snapshot, then the log' : 'is catching up';
+  return `${id} ${what}: entry ${member.match.toLocaleString('en')} of ${lastIndex.toLocaleString('en')} (${share}%)`;
+}
+
 const ACTIONS: readonly Action[] = [
   {
     name: 'promote',
@@ -114,3 +243,7 @@ const ACTIONS: readonly Action[] = [
     doneText: (id) => `${id} leads now`,
   },
 ];
+const PAUSE_MS = 200;
+const INTERVAL_MS = 250;
+const ASK_TIMEOUT_MS = 2_000;
+const SILENT_MS = 3_000;

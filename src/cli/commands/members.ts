@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import { type ClusterMember, noDirectorAnswered } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
+import type { Finish } from '../failure.js';
 import { EXIT_OK } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { type Column, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-import { type Column, formatTable } from '../output/table.js';
-import type { Finish } from './finish.js';
 
 type MembersFlags = ConnectFlags & JsonFlags;
 

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { type RecoveryReport, recoverCluster } from '../../director/index.js';
+import type { Finish } from '../failure.js';
 import { EXIT_OK } from '../failure.js';
 import { addCerts, addJson, type CommonFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
-import type { Finish } from './finish.js';
 
 interface RecoverFlags extends CommonFlags, JsonFlags {
   readonly data: string;

@@ -5,21 +5,21 @@ import {
   type ClusterStatus,
   formatVerdict,
   GRACE_MS,
+  type GroupMember,
+  type GroupStatus,
+  type GroupView,
   groupViews,
   type MetadataStatus,
   problemsOf,
   type Survey,
+  type WaitingGroup,
 } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import { formatGroup } from '../cluster/group-table.js';
-import { formatWaitingGroups } from '../cluster/waiting-groups.js';
 import { withDirectors } from '../connect-client.js';
-import { EXIT_OK } from '../failure.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
-import { formatBytes } from '../output/format-bytes.js';
+import { type Column, formatBytes, formatPairs, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-import { formatPairs } from '../output/table.js';
-import type { Finish } from './finish.js';
 
 interface StatusFlags extends ConnectFlags, JsonFlags {
   readonly verbose: boolean;
@@ -120,10 +120,108 @@ function counters(status: ClusterStatus): string[] {
 function directorsJson({ answering, silent }: Survey): unknown[] {
   return [
     ...answering.map(({ status: { id, address, version, uptimeMs, groups, waitingGroups = [] } }) => ({
-      ...{ id, address, version, uptimeMs, groups, waitingGroups },
+      id,
+      address,
+      version,
+      uptimeMs,
+      groups,
+      waitingGroups,
     })),
     ...silent.map(({ address, error: { code, reason, message } }) => ({ address, error: { code, reason, message } })),
   ];
 }
 
+interface MemberRow {
+  /** What the leader reports about the member. */
+  readonly member: GroupMember;
+  /** What the member reports about itself; `undefined` when it did not answer. */
+  readonly own: GroupStatus | undefined;
+}
+
+/** One group as text: a summary, a table with a row for each member, and the directors that did not answer. */
+export function formatGroup({ group, leader }: GroupView, { answering, silent }: Survey): string {
+  const rows = group.members.map((member): MemberRow => {
+    const answer = answering.find(({ status }) => status.id === member.node);
+    return { member, own: answer?.status.groups.find(({ id }) => id === group.id) };
+  });
+  const head = [
+    `group ${group.id} (${group.name})`,
+    leaderText(group, leader !== undefined),
+    `term ${group.term}`,
+    `commit ${count(group.commitIndex)} of ${count(group.lastIndex)}`,
+    `snapshot ${count(group.snapshotIndex)}`,
+  ].join(', ');
+  const known = new Set(group.members.map(({ address }) => address));
+  // A silent member has its row in the table. Other silent addresses, such as one given with --connect, are listed
+  // below it.
+  const notes = silent
+    .filter(({ address }) => !known.has(address))
+    .map(({ address, error }) => `${address} does not answer: ${error.message}`);
+  const full = rows
+    .filter(({ own }) => own?.isDiskFull === true)
+    .map(({ member }) => `the disk of ${member.node} is full: free space in its data directory, or delete keys`);
+  return [head, formatTable(MEMBER_COLUMNS, rows), ...full, ...notes].join('\n');
+}
+
+function leaderText({ leader }: GroupStatus, answered: boolean): string {
+  if (leader === undefined) return 'NO LEADER: too few directors can reach one another';
+  return answered ? `leader ${leader}` : `leader ${leader}, which does not answer`;
+}
+
+function roleOf({ member, own }: MemberRow): string {
+  return own?.role === 'leader' ? 'leader' : member.role;
+}
+
+function stateOf({ own }: MemberRow): string {
+  if (own === undefined) return 'no answer';
+  return own.isDiskFull ? 'disk full' : 'up';
+}
+
+function orDash<T>(value: T | undefined, format: (value: T) => string): string {
+  return value === undefined ? '-' : format(value);
+}
+
+function count(value: number): string {
+  return value.toLocaleString('en');
+}
+
+/** One text for each group in which some director does not take part yet; none when every director runs every group. */
+export function formatWaitingGroups({ answering }: Survey): string[] {
+  const seen = answering.flatMap(({ status }) =>
+    (status.waitingGroups ?? []).map((group) => ({ director: status.id, group })),
+  );
+  const ids = [...new Set(seen.map(({ group }) => group.id))].sort((a, b) => a - b);
+  return ids.flatMap((id) => {
+    const reports = seen.filter(({ group }) => group.id === id);
+    // A director whose options do not name the group calls it `group-ID`.
+    const named = reports.find(({ group }) => group.name !== `group-${id}`) ?? reports[0];
+    if (named === undefined) return [];
+    const lines = reports.flatMap(({ director, group }) => stateAt(director, group));
+    return [[`group ${id} (${named.group.name})`, ...new Set(lines)].join('\n')];
+  });
+}
+
+/** The state of a group as one director reports it. */
+function stateAt(director: string, { hasBegun, missing, problem }: WaitingGroup): string[] {
+  if (problem !== undefined) return [`${director} does not take part: ${problem}`];
+  if (hasBegun) return [`does not run on ${director} yet`];
+  if (missing.length === 0) return ['is about to start'];
+  return [`waits until these directors are restarted with the group in their options: ${missing.join(', ')}`];
+}
+
 const MEMBERS_MS = 2_000;
+const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
+  { title: 'DIRECTOR', value: ({ member }) => member.node },
+  { title: 'MEMBER', value: ({ member }) => String(member.id), align: 'right' },
+  { title: 'ROLE', value: roleOf },
+  { title: 'ADDRESS', value: ({ member }) => orDash(member.address, String) },
+  { title: 'STATE', value: stateOf },
+  { title: 'MATCH', value: ({ member, own }) => orDash(member.match ?? own?.lastIndex, count), align: 'right' },
+  { title: 'APPLIED', value: ({ own }) => orDash(own?.appliedIndex, count), align: 'right' },
+  { title: 'LAG', value: ({ own }) => orDash(own?.durableLag, count), align: 'right' },
+  {
+    title: 'CAUGHT UP',
+    value: ({ member }) => orDash(member.isCaughtUp, (isCaughtUp) => (isCaughtUp ? 'yes' : 'no')),
+  },
+  { title: 'SILENT', value: ({ member }) => orDash(member.silentMs, formatDuration), align: 'right' },
+];

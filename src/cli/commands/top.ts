@@ -1,16 +1,15 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type DirectorClient, noDirectorAnswered } from '../../admin/index.js';
+import { type DirectorClient, type NodeAnswer, noDirectorAnswered } from '../../admin/index.js';
+import { formatDuration } from '../../base/index.js';
+import type { NodeStats } from '../../node/index.js';
 import { withDirectors } from '../connect-client.js';
-import { EXIT_OK, errorLine } from '../failure.js';
+import { EXIT_OK, errorLine, type Finish } from '../failure.js';
 import { positiveNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { type Column, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
-import { LiveScreen } from '../top/live-screen.js';
-import { type NodeRow, NodeRows } from '../top/node-rows.js';
-import { formatTop } from '../top/table.js';
-import type { Finish } from './finish.js';
 
 interface TopFlags extends ConnectFlags, JsonFlags {
   readonly interval: number;
@@ -84,5 +83,197 @@ function show({ json }: TopFlags, rows: readonly NodeRow[]): void {
   else print(formatTop(rows));
 }
 
+/** One node as `flotilla top` shows it. Fields with unknown values are missing. */
+export interface NodeRow {
+  readonly id: string;
+  readonly role: string;
+  readonly address: string;
+  /** `active` or `draining` as reported by the node and the directors, or `silent` when it did not answer. */
+  readonly state: 'active' | 'draining' | 'silent';
+  /** Score of the failure detector: 1 is healthy, 0 is not. */
+  readonly health?: number;
+  /**
+   * Calls in progress in the classes data and bulk. Calls of the class control, such as this command's own, are left
+   * out.
+   */
+  readonly inFlight?: number;
+  /** Calls of the same classes that began since the previous answer, per second. */
+  readonly callsPerS?: number;
+  /** Calls of the same classes that failed since the previous answer, per second. */
+  readonly failuresPerS?: number;
+  /** Median handler time of the last seconds, in the class with more calls. */
+  readonly p50Ms?: number;
+  readonly p99Ms?: number;
+  /** Delay of the event loop. */
+  readonly loopP99Ms?: number;
+  readonly uptimeMs?: number;
+  /** The reason why the node is `silent`. */
+  readonly error?: { readonly code: string; readonly reason: string; readonly message: string };
+}
+
+/** Turns the answers of nodes into rows. Rates are measured between two sets of answers, by the clock of each node. */
+export class NodeRows {
+  private before = new Map<string, NodeStats>();
+
+  next(answers: readonly NodeAnswer[]): NodeRow[] {
+    const now = new Map<string, NodeStats>();
+    const rows = answers.map((answer) => {
+      if (!answer.ok) return silentRow(answer);
+      const key = `${answer.stats.role} ${answer.stats.id}`;
+      now.set(key, answer.stats);
+      return rowOf(answer, this.before.get(key));
+    });
+    this.before = now;
+    return rows;
+  }
+}
+
+function rowOf(answer: Extract<NodeAnswer, { readonly ok: true }>, before: NodeStats | undefined): NodeRow {
+  const { member, stats } = answer;
+  const { calls, loopDelayMs } = stats;
+  const { recentHandlerMs } =
+    calls.bulk.recentHandlerMs.count > calls.data.recentHandlerMs.count ? calls.bulk : calls.data;
+  return {
+    ...commonOf(answer),
+    state: stats.isDraining ? 'draining' : member.state,
+    inFlight: calls.data.inFlight + calls.bulk.inFlight,
+    ...ratesOf(stats, before),
+    ...(recentHandlerMs.count === 0 ? {} : { p50Ms: recentHandlerMs.p50Ms, p99Ms: recentHandlerMs.p99Ms }),
+    ...(loopDelayMs === undefined ? {} : { loopP99Ms: loopDelayMs.p99Ms }),
+    uptimeMs: stats.uptimeMs,
+  };
+}
+
+function silentRow(answer: Extract<NodeAnswer, { readonly ok: false }>): NodeRow {
+  const { code, reason, message } = answer.error;
+  return { ...commonOf(answer), state: 'silent', error: { code, reason, message } };
+}
+
+function commonOf({ member: { id, role, address, health } }: NodeAnswer) {
+  return { id, role, address, ...(health === undefined ? {} : { health }) };
+}
+
+function ratesOf(stats: NodeStats, before: NodeStats | undefined) {
+  if (before === undefined) return {};
+  // The counters of a restarted node began again at zero.
+  const hasRestarted = stats.uptimeMs <= before.uptimeMs;
+  const seconds = (stats.uptimeMs - (hasRestarted ? 0 : before.uptimeMs)) / 1_000;
+  const rate = (count: (stats: NodeStats) => number): number =>
+    (count(stats) - (hasRestarted ? 0 : count(before))) / seconds;
+  return {
+    callsPerS: rate(({ calls }) => calls.data.started + calls.bulk.started),
+    failuresPerS: rate(({ calls }) => calls.data.failed + calls.bulk.failed),
+  };
+}
+
+/** The rows as text: a summary of the cluster, and a table with a line for each node. */
+export function formatTop(rows: readonly NodeRow[]): string {
+  return `${summaryOf(rows)}\n\n${formatTable(COLUMNS, rows)}`;
+}
+
+function summaryOf(rows: readonly NodeRow[]): string {
+  const count = (role: string): number => rows.filter((row) => row.role === role).length;
+  const silent = rows.filter(({ state }) => state === 'silent').length;
+  const workers = rows.filter(({ role }) => role === 'worker');
+  const rates = workers.flatMap(({ callsPerS }) => (callsPerS === undefined ? [] : [callsPerS]));
+  const parts = [
+    plural(count('director'), 'director'),
+    plural(count('worker'), 'worker'),
+    ...(silent === 0 ? [] : [`${silent} silent`]),
+    `${sum(workers.map(({ inFlight }) => inFlight ?? 0)).toLocaleString('en')} calls in progress`,
+    ...(rates.length === 0 ? [] : [`${rateText(sum(rates))} calls/s`]),
+  ];
+  return parts.join(', ');
+}
+
+const COLUMNS: readonly Column<NodeRow>[] = [
+  { title: 'ID', value: ({ id }) => id },
+  { title: 'ROLE', value: ({ role }) => role },
+  { title: 'STATE', value: ({ state, error }) => (error === undefined ? state : `${state} (${error.reason})`) },
+  { title: 'HEALTH', value: ({ health }) => shown(health, (score) => score.toFixed(2)), align: 'right' },
+  {
+    title: 'IN FLIGHT',
+    value: ({ inFlight }) => shown(inFlight, (calls) => calls.toLocaleString('en')),
+    align: 'right',
+  },
+  { title: 'CALLS/S', value: ({ callsPerS }) => shown(callsPerS, rateText), align: 'right' },
+  { title: 'FAILED/S', value: ({ failuresPerS }) => shown(failuresPerS, rateText), align: 'right' },
+  { title: 'P50 MS', value: ({ p50Ms }) => shown(p50Ms, msText), align: 'right' },
+  { title: 'P99 MS', value: ({ p99Ms }) => shown(p99Ms, msText), align: 'right' },
+  { title: 'LOOP P99 MS', value: ({ loopP99Ms }) => shown(loopP99Ms, msText), align: 'right' },
+  { title: 'UPTIME', value: ({ uptimeMs }) => shown(uptimeMs, formatDuration), align: 'right' },
+  { title: 'ADDRESS', value: ({ address }) => address },
+];
+
+function shown(value: number | undefined, text: (value: number) => string): string {
+  return value === undefined ? '-' : text(value);
+}
+
+function rateText(perSecond: number): string {
+  return perSecond >= 100 || perSecond === 0 ? Math.round(perSecond).toLocaleString('en') : perSecond.toFixed(1);
+}
+
+function msText(ms: number): string {
+  return ms >= 100 ? Math.round(ms).toLocaleString('en') : ms.toFixed(ms >= 1 ? 1 : 3);
+}
+
+function plural(count: number, word: string): string {
+  return `${count} ${word}${count === 1 ? '' : 's'}`;
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, value) => total + value, 0);
+}
+
+/** A stream to draw on: a terminal, or a file or pipe. */
+export interface ScreenOutput {
+  readonly isTTY?: boolean;
+  readonly columns?: number;
+  readonly rows?: number;
+  write(text: string): unknown;
+}
+
+/**
+ * Shows a text that is replaced by the next one. On a terminal it uses the alternate screen, so that the previous
+ * content comes back at the end. Elsewhere the texts are written one after the other.
+ */
+export class LiveScreen {
+  private readonly output: ScreenOutput;
+  private drawn = false;
+
+  constructor(output: ScreenOutput = process.stdout) {
+    this.output = output;
+  }
+
+  show(text: string): void {
+    const { output } = this;
+    if (output.isTTY !== true) {
+      output.write(`${this.drawn ? '\n' : ''}${text}\n`);
+      this.drawn = true;
+      return;
+    }
+    const columns = output.columns ?? 80;
+    const lines = text.split('\n').slice(0, (output.rows ?? 24) - 1);
+    const begin = this.drawn ? '' : ENTER_ALTERNATE_SCREEN + HIDE_CURSOR;
+    this.drawn = true;
+    output.write(
+      `${begin}${HOME}${lines.map((line) => `${line.slice(0, columns)}${CLEAR_LINE_END}`).join('\n')}${CLEAR_BELOW}`,
+    );
+  }
+
+  /** Restores the previous content of the terminal. */
+  end(): void {
+    if (this.drawn && this.output.isTTY === true) this.output.write(SHOW_CURSOR + LEAVE_ALTERNATE_SCREEN);
+    this.drawn = false;
+  }
+}
+
 /** A node that takes longer to answer is shown as `silent`. */
 const ANSWER_TIMEOUT_MS = 2_000;
+const ENTER_ALTERNATE_SCREEN = '\u001b[?1049h';
+const LEAVE_ALTERNATE_SCREEN = '\u001b[?1049l';
+const HIDE_CURSOR = '\u001b[?25l';
+const SHOW_CURSOR = '\u001b[?25h';
+const HOME = '\u001b[H';
+const CLEAR_LINE_END = '\u001b[K';
+const CLEAR_BELOW = '\u001b[J';

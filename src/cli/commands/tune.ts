@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
-import { withAdmin } from '../cluster/with-admin.js';
+import { withAdmin } from '../connect-client.js';
+import type { Finish } from '../failure.js';
 import { EXIT_OK, UsageError } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-import { formatTable } from '../output/table.js';
-import type { Finish } from './finish.js';
 
 type Flags = ConnectFlags & JsonFlags;
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { formatAddress, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
+import type { Finish } from '../failure.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, UsageError } from '../failure.js';
 import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from '../input/flags.js';
 import { HTTP_TOKEN, httpMetadata, readToken } from '../input/http-flags.js';
@@ -12,9 +13,7 @@ import { loadServices } from '../serving/load-services.js';
 import { type Ready, readyLine } from '../serving/ready-line.js';
 import { parentRequest, StopRequest } from '../serving/stop-request.js';
 import { ClusterData } from '../supervise/cluster-data.js';
-import { LocalCluster } from '../supervise/local-cluster.js';
-import { EndedEarly, type ProcessSpec } from '../supervise/managed-process.js';
-import type { Finish } from './finish.js';
+import { EndedEarly, LocalCluster, type ProcessSpec } from '../supervise/local-cluster.js';
 
 interface UpFlags extends ServingFlags {
   readonly directors: number;

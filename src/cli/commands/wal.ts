@@ -11,12 +11,11 @@ import {
   type SegmentInspection,
   type SnapshotInspection,
 } from '../../storage/disk/index.js';
+import type { Finish } from '../failure.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
 import { addCerts, addJson, type JsonFlags } from '../input/shared-options.js';
-import { formatBytes } from '../output/format-bytes.js';
+import { type Column, formatBytes, formatPairs, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-import { type Column, formatPairs, formatTable } from '../output/table.js';
-import type { Finish } from './finish.js';
 
 interface RepairFlags extends JsonFlags {
   readonly discardDamaged: boolean;
@@ -60,7 +59,7 @@ async function repair(dir: string, { json, discardDamaged }: RepairFlags): Promi
 }
 
 /** An inspection as text, with one block per group. */
-export function formatInspection({ directory, user, groups, hasJournal }: LogInspection): string {
+function formatInspection({ directory, user, groups, hasJournal }: LogInspection): string {
   const running = user === undefined ? 'not in use' : `in use by process ${user.pid} on ${user.host}`;
   const head = formatPairs([['directory', directory], ['state', running], ...(hasJournal ? [JOURNAL_NOTE] : [])]);
   return [head, ...groups.map((group) => formatGroup(group, user !== undefined))].join('\n\n');
@@ -104,7 +103,7 @@ function formatProblem({ kind, file, offset, what, advice }: LogProblem, isRunni
 }
 
 /** A repair as text, with one line per group and the damage that was found. */
-export function formatReport({ groups }: RepairReport): string {
+function formatReport({ groups }: RepairReport): string {
   const isDiscarded = groups.some(({ action }) => action === 'discarded');
   return [...groups.map(formatRepair), ...(isDiscarded ? [AFTER_DISCARD] : [])].join('\n');
 }

@@ -3,16 +3,15 @@ import type { Command } from 'commander';
 import { parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
 import { Worker } from '../../worker/index.js';
+import type { Finish } from '../failure.js';
 import { EXIT_OK } from '../failure.js';
 import { address, addressList, httpAddress, reachableAddress, tagList, workerIdentifier } from '../input/flags.js';
 import { HTTP, HTTP_TOKEN, type HttpFlags, httpOption } from '../input/http-flags.js';
 import { addServingNode, type NodeServingFlags, servingOptionsOf } from '../input/shared-options.js';
-import { auditFile } from '../serving/audit-file.js';
 import { loadServices } from '../serving/load-services.js';
-import { createLogger } from '../serving/logging.js';
+import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
 import { parentRequest } from '../serving/stop-request.js';
-import type { Finish } from './finish.js';
 
 interface WorkerFlags extends NodeServingFlags, HttpFlags {
   readonly listen: string;

@@ -38,7 +38,7 @@ export function addJson(command: Command): Command {
   return command.option('--json', 'print JSON instead of readable text', false);
 }
 
-export function addNode(command: Command, logLevel: string): Command {
+function addNode(command: Command, logLevel: string): Command {
   return addCerts(command)
     .option('--config <FILE>', 'TOML file with options; the book lists them (default: none)')
     .addOption(

@@ -11,7 +11,9 @@ export function entryJson(entry: MetadataEntry, keysOnly = false): Readonly<Reco
   return {
     key,
     ...(keysOnly ? {} : valueJson(value)),
-    ...{ createRevision, modRevision, version },
+    createRevision,
+    modRevision,
+    version,
     ...(lease === 0 ? {} : { lease }),
   };
 }

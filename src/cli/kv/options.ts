@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ReadOptions } from '../../metadata/index.js';
+import type { KeySelector, ReadOptions } from '../../metadata/index.js';
+import { UsageError } from '../failure.js';
 import { oneOf, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 
@@ -32,6 +33,27 @@ export function addRead(command: Command): Command {
 
 export function readOptions({ consistency, revision, timeout: timeoutMs }: ReadFlags): ReadOptions {
   return { consistency, revision, timeoutMs };
+}
+
+export interface SelectionFlags {
+  readonly from?: string;
+  readonly to?: string;
+}
+
+export function addSelection(command: Command): Command {
+  return command
+    .argument('[PREFIX]', 'select the keys that begin with PREFIX (default: all keys)')
+    .option('--from <KEY>', 'instead of PREFIX: select keys from this one on (default: the first key)')
+    .option('--to <KEY>', 'instead of PREFIX: select keys before this one (default: up to the last key)');
+}
+
+/** @throws UsageError when PREFIX is given together with --from or --to */
+export function selectionOf(prefix: string | undefined, { from, to }: SelectionFlags): KeySelector {
+  if (from === undefined && to === undefined) return { prefix: prefix ?? '' };
+  if (prefix !== undefined) {
+    throw new UsageError(`PREFIX '${prefix}' cannot be used with option '--${from === undefined ? 'to' : 'from'}'`);
+  }
+  return { from: from ?? '', to };
 }
 
 export const MAX_REVISION = Number.MAX_SAFE_INTEGER;

@@ -8,8 +8,7 @@ import { parseJson } from '../input/read-input.js';
 import { print, printError, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { valueJson } from './entry-format.js';
-import { type KvFlags, type ReadFlags, readOptions } from './options.js';
-import { type SelectionFlags, selectionOf } from './select-keys.js';
+import { type KvFlags, type ReadFlags, readOptions, type SelectionFlags, selectionOf } from './options.js';
 
 export interface ExportFlags extends ReadFlags, SelectionFlags {
   readonly leased: boolean;
@@ -83,7 +82,7 @@ async function* batchesOf(lines: AsyncIterable<string>): AsyncGenerator<readonly
 }
 
 /** Returns a key and its value from a line. @throws UsageError */
-export function pairOf(line: unknown, number: number): Pair {
+function pairOf(line: unknown, number: number): Pair {
   const { key, value, base64 } = (line ?? {}) as Readonly<Record<string, unknown>>;
   if (typeof key === 'string' && typeof value === 'string') return { key, value };
   if (typeof key === 'string' && typeof base64 === 'string') return { key, value: Buffer.from(base64, 'base64') };

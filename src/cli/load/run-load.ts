@@ -1,4 +1,4 @@
-import type { LoadClock } from './clock.js';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadRecord } from './record.js';
 
 export interface LoadPlan {
@@ -128,6 +128,21 @@ export class DueTimes {
   }
 }
 
+/** The source of time for a load test; unit tests replace it. */
+export interface LoadClock {
+  nowMs(): number;
+  /** Resolves after at least `durationMs`, or as soon as `signal` is aborted. */
+  sleep(durationMs: number, signal?: AbortSignal): Promise<void>;
+}
+
 const PAUSE_AFTER_FAILURE_MS = 10;
 /** How often an open loop checks for calls that are due. */
 const TICK_MS = 1;
+export const systemLoadClock: LoadClock = {
+  nowMs: () => performance.now(),
+  sleep: (durationMs, signal) =>
+    delay(durationMs, undefined, signal === undefined ? {} : { signal }).then(
+      () => undefined,
+      () => undefined,
+    ),
+};

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { setMaxListeners } from 'node:events';
 import { RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
@@ -5,17 +6,12 @@ import type { MethodRef } from '../../rpc/index.js';
 import { connectClient, findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
 import { readJson } from '../input/read-input.js';
+import type { ConnectFlags, JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
-import { systemLoadClock } from './clock.js';
-import type { LoadFlags } from './flags.js';
-import { METADATA_METHODS, MetadataCalls } from './metadata-calls.js';
-import { payloadFor } from './payload.js';
-import { Progress } from './progress.js';
-import { LoadRecord } from './record.js';
-import { createReport, formatReport, type LoadReport } from './report.js';
-import { type LoadOutcome, type LoadPlan, runLoad } from './run-load.js';
-import { WorkerCalls } from './worker-calls.js';
+import { LoadRecord, WorkerCalls } from './record.js';
+import { createReport, formatReport, type LoadReport, Progress } from './report.js';
+import { type LoadOutcome, type LoadPlan, runLoad, systemLoadClock } from './run-load.js';
 
 /** Runs `flotilla loadtest`. Resolves to the exit code. */
 export async function runLoadtest(method: string, flags: LoadFlags): Promise<number> {
@@ -109,5 +105,57 @@ function definitionOf(client: ClusterClient, method: string): MethodRef['definit
   return { kind: found.kind, idempotent: found.idempotent };
 }
 
+/** The flags of `flotilla loadtest`. */
+export interface LoadFlags extends ConnectFlags, JsonFlags {
+  readonly concurrency?: number;
+  readonly duration: number;
+  readonly rate?: number;
+  readonly payload: number;
+  readonly input?: string;
+  readonly filter?: string;
+  readonly timeout: number;
+}
+
+/** The input for the calls of a load test: text of `sizeBytes` for `text.count`, that many bytes for other methods. */
+function payloadFor(method: string, sizeBytes: number): unknown {
+  if (method !== 'text.count') return Buffer.alloc(sizeBytes, 'flotilla');
+  return { text: WORDS.repeat(Math.ceil(sizeBytes / WORDS.length)).slice(0, sizeBytes) };
+}
+
+/** The names under which a load test writes and reads the metadata instead of calling workers. */
+const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];
+
+/** Writes or reads a thousand keys in turn. They begin with a prefix of their own, and `end` deletes them. */
+class MetadataCalls {
+  private readonly client: ClusterClient;
+  private readonly prefix = `loadtest-${randomUUID()}/`;
+  private readonly value: Uint8Array;
+  private readonly isWrite: boolean;
+  private next = 0;
+
+  constructor(client: ClusterClient, method: string, payloadBytes: number) {
+    this.client = client;
+    this.value = Buffer.alloc(payloadBytes, 0x61);
+    this.isWrite = method === 'kv.put';
+  }
+
+  async begin(): Promise<void> {
+    const keys = Array.from({ length: KEYS }, (_, at) => this.client.metadata.put(this.prefix + at, this.value));
+    await Promise.all(keys);
+  }
+
+  call(): Promise<unknown> {
+    const key = this.prefix + this.next;
+    this.next = (this.next + 1) % KEYS;
+    return this.isWrite ? this.client.metadata.put(key, this.value) : this.client.metadata.get(key);
+  }
+
+  async end(): Promise<void> {
+    await this.client.metadata.delete({ prefix: this.prefix });
+  }
+}
+
 const CLOSED_CONCURRENCY = 64;
 const OPEN_CONCURRENCY = 4_096;
+const WORDS = 'the quick brown fox jumps over the lazy dog ';
+const KEYS = 1_000;

@@ -1,5 +1,7 @@
+import { appendFile } from 'node:fs/promises';
 import { type LoggerOptions, pino, stdSerializers, stdTimeFunctions } from 'pino';
 import type { Logger } from '../../base/index.js';
+import type { AuditEntry } from '../../node/index.js';
 import { type LogLevel, standardLogger } from '../../system/index.js';
 
 export const LOG_LEVELS = ['trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent'] as const;
@@ -47,6 +49,19 @@ function loggerAt({ level, base }: LogOptions): Logger {
   }
   // Synchronous writes, so that the last lines before the process ends are not lost.
   return pino(options, pino.destination({ fd: 2, sync: true }));
+}
+
+/**
+ * Returns a function that appends one JSON line to a file for each entry, in order. Only the owner can read a new file. It
+ * is opened for each line, so it can be rotated by renaming it.
+ */
+export function auditFile(file: string, logger: Logger): (entry: AuditEntry) => void {
+  let last: Promise<void> = Promise.resolve();
+  return (entry) => {
+    last = last
+      .then(() => appendFile(file, `${JSON.stringify(entry)}\n`, { mode: 0o600 }))
+      .catch((error: unknown) => logger.error({ file, error, audit: entry }, 'audit log not written'));
+  };
 }
 
 /** The standard logger has no level of its own for these two. */

@@ -4,7 +4,7 @@
  */
 import { cpus } from 'node:os';
 import { parseArgs } from 'node:util';
-import { type Column, formatTable } from '../../../src/cli/output/table.js';
+import { type Column, formatTable } from '../../../src/cli/output/format.js';
 import { pause } from './attack.js';
 import { ATTACKS, type AttackRow, runAttacks } from './run-attacks.js';
 

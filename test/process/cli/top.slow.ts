@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import type { NodeRow } from '../../../src/cli/top/node-rows.js';
+import type { NodeRow } from '../../../src/cli/commands/top.js';
 import { Sandbox, type Started, until } from './flotilla.js';
 
 const READY = /^flotilla: ready role=\w+ id=\S+ address=(\S+)$/m;

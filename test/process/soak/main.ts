@@ -3,8 +3,7 @@
  * 1 when something still grows after the first third of the time.
  */
 import { parseArgs } from 'node:util';
-import { formatBytes } from '../../../src/cli/output/format-bytes.js';
-import { type Column, formatTable } from '../../../src/cli/output/table.js';
+import { type Column, formatBytes, formatTable } from '../../../src/cli/output/format.js';
 import { runSoak, type Series } from './run-soak.js';
 import { writeReport } from './write-report.js';
 

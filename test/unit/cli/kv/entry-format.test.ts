@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { UsageError } from '../../../../src/cli/failure.js';
 import { entryJson, entryLine, eventJson, eventLine, oneLine } from '../../../../src/cli/kv/entry-format.js';
-import { parseTransaction } from '../../../../src/cli/kv/parse-transaction.js';
-import { selectionOf } from '../../../../src/cli/kv/select-keys.js';
+import { selectionOf } from '../../../../src/cli/kv/options.js';
+import { parseTransaction } from '../../../../src/cli/kv/transaction.js';
 import { MetadataEntry } from '../../../../src/index.js';
 
 function entry(key: string, value: string | Uint8Array, lease = 0): MetadataEntry {

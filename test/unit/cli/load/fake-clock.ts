@@ -1,4 +1,4 @@
-import type { LoadClock } from '../../../../src/cli/load/clock.js';
+import type { LoadClock } from '../../../../src/cli/load/run-load.js';
 
 /** Virtual time: `run` moves it from one sleeper's end to the next until `work` has settled. */
 export class FakeLoadClock implements LoadClock {

@@ -1,8 +1,6 @@
 import { expect } from 'chai';
-import { milliseconds, Progress } from '../../../../src/cli/load/progress.js';
-import { LoadRecord } from '../../../../src/cli/load/record.js';
-import { createReport, formatReport } from '../../../../src/cli/load/report.js';
-import { WorkerCalls } from '../../../../src/cli/load/worker-calls.js';
+import { LoadRecord, WorkerCalls } from '../../../../src/cli/load/record.js';
+import { createReport, formatReport, milliseconds, Progress } from '../../../../src/cli/load/report.js';
 import { RpcError } from '../../../../src/index.js';
 
 function exampleReport(failures: number) {

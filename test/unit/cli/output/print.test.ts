@@ -1,6 +1,6 @@
 import { expect } from 'chai';
+import { formatPairs, formatTable } from '../../../../src/cli/output/format.js';
 import { toReadable } from '../../../../src/cli/output/print.js';
-import { formatPairs, formatTable } from '../../../../src/cli/output/table.js';
 import { parseReadyLine, readyLine } from '../../../../src/cli/serving/ready-line.js';
 import { toJson } from '../../../../src/observability/json.js';
 

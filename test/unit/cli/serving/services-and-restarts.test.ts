@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { loadServices } from '../../../../src/cli/serving/load-services.js';
-import { RestartBackoff } from '../../../../src/cli/supervise/restart-backoff.js';
+import { RestartBackoff } from '../../../../src/cli/supervise/local-cluster.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 import { rejects } from '../../../support/rejects.js';
 

@@ -1,7 +1,5 @@
 import { expect } from 'chai';
-import { LiveScreen } from '../../../../src/cli/top/live-screen.js';
-import { NodeRows } from '../../../../src/cli/top/node-rows.js';
-import { formatTop } from '../../../../src/cli/top/table.js';
+import { formatTop, LiveScreen, NodeRows } from '../../../../src/cli/commands/top.js';
 import { type NodeAnswer, type NodeStats, RpcError } from '../../../../src/index.js';
 
 const NONE = { count: 0, p50Ms: 0, p99Ms: 0 };
