@@ -117,3 +117,5 @@ export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmi
 }
 
 const CONNECT_TIMEOUT_MS = 5_000;
+/** The options of an administrative request whose command has no flag for a timeout. */
+export const ADMIN_TIMEOUT = { timeoutMs: 10_000 };

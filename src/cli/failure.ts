@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { FlotillaError, RpcError } from '../base/index.js';
+import { FlotillaError, messageOf, RpcError } from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
@@ -37,7 +37,7 @@ export function errorLine(error: unknown): string {
 
 /** The object that is printed for an error with `--json`. */
 export function errorJson(error: unknown): { readonly error: Readonly<Record<string, unknown>> } {
-  const message = oneLine(error instanceof Error ? messageOf(error) : String(error));
+  const message = oneLine(plainMessage(error));
   if (error instanceof RpcError) {
     const { code, reason, details, retryable, maybeExecuted } = error;
     return {
@@ -49,11 +49,16 @@ export function errorJson(error: unknown): { readonly error: Readonly<Record<str
   return { error: { code: exitCodeOf(error) === EXIT_USAGE ? 'USAGE' : 'FAILED', message } };
 }
 
+/** The code of a system error, such as `ENOENT`; any other error as text. */
+export function systemCode(error: unknown): string {
+  return String(error instanceof Error && 'code' in error ? error.code : error);
+}
+
 function errorText(error: unknown): string {
   if (error instanceof RpcError) return `${error.code} (${error.reason}): ${error.message}${hintFor(error)}`;
   if (error instanceof FlotillaError) return `${error.code}: ${error.message}`;
   if (error instanceof CommandFailure && error.code !== undefined) return `${error.code}: ${error.message}`;
-  return error instanceof Error ? messageOf(error) : String(error);
+  return plainMessage(error);
 }
 
 function hintFor({ reason, message }: RpcError): string {
@@ -62,8 +67,8 @@ function hintFor({ reason, message }: RpcError): string {
   return HINTS[reason] ?? '';
 }
 
-function messageOf(error: Error): string {
-  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : error.message;
+function plainMessage(error: unknown): string {
+  return error instanceof CommanderError ? error.message.replace(/^error: /, '') : messageOf(error);
 }
 
 function oneLine(text: string): string {

@@ -4,9 +4,8 @@ import type { Command } from 'commander';
 import type { AccessRules, KeyLimitUse } from '../../access/index.js';
 import { type NodeRole, nodeId } from '../../base/index.js';
 import { readCertificate } from '../../certs/index.js';
-import { withAdmin } from '../connect-client.js';
-import type { Finish } from '../failure.js';
-import { EXIT_FAILED, EXIT_OK, UsageError } from '../failure.js';
+import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
+import { EXIT_FAILED, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { sizeInBytes, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { type Column, formatBytes, formatTable } from '../output/format.js';
@@ -66,7 +65,7 @@ export function addAccess(program: Command, finish: Finish): void {
 }
 
 async function show(flags: Flags): Promise<number> {
-  const { all } = await withAdmin(flags, (admin) => admin.accessRules(TIMEOUT));
+  const { all } = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
   if (flags.json) printJson(all);
   else {
     print(
@@ -84,7 +83,7 @@ async function show(flags: Flags): Promise<number> {
 
 async function set(who: string, rights: readonly string[], flags: SetFlags): Promise<number> {
   if (flags.reset && rights.length > 0) throw new UsageError('--reset removes the rule, so it takes no RIGHT');
-  await withAdmin(flags, (admin) => admin.setAccess(who, flags.reset ? undefined : rights, TIMEOUT));
+  await withAdmin(flags, (admin) => admin.setAccess(who, flags.reset ? undefined : rights, ADMIN_TIMEOUT));
   if (flags.json) printJson({ who, ...(flags.reset ? {} : { rights }) });
   else print(flags.reset ? `${who} has no rule of its own now` : `${who} may ${rights.join(' ') || 'do nothing'}`);
   return EXIT_OK;
@@ -92,7 +91,7 @@ async function set(who: string, rights: readonly string[], flags: SetFlags): Pro
 
 async function test(who: string, right: string, flags: Flags): Promise<number> {
   const holder = holderOf(who, flags.certs);
-  const rules = await withAdmin(flags, (admin) => admin.accessRules(TIMEOUT));
+  const rules = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
   const [allowed, rule] = [rules.may(holder, right), rules.ruleFor(holder)];
   const why =
     holder.role === 'director' ? 'directors have all rights' : `the rule for ${rule?.who ?? 'nobody'} decides`;
@@ -109,14 +108,14 @@ async function limit(prefix: string | undefined, flags: LimitFlags): Promise<num
     return await showLimits(flags);
   }
   if (isSet === reset) throw new UsageError('write --bytes, --keys or both; or --reset, which removes the limit');
-  await withAdmin(flags, (admin) => admin.setKeyLimit(prefix, { bytesMax, keysMax }, TIMEOUT));
+  await withAdmin(flags, (admin) => admin.setKeyLimit(prefix, { bytesMax, keysMax }, ADMIN_TIMEOUT));
   if (flags.json) printJson({ prefix, bytesMax, keysMax });
   else print(reset ? `${JSON.stringify(prefix)} has no limit now` : `${JSON.stringify(prefix)} is limited`);
   return EXIT_OK;
 }
 
 async function showLimits(flags: Flags): Promise<number> {
-  const limits = await withAdmin(flags, (admin) => admin.keyLimits(TIMEOUT));
+  const limits = await withAdmin(flags, (admin) => admin.keyLimits(ADMIN_TIMEOUT));
   const columns: Column<KeyLimitUse>[] = [
     { title: 'PREFIX', value: ({ prefix }) => JSON.stringify(prefix) },
     { title: 'BYTES', value: ({ bytes }) => formatBytes(bytes), align: 'right' },
@@ -137,5 +136,3 @@ function holderOf(who: string, certs: string): Parameters<AccessRules['ruleFor']
   const organizations = existsSync(file) ? readCertificate(file).organizations : [];
   return { role: role as NodeRole, id: name, organizations };
 }
-
-const TIMEOUT = { timeoutMs: 10_000 };

@@ -4,7 +4,7 @@ import { askDirectors, type DirectorClient, directorFor, GRACE_MS } from '../../
 import { FlotillaError } from '../../base/index.js';
 import { type BackupHeader, restoreBackup, verifyBackup } from '../../director/index.js';
 import { withDirectors } from '../connect-client.js';
-import { EXIT_OK, type Finish } from '../failure.js';
+import { EXIT_OK, type Finish, systemCode } from '../failure.js';
 import { wholeNumber } from '../input/flags.js';
 import {
   addCerts,
@@ -103,10 +103,9 @@ async function readBackup(file: string): Promise<Buffer> {
   try {
     return await readFile(file);
   } catch (error) {
-    const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);
     throw new FlotillaError(
       'FILE_UNUSABLE',
-      `${file} cannot be read (${why}); give a file written by \`flotilla backup\``,
+      `${file} cannot be read (${systemCode(error)}); give a file written by \`flotilla backup\``,
     );
   }
 }

@@ -12,9 +12,8 @@ import {
   readDenyList,
   removeFromDenyList,
 } from '../../certs/index.js';
-import { withAdmin } from '../connect-client.js';
-import type { Finish } from '../failure.js';
-import { EXIT_OK } from '../failure.js';
+import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { hostList, positiveNumber, wholeNumber } from '../input/flags.js';
 import {
   addCerts,
@@ -131,7 +130,7 @@ async function show(files: readonly string[], { certs, json }: CommonFlags & Jso
 }
 
 async function denied(flags: ConnectFlags & JsonFlags): Promise<number> {
-  const certificates = await withAdmin(flags, (admin) => admin.deniedCertificates(TIMEOUT));
+  const certificates = await withAdmin(flags, (admin) => admin.deniedCertificates(ADMIN_TIMEOUT));
   if (flags.json) printJson(certificates);
   else {
     const columns = [
@@ -174,7 +173,9 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
 async function tellCluster(flags: DenyFlags, fingerprint: string, note: string): Promise<void> {
   try {
     await withAdmin(flags, (admin) =>
-      flags.undo ? admin.readmitCertificate(fingerprint, TIMEOUT) : admin.denyCertificate(fingerprint, note, TIMEOUT),
+      flags.undo
+        ? admin.readmitCertificate(fingerprint, ADMIN_TIMEOUT)
+        : admin.denyCertificate(fingerprint, note, ADMIN_TIMEOUT),
     );
   } catch (thrown) {
     const error = RpcError.from(thrown);
@@ -206,5 +207,3 @@ function stateOf(row: CertificateInfo & { readonly denied: boolean }): string {
   if (row.notAfterMs <= Date.now()) return 'expired';
   return row.notBeforeMs > Date.now() ? 'not yet valid' : 'valid';
 }
-
-const TIMEOUT = { timeoutMs: 10_000 };

@@ -55,7 +55,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
       return [...checkCluster(survey, members, Date.now(), reports), ...links];
     });
   } catch (error) {
-    const found = error instanceof Error ? error.message : String(error);
+    const found = messageOf(error);
     return [{ check: 'cluster', state: 'failed', found, todo: 'check --connect, --certs, and that UDP passes' }];
   }
 }
@@ -138,8 +138,7 @@ async function diskSpeed(dir: string): Promise<Finding[]> {
       await unlink(path);
     }
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    return [{ check, state: 'failed', found: why, todo: 'check its path, owner and free space' }];
+    return [{ check, state: 'failed', found: messageOf(error), todo: 'check its path, owner and free space' }];
   }
   const p99Ms = times.sort((a, b) => a - b)[Math.floor(WRITES * 0.99)] ?? 0;
   const found = `${p99Ms.toFixed(1)} ms for 99 % of ${WRITES} durable writes`;

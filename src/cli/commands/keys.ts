@@ -1,8 +1,6 @@
 import type { Command } from 'commander';
-import { askDirectors, directorFor, GRACE_MS } from '../../admin/index.js';
-import { withDirectors } from '../connect-client.js';
-import type { Finish } from '../failure.js';
-import { EXIT_OK } from '../failure.js';
+import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 
@@ -29,10 +27,7 @@ export function addKeys(program: Command, finish: Finish): void {
 
 async function runRotate(flags: KeysFlags): Promise<number> {
   if (flags.tickets) return await rotateTickets(flags);
-  const { version } = await withDirectors(flags, async (client) => {
-    const { address } = directorFor(await askDirectors(client, GRACE_MS.any), undefined);
-    return await client.admin(address).rotateGossipKeys({ timeoutMs: TIMEOUT_MS });
-  });
+  const { version } = await withAdmin(flags, (admin) => admin.rotateGossipKeys(ADMIN_TIMEOUT));
   if (flags.json) printJson({ version });
   else
     print(
@@ -42,13 +37,8 @@ async function runRotate(flags: KeysFlags): Promise<number> {
 }
 
 async function rotateTickets(flags: KeysFlags): Promise<number> {
-  await withDirectors(flags, async (client) => {
-    const { address } = directorFor(await askDirectors(client, GRACE_MS.any), undefined);
-    await client.admin(address).rotateTicketKeys({ timeoutMs: TIMEOUT_MS });
-  });
+  await withAdmin(flags, (admin) => admin.rotateTicketKeys(ADMIN_TIMEOUT));
   if (flags.json) printJson({});
   else print('directors use new ticket keys from now on, workers from the next renewal of their leases');
   return EXIT_OK;
 }
-
-const TIMEOUT_MS = 10_000;

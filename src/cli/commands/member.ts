@@ -16,6 +16,7 @@ import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { identifier, reachableAddress, wholeNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { formatCount } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
 
@@ -62,17 +63,7 @@ function subcommand(member: Command, name: string, description: string): Command
 }
 
 async function runMember(action: Action, id: string, flags: MemberFlags): Promise<number> {
-  const { timeout: timeoutMs, group } = flags;
-  const { groups, directors } = await withDirectors(flags, (client) =>
-    changeMember(client, {
-      id,
-      isRemoval: action.name === 'remove',
-      showsProgress: action.name === 'promote',
-      timeoutMs,
-      group,
-      request: (admin, options) => action.request(admin, id, options),
-    }),
-  );
+  const { groups, directors } = await withDirectors(flags, (client) => changeMember(client, action, id, flags));
   if (flags.json) printJson({ action: action.name, id, groups });
   else {
     print(groups.find(({ unchanged }) => unchanged !== undefined)?.unchanged ?? action.doneText(id));
@@ -99,20 +90,6 @@ function nextStep(id: string, directors: readonly string[]): string {
   ].join('\n');
 }
 
-interface MemberChangeOptions {
-  /** The director to add, promote, demote, remove or make the leader. */
-  readonly id: string;
-  /** The change removes the director, so the request goes to another one if possible. */
-  readonly isRemoval: boolean;
-  /** Show how much of the log the director has while the change waits for it to catch up. */
-  readonly showsProgress: boolean;
-  /** Time for the whole change, repeated attempts included. */
-  readonly timeoutMs: number;
-  /** The only group to change; `undefined` for all. */
-  readonly group: number | undefined;
-  readonly request: (admin: ClusterAdmin, options: AdminOptions) => Promise<MembershipChange>;
-}
-
 interface ChangedMember {
   readonly groups: MembershipChange;
   /** Addresses of the directors that answered before the change. */
@@ -121,23 +98,29 @@ interface ChangedMember {
 
 /**
  * Changes the membership of the directors' groups. When the director that was asked is lost or gives up leadership
- * meanwhile, the request is repeated until `timeoutMs` is over.
+ * meanwhile, the request is repeated until `--timeout` is over.
  *
  * @throws RpcError `CONNECT_FAILED` when no director answers, and everything that `ClusterAdmin` throws
  */
-async function changeMember(client: DirectorClient, options: MemberChangeOptions): Promise<ChangedMember> {
-  const deadlineMs = performance.now() + options.timeoutMs;
+async function changeMember(
+  client: DirectorClient,
+  action: Action,
+  id: string,
+  flags: MemberFlags,
+): Promise<ChangedMember> {
+  const deadlineMs = performance.now() + flags.timeout;
   /** An earlier attempt may have made the change although its reply was lost. */
   let mayBeDone = false;
   for (;;) {
     const survey = await askDirectors(client, GRACE_MS.any);
     const directors = survey.answering.map(({ status }) => status.address);
-    const { address } = directorFor(survey, options.isRemoval ? options.id : undefined);
+    // A director that is being removed is asked only if no other one answers.
+    const { address } = directorFor(survey, action.name === 'remove' ? id : undefined);
     const timeoutMs = Math.max(1, Math.round(deadlineMs - performance.now()));
-    const watch = options.showsProgress ? new CatchUpWatch(client, options.id, leaderOf(survey) ?? address) : undefined;
+    const watch = action.name === 'promote' ? new CatchUpWatch(client, id, leaderOf(survey) ?? address) : undefined;
     try {
       watch?.start();
-      const groups = await options.request(client.admin(address), { timeoutMs, group: options.group });
+      const groups = await action.request(client.admin(address), id, { timeoutMs, group: flags.group });
       // An earlier attempt, whose answer was lost, has made the change.
       return { groups: mayBeDone ? groups.map(({ unchanged: _, ...group }) => group) : groups, directors };
     } catch (thrown) {
@@ -214,7 +197,7 @@ export function catchUpText({ members, lastIndex, snapshotIndex }: GroupStatus, 
   }
   const share = lastIndex === 0 ? 100 : Math.floor((100 * member.match) / lastIndex);
   const what = member.match < snapshotIndex ? 'is receiving the snapshot, then the log' : 'is catching up';
-  return `${id} ${what}: entry ${member.match.toLocaleString('en')} of ${lastIndex.toLocaleString('en')} (${share}%)`;
+  return `${id} ${what}: entry ${formatCount(member.match)} of ${formatCount(lastIndex)} (${share}%)`;
 }
 
 const ACTIONS: readonly Action[] = [

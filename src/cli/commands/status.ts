@@ -18,7 +18,7 @@ import { formatDuration } from '../../base/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
-import { type Column, formatBytes, formatPairs, formatTable } from '../output/format.js';
+import { type Column, formatBytes, formatCount, formatPairs, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
 interface StatusFlags extends ConnectFlags, JsonFlags {
@@ -82,7 +82,7 @@ function formatDisk({ freeBytes, sizeBytes }: NonNullable<ClusterStatus['disk']>
 
 function formatMetadata({ keys, memoryBytes, fullness }: MetadataStatus): string {
   const percent = Math.floor(fullness * 100);
-  return `${keys.toLocaleString('en')} keys in ${formatBytes(memoryBytes)} of memory, ${percent} % of their room`;
+  return `${formatCount(keys)} keys in ${formatBytes(memoryBytes)} of memory, ${percent} % of their room`;
 }
 
 function formatBackups({ intervalMs, last, failure }: BackupStatus): string {
@@ -101,7 +101,7 @@ function formatSegmentation(segmentation: string): string {
 function formatLongPackets(status: NonNullable<ClusterStatus['longPackets']>): string {
   const { connections, reason, fragmentsSent, fragmentsReceived } = status;
   if (connections === 'off') return `off (${reason})`;
-  const counts = `${fragmentsSent.toLocaleString('en')} fragments sent, ${fragmentsReceived.toLocaleString('en')} received`;
+  const counts = `${formatCount(fragmentsSent)} fragments sent, ${formatCount(fragmentsReceived)} received`;
   const which = connections === 'directors' ? 'bulk and director' : connections;
   return `on for ${which} connections with private addresses; ${fragmentsSent + fragmentsReceived === 0 ? 'none so far' : counts}`;
 }
@@ -114,7 +114,7 @@ function groups(survey: Survey): string[] {
 function counters(status: ClusterStatus): string[] {
   const counted = Object.entries(status.counters).filter(([, count]) => count !== 0);
   if (counted.length === 0) return [];
-  return [formatPairs(counted.map(([name, count]) => [name, count.toLocaleString('en')] as const))];
+  return [formatPairs(counted.map(([name, count]) => [name, formatCount(count)] as const))];
 }
 
 function directorsJson({ answering, silent }: Survey): unknown[] {
@@ -148,8 +148,8 @@ export function formatGroup({ group, leader }: GroupView, { answering, silent }:
     `group ${group.id} (${group.name})`,
     leaderText(group, leader !== undefined),
     `term ${group.term}`,
-    `commit ${count(group.commitIndex)} of ${count(group.lastIndex)}`,
-    `snapshot ${count(group.snapshotIndex)}`,
+    `commit ${formatCount(group.commitIndex)} of ${formatCount(group.lastIndex)}`,
+    `snapshot ${formatCount(group.snapshotIndex)}`,
   ].join(', ');
   const known = new Set(group.members.map(({ address }) => address));
   // A silent member has its row in the table. Other silent addresses, such as one given with --connect, are listed
@@ -179,10 +179,6 @@ function stateOf({ own }: MemberRow): string {
 
 function orDash<T>(value: T | undefined, format: (value: T) => string): string {
   return value === undefined ? '-' : format(value);
-}
-
-function count(value: number): string {
-  return value.toLocaleString('en');
 }
 
 /** One text for each group in which some director does not take part yet; none when every director runs every group. */
@@ -216,9 +212,9 @@ const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
   { title: 'ROLE', value: roleOf },
   { title: 'ADDRESS', value: ({ member }) => orDash(member.address, String) },
   { title: 'STATE', value: stateOf },
-  { title: 'MATCH', value: ({ member, own }) => orDash(member.match ?? own?.lastIndex, count), align: 'right' },
-  { title: 'APPLIED', value: ({ own }) => orDash(own?.appliedIndex, count), align: 'right' },
-  { title: 'LAG', value: ({ own }) => orDash(own?.durableLag, count), align: 'right' },
+  { title: 'MATCH', value: ({ member, own }) => orDash(member.match ?? own?.lastIndex, formatCount), align: 'right' },
+  { title: 'APPLIED', value: ({ own }) => orDash(own?.appliedIndex, formatCount), align: 'right' },
+  { title: 'LAG', value: ({ own }) => orDash(own?.durableLag, formatCount), align: 'right' },
   {
     title: 'CAUGHT UP',
     value: ({ member }) => orDash(member.isCaughtUp, (isCaughtUp) => (isCaughtUp ? 'yes' : 'no')),

@@ -7,7 +7,7 @@ import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine, type Finish } from '../failure.js';
 import { positiveNumber } from '../input/flags.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
-import { type Column, formatTable } from '../output/format.js';
+import { type Column, formatCount, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
 
@@ -180,7 +180,7 @@ function summaryOf(rows: readonly NodeRow[]): string {
     plural(count('director'), 'director'),
     plural(count('worker'), 'worker'),
     ...(silent === 0 ? [] : [`${silent} silent`]),
-    `${sum(workers.map(({ inFlight }) => inFlight ?? 0)).toLocaleString('en')} calls in progress`,
+    `${formatCount(sum(workers.map(({ inFlight }) => inFlight ?? 0)))} calls in progress`,
     ...(rates.length === 0 ? [] : [`${rateText(sum(rates))} calls/s`]),
   ];
   return parts.join(', ');
@@ -193,7 +193,7 @@ const COLUMNS: readonly Column<NodeRow>[] = [
   { title: 'HEALTH', value: ({ health }) => shown(health, (score) => score.toFixed(2)), align: 'right' },
   {
     title: 'IN FLIGHT',
-    value: ({ inFlight }) => shown(inFlight, (calls) => calls.toLocaleString('en')),
+    value: ({ inFlight }) => shown(inFlight, formatCount),
     align: 'right',
   },
   { title: 'CALLS/S', value: ({ callsPerS }) => shown(callsPerS, rateText), align: 'right' },
@@ -210,11 +210,11 @@ function shown(value: number | undefined, text: (value: number) => string): stri
 }
 
 function rateText(perSecond: number): string {
-  return perSecond >= 100 || perSecond === 0 ? Math.round(perSecond).toLocaleString('en') : perSecond.toFixed(1);
+  return perSecond >= 100 || perSecond === 0 ? formatCount(Math.round(perSecond)) : perSecond.toFixed(1);
 }
 
 function msText(ms: number): string {
-  return ms >= 100 ? Math.round(ms).toLocaleString('en') : ms.toFixed(ms >= 1 ? 1 : 3);
+  return ms >= 100 ? formatCount(Math.round(ms)) : ms.toFixed(ms >= 1 ? 1 : 3);
 }
 
 function plural(count: number, word: string): string {

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
-import { withAdmin } from '../connect-client.js';
-import type { Finish } from '../failure.js';
-import { EXIT_OK, UsageError } from '../failure.js';
+import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
+import { EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
 import { formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
@@ -23,8 +22,8 @@ export function addTune(program: Command, finish: Finish): void {
 async function runTune(given: readonly string[], flags: Flags): Promise<number> {
   const changes = Object.fromEntries(given.map(changeOf));
   const tuned = await withAdmin(flags, async (admin) => {
-    if (given.length > 0) await admin.tune(changes, TIMEOUT);
-    return await admin.tuned(TIMEOUT);
+    if (given.length > 0) await admin.tune(changes, ADMIN_TIMEOUT);
+    return await admin.tuned(ADMIN_TIMEOUT);
   });
   const rows = Object.entries(tuned);
   if (flags.json) printJson(tuned);
@@ -46,5 +45,3 @@ function changeOf(given: string): [option: string, value: number | string | bool
   if (text === 'true' || text === 'false') return [option, text === 'true'];
   return [option, Number.isNaN(Number(text)) ? text : Number(text)];
 }
-
-const TIMEOUT = { timeoutMs: 10_000 };

@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline';
+import { messageOf } from '../../base/index.js';
 import { UsageError } from '../failure.js';
 
 /** Parses the JSON argument of a command. The argument `-` stands for standard input. */
@@ -23,10 +24,9 @@ export function parseJson(text: string, what: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
     const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
     throw new UsageError(
-      `${what} '${shown}' is not JSON (${why}); write it in single quotes, such as '{"text":"a b"}'`,
+      `${what} '${shown}' is not JSON (${messageOf(error)}); write it in single quotes, such as '{"text":"a b"}'`,
     );
   }
 }

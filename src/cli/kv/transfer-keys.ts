@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { FlotillaError } from '../../base/index.js';
+import { FlotillaError, messageOf } from '../../base/index.js';
 import type { Metadata } from '../../metadata/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, UsageError } from '../failure.js';
@@ -94,8 +94,7 @@ async function* linesOf(file: string): AsyncGenerator<string> {
   try {
     yield* createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY });
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new FlotillaError('FILE_UNUSABLE', `${file} cannot be read (${why})`);
+    throw new FlotillaError('FILE_UNUSABLE', `${file} cannot be read (${messageOf(error)})`);
   }
 }
 

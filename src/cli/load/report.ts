@@ -1,5 +1,5 @@
-import { formatPairs, formatTable } from '../output/format.js';
-import type { ProgressOutput } from '../output/progress-line.js';
+import { formatCount, formatPairs, formatTable } from '../output/format.js';
+import { ProgressLine, type ProgressOutput } from '../output/progress-line.js';
 import type { ErrorCount, Latencies, LoadRecord, WorkerCalls } from './record.js';
 import type { LoadOutcome, LoadPlan } from './run-load.js';
 
@@ -70,16 +70,16 @@ export function createReport({
 /** The report as readable text. */
 export function formatReport(report: LoadReport): string {
   const { calls, failed, unsent, retries, rescues, latencyMs, errors } = report;
-  const unsentText = unsent === 0 ? '' : `, ${count(unsent)} due but not sent`;
-  const rescuesText = rescues === 0 ? '' : `, ${count(rescues)} sent to another worker as well`;
+  const unsentText = unsent === 0 ? '' : `, ${formatCount(unsent)} due but not sent`;
+  const rescuesText = rescues === 0 ? '' : `, ${formatCount(rescues)} sent to another worker as well`;
   const blocks = [
     formatPairs([
       ['method', methodText(report)],
       [
         'calls',
-        `${count(calls)} answered, ${count(failed)} failed${unsentText}, ${count(retries)} retries${rescuesText}`,
+        `${formatCount(calls)} answered, ${formatCount(failed)} failed${unsentText}, ${formatCount(retries)} retries${rescuesText}`,
       ],
-      ['throughput', `${count(report.throughput)}/s over ${(report.durationMs / 1_000).toFixed(1)} s`],
+      ['throughput', `${formatCount(report.throughput)}/s over ${(report.durationMs / 1_000).toFixed(1)} s`],
       ['p50', milliseconds(latencyMs.p50)],
       ['p90', milliseconds(latencyMs.p90)],
       ['p99', milliseconds(latencyMs.p99)],
@@ -93,8 +93,9 @@ export function formatReport(report: LoadReport): string {
 }
 
 function methodText({ method, payloadBytes, concurrency, ratePerSecond }: LoadReport): string {
-  const payload = payloadBytes === undefined ? '' : `, ${count(payloadBytes)} bytes`;
-  const load = ratePerSecond === undefined ? `${count(concurrency)} callers` : `${count(ratePerSecond)} calls/s due`;
+  const payload = payloadBytes === undefined ? '' : `, ${formatCount(payloadBytes)} bytes`;
+  const load =
+    ratePerSecond === undefined ? `${formatCount(concurrency)} callers` : `${formatCount(ratePerSecond)} calls/s due`;
   return `${method}${payload}, ${load}`;
 }
 
@@ -103,7 +104,7 @@ function workersText({ workers }: LoadReport): string {
   return formatTable(
     [
       { title: 'WORKER', value: ([id]) => id },
-      { title: 'CALLS', value: ([, calls]) => count(calls), align: 'right' },
+      { title: 'CALLS', value: ([, calls]) => formatCount(calls), align: 'right' },
       { title: 'SHARE', value: ([, calls]) => `${((100 * calls) / Math.max(total, 1)).toFixed(1)} %`, align: 'right' },
     ],
     Object.entries(workers),
@@ -114,15 +115,11 @@ function errorsText(errors: readonly ErrorCount[]): string {
   return formatTable(
     [
       { title: 'ERROR', value: ({ code, reason }) => `${code} (${reason})` },
-      { title: 'COUNT', value: (error) => count(error.count), align: 'right' },
+      { title: 'COUNT', value: (error) => formatCount(error.count), align: 'right' },
       { title: 'FIRST MESSAGE', value: ({ message }) => message },
     ],
     errors,
   );
-}
-
-function count(value: number): string {
-  return value.toLocaleString('en');
 }
 
 /** Shows the progress of a load test: a bar that is redrawn on a terminal, or one line per second elsewhere. */
@@ -130,12 +127,13 @@ export class Progress {
   private readonly output: ProgressOutput;
   private readonly record: LoadRecord;
   private readonly durationMs: number;
+  private readonly line: ProgressLine;
   private lastMs = 0;
   private lastCalls = 0;
-  private drawn = false;
 
   constructor(output: ProgressOutput, record: LoadRecord, durationMs: number) {
     this.output = output;
+    this.line = new ProgressLine(output);
     this.record = record;
     this.durationMs = durationMs;
   }
@@ -149,10 +147,10 @@ export class Progress {
     const { record, output } = this;
     const calls = record.calls + record.failed;
     const seconds = Math.max(elapsedMs - this.lastMs, 1) / 1_000;
-    const rate = Math.round((calls - this.lastCalls) / seconds).toLocaleString('en');
+    const rate = formatCount(Math.round((calls - this.lastCalls) / seconds));
     this.lastMs = elapsedMs;
     this.lastCalls = calls;
-    const failed = record.failed === 0 ? '' : `  ${record.failed.toLocaleString('en')} failed`;
+    const failed = record.failed === 0 ? '' : `  ${formatCount(record.failed)} failed`;
     const figures = `${rate}/s  p50 ${milliseconds(record.percentileMs(50))}  p99 ${milliseconds(record.percentileMs(99))}${failed}`;
     const time = `${(elapsedMs / 1_000).toFixed(0)}/${(this.durationMs / 1_000).toFixed(0)} s`;
     if (output.isTTY !== true) {
@@ -160,14 +158,12 @@ export class Progress {
       return;
     }
     const share = Math.min(elapsedMs / this.durationMs, 1);
-    const line = `[${'#'.repeat(Math.round(share * BAR)).padEnd(BAR, '.')}] ${time}  ${figures}`;
-    output.write(`\r\u001b[K${line.slice(0, (output.columns ?? 80) - 1)}`);
-    this.drawn = true;
+    this.line.show(`[${'#'.repeat(Math.round(share * BAR)).padEnd(BAR, '.')}] ${time}  ${figures}`);
   }
 
   /** Removes the bar from the terminal. */
   end(): void {
-    if (this.drawn) this.output.write('\r\u001b[K');
+    this.line.end();
   }
 }
 

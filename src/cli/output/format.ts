@@ -27,6 +27,11 @@ export function formatPairs(pairs: readonly (readonly [string, string])[]): stri
   return pairs.map(([name, value]) => `${name.padEnd(width)}  ${value}`.trimEnd()).join('\n');
 }
 
+/** `1,234`, in every locale. */
+export function formatCount(count: number): string {
+  return count.toLocaleString('en');
+}
+
 /** `17 B`, `1.5 KiB`, `20 MiB`, `1.5 GiB`. */
 export function formatBytes(bytes: number): string {
   const power = bytes < 1 ? 0 : Math.min(UNITS.length - 1, Math.floor(Math.log2(bytes) / 10));

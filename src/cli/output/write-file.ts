@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { FlotillaError } from '../../base/index.js';
 import { syncNameOf } from '../../system/index.js';
+import { systemCode } from '../failure.js';
 
 /**
  * Writes a file that only its owner can read. After a failure or crash the file has either its old content or all of
@@ -17,7 +18,6 @@ export async function writeAtomically(file: string, content: Uint8Array): Promis
     await syncNameOf(file);
   } catch (error) {
     await rm(temporary, { force: true });
-    const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);
-    throw new FlotillaError('FILE_UNUSABLE', `${file} cannot be written (${why}); choose another file`);
+    throw new FlotillaError('FILE_UNUSABLE', `${file} cannot be written (${systemCode(error)}); choose another file`);
   }
 }

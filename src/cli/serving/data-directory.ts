@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { FlotillaError } from '../../base/index.js';
+import { systemCode } from '../failure.js';
 
 /**
  * Creates a data directory that only its owner can read, unless it exists.
@@ -10,10 +11,9 @@ export function makeDataDirectory(dir: string): void {
   try {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
   } catch (error) {
-    const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);
     throw new FlotillaError(
       'FILE_UNUSABLE',
-      `--data ${dir} cannot be created (${why}); choose a directory that can be written`,
+      `--data ${dir} cannot be created (${systemCode(error)}); choose a directory that can be written`,
     );
   }
 }

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { messageOf } from '../../base/index.js';
 import { type Implementation, implement, type Service } from '../../rpc/index.js';
 import { CommandFailure } from '../failure.js';
 import { BUILTIN_SERVICES } from './builtin-services.js';
@@ -29,8 +30,7 @@ async function load(file: string): Promise<Readonly<Record<string, unknown>>> {
   try {
     return (await import(pathToFileURL(resolve(file)).href)) as Record<string, unknown>;
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new CommandFailure(`--service ${file} cannot be loaded: ${why}`);
+    throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}`);
   }
 }
 

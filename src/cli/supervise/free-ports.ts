@@ -2,6 +2,7 @@ import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { FlotillaError } from '../../base/index.js';
+import { systemCode } from '../failure.js';
 
 /**
  * Finds different UDP ports of `host` that are free at the moment, for nodes that will be restarted there. They are below those that
@@ -23,23 +24,19 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
       } catch (error) {
         socket.close();
         tries += 1;
-        if (!isInUse(error) || tries > TRIES_MAX) throw error;
+        if (!TAKEN.includes(systemCode(error)) || tries > TRIES_MAX) throw error;
       }
     }
     return sockets.map((socket) => socket.address().port);
   } catch (error) {
-    const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);
-    throw new FlotillaError('ADDRESS_UNREACHABLE', `--listen ${host} cannot be listened on (${why})`);
+    throw new FlotillaError('ADDRESS_UNREACHABLE', `--listen ${host} cannot be listened on (${systemCode(error)})`);
   } finally {
     for (const socket of sockets) socket.close();
   }
 }
 
 /** Windows reports `EACCES` for a port that is reserved, as Hyper-V does with whole ranges, or bound exclusively. */
-function isInUse(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && (error.code === 'EADDRINUSE' || error.code === 'EACCES');
-}
-
+const TAKEN = ['EADDRINUSE', 'EACCES'];
 const FIRST_PORT = 10_000;
 const LAST_PORT = 32_768;
 const TRIES_MAX = 1_000;

@@ -32,10 +32,10 @@ export class LocalCluster {
    * @throws EndedEarly when a process ends before it is ready; the other processes run until `stop` or `kill`
    */
   async start(): Promise<readonly Ready[]> {
-    this.directors = this.spec.directors.map((director) => this.manage(director));
+    this.directors = this.spec.directors.map((director) => new ManagedProcess(director));
     const ready = await Promise.all(this.directors.map((director) => director.start()));
     if (this.isStopping) throw new CommandFailure('stopped while starting');
-    this.workers = this.spec.workers(ready).map((worker) => this.manage(worker));
+    this.workers = this.spec.workers(ready).map((worker) => new ManagedProcess(worker));
     await Promise.all(this.workers.map((worker) => worker.start()));
     return ready;
   }
@@ -52,15 +52,6 @@ export class LocalCluster {
     this.isStopping = true;
     for (const process of [...this.workers, ...this.directors]) process.kill();
   }
-
-  private manage(spec: ProcessSpec): ManagedProcess {
-    return new ManagedProcess(spec, {
-      onReady: (ready) => print(readyLine(ready)),
-      onLine: (line) => print(`[${spec.name}] ${line}`),
-      onEnd: (ending, delayMs) =>
-        printError(`flotilla: ${spec.name} ended (${ending}); restarting it in ${delayMs / 1_000} s`),
-    });
-  }
 }
 
 /** How a process ended: `exit code 1`, `SIGKILL`. */
@@ -75,23 +66,12 @@ export interface ProcessSpec {
   readonly args: (last: Ready | undefined) => readonly string[];
 }
 
-interface ProcessEvents {
-  /** The process is ready; called after every start. */
-  readonly onReady: (ready: Ready) => void;
-  /** The process printed a line to stdout that is not its ready line. */
-  readonly onLine: (line: string) => void;
-  /** The process ended by itself, and is started again after `delayMs`. */
-  readonly onEnd: (ending: Ending, delayMs: number) => void;
-}
-
 /**
  * A `flotilla` process that is started again when it ends by itself. Only when it ends before it was ever ready,
  * `start` fails instead.
  */
 class ManagedProcess {
-  readonly name: string;
   private readonly spec: ProcessSpec;
-  private readonly events: ProcessEvents;
   private readonly backoff = new RestartBackoff();
   private child: ChildProcess | undefined;
   private ended: Promise<void> = Promise.resolve();
@@ -99,16 +79,14 @@ class ManagedProcess {
   private last: Ready | undefined;
   private isStopping = false;
 
-  constructor(spec: ProcessSpec, events: ProcessEvents) {
-    this.name = spec.name;
+  constructor(spec: ProcessSpec) {
     this.spec = spec;
-    this.events = events;
   }
 
   /** Starts the process. Resolves when it is ready, and rejects with {@link EndedEarly} when it ends before that. */
   start(): Promise<Ready> {
     return new Promise((resolve, reject) => {
-      this.run(resolve, (ending, exitCode) => reject(new EndedEarly(this.name, ending, exitCode)));
+      this.run(resolve, (ending, exitCode) => reject(new EndedEarly(this.spec.name, ending, exitCode)));
     });
   }
 
@@ -137,15 +115,15 @@ class ManagedProcess {
     this.last = undefined;
     const child = spawnFlotilla(this.spec.args(last));
     this.child = child;
-    readLines(child.stdout, (line) => {
+    createInterface({ input: child.stdout }).on('line', (line) => {
       const parsed = parseReadyLine(line);
       if (parsed === undefined) {
-        this.events.onLine(line);
+        print(`[${this.spec.name}] ${line}`);
         return;
       }
       ready = true;
       this.last = parsed;
-      this.events.onReady(parsed);
+      print(readyLine(parsed));
       onFirstReady?.(parsed);
     });
     this.ended = new Promise((resolve) => {
@@ -165,7 +143,7 @@ class ManagedProcess {
 
   private restartAfter(ending: Ending, readyForMs: number): void {
     const delayMs = this.backoff.next(readyForMs);
-    this.events.onEnd(ending, delayMs);
+    printError(`flotilla: ${this.spec.name} ended (${ending}); restarting it in ${delayMs / 1_000} s`);
     this.restart = setTimeout(() => this.run(), delayMs);
   }
 }
@@ -192,10 +170,6 @@ function spawnFlotilla(args: readonly string[]): ChildProcess & { readonly stdou
     detached: process.platform !== 'win32',
     windowsHide: true,
   }) as ChildProcess & { readonly stdout: Readable };
-}
-
-function readLines(stream: Readable, onLine: (line: string) => void): void {
-  createInterface({ input: stream }).on('line', onLine);
 }
 
 /** The delay before a process is started again. It doubles each time, until the process has run well for a while. */
