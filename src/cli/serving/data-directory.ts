@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { FlotillaError } from '../../base/index.js';
+import { syncNameOfSync } from '../../system/index.js';
 import { systemCode } from '../failure.js';
 
 /**
@@ -9,7 +10,8 @@ import { systemCode } from '../failure.js';
  */
 export function makeDataDirectory(dir: string): void {
   try {
-    mkdirSync(dir, { recursive: true, mode: 0o700 });
+    const created = mkdirSync(dir, { recursive: true, mode: 0o700 });
+    if (created !== undefined) syncNameOfSync(dir, created);
   } catch (error) {
     throw new FlotillaError(
       'FILE_UNUSABLE',

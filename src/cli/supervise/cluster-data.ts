@@ -1,8 +1,9 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FlotillaError, formatAddress, parseAddress } from '../../base/index.js';
 import { CommandFailure } from '../failure.js';
+import { writeAtomically } from '../output/write-file.js';
 import { makeDataDirectory } from '../serving/data-directory.js';
 import { freePorts } from './free-ports.js';
 
@@ -51,7 +52,7 @@ export class ClusterData {
       return new ClusterData(dir, false, earlier);
     }
     const addresses = await chooseAddresses(options);
-    writeFileSync(file, `${JSON.stringify({ directors: Object.fromEntries(addresses) })}\n`, { mode: 0o600 });
+    await writeAtomically(file, Buffer.from(`${JSON.stringify({ directors: Object.fromEntries(addresses) })}\n`));
     return new ClusterData(dir, false, addresses);
   }
 
