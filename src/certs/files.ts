@@ -21,7 +21,7 @@ export function writeOnce(file: string, text: string, mode: number): boolean {
     } catch (error) {
       if (errorCode(error) === 'EEXIST') return false;
       // The file system has no hard links. Another process could create the file between this check and the rename.
-      if (errorCode(error) !== 'EPERM' && errorCode(error) !== 'ENOTSUP') throw error;
+      if (!NO_HARD_LINKS.includes(errorCode(error) ?? '')) throw error;
       if (existsSync(file)) return false;
       renameSync(temporary, file);
       return true;
@@ -84,3 +84,6 @@ function writeViaTemporary<T>(file: string, text: string, mode: number, place: (
 function errorCode(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }
+
+/** How Linux, macOS and Windows reject a hard link on a file system without them, such as exFAT. */
+const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'EISDIR'];

@@ -30,9 +30,10 @@ describe('initCertificates', () => {
     expect(readCertificate(join(dir, 'w2.crt')).identity).to.deep.equal({ role: 'worker', id: 'w2' });
     expect(readCertificate(join(dir, 'client.crt')).identity).to.deep.equal({ role: 'client', id: 'client' });
     expect(readCertificate(join(dir, 'd1.crt')).addresses).to.deep.equal(['127.0.0.1', '::1']);
-    if (process.platform === 'win32') return;
-    for (const key of names.filter((name) => name.endsWith('.key'))) {
-      expect(statSync(join(dir, key)).mode & 0o777, key).to.equal(0o600);
+    if (process.platform !== 'win32') {
+      for (const key of names.filter((name) => name.endsWith('.key'))) {
+        expect(statSync(join(dir, key)).mode & 0o777, key).to.equal(0o600);
+      }
     }
   });
 
