@@ -22,7 +22,8 @@ export async function* readJsonLines(text: string): AsyncGenerator<unknown, void
 /** @throws UsageError that shows how to quote */
 export function parseJson(text: string, what: string): unknown {
   try {
-    return JSON.parse(text);
+    // Windows tools often begin UTF-8 with a byte order mark.
+    return JSON.parse(text.replace(/^\uFEFF/, ''));
   } catch (error) {
     const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
     throw new UsageError(
