@@ -53,6 +53,7 @@ export class Director implements AsyncDisposable {
   private http: DirectorHttp | undefined;
   private fail: (error: FlotillaError) => void = () => undefined;
   private entry: ClusterEntry | undefined;
+  private beginning: Promise<void> | undefined;
   private opening: Promise<ClusterRuntime> | undefined;
   private cluster: ClusterRuntime | undefined;
   private implementations: ReturnType<ClusterRuntime['implementations']> | undefined;
@@ -294,11 +295,16 @@ export class Director implements AsyncDisposable {
   }
 
   /**
-   * Founds, rejoins or joins the cluster, and serves it. When this fails, the director must be closed.
+   * Bootstraps, rejoins or joins the cluster, and serves it. When this fails, the director must be closed. Idempotent.
    *
-   * @internal
+   * @deprecated `Director.start` does this
    */
-  async begin(): Promise<void> {
+  begin(): Promise<void> {
+    this.beginning ??= this.enterCluster();
+    return this.beginning;
+  }
+
+  private async enterCluster(): Promise<void> {
     const { runtime, node, storage, raft, machine, userGroups } = this.deps;
     const newDataId = () => Buffer.from(runtime.random.bytes(16)).toString('hex');
     const memory = await NodeMemory.open(storage.record, node, newDataId);
