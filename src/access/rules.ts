@@ -60,7 +60,7 @@ export class AccessRules {
  */
 export function installedRules(operators: readonly string[] = [OPERATOR]): AccessRule[] {
   return [
-    { who: 'client:*', rights: ['read:*', 'write:*', 'watch:*', 'call:*'] },
+    { who: 'client:*', rights: CLIENT_RIGHTS },
     { who: 'worker:*', rights: [] },
     ...operators.map((id) => ({ who: `client:${id}`, rights: ['*'] })),
   ];
@@ -90,6 +90,8 @@ export function checkRule({ who, rights }: AccessRule): void {
 
 /** The id of the client certificate that administers a new cluster. */
 export const OPERATOR = 'operator';
+/** What every client of a new cluster may do. */
+export const CLIENT_RIGHTS: readonly string[] = ['read:*', 'write:*', 'watch:*', 'call:*'];
 const WHO = /^(?:client|worker):(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63}\*?|\*|O=[^\p{Cc}*]{1,64})$/u;
 /** Rights that are for something: `read:KEY`. */
 const WITH_TARGET = ['read', 'write', 'watch', 'call'];

@@ -1,5 +1,5 @@
 import { DirectorService } from '../admin/index.js';
-import { formatAddress, type NodeId, RpcError, type SocketAddress } from '../base/index.js';
+import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import {
   COMMAND_LEVEL,
   implementMetadata,
@@ -122,7 +122,15 @@ export class ClusterRuntime implements ClusterParts {
     });
     this.lostWorkers = new LostWorkers(this.registry, clock);
     this.directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
-    this.access = new AccessRecords({ metadata, clock, control: deps.access, operators: deps.operators });
+    this.access = new AccessRecords({
+      metadata,
+      directory: this.directory,
+      storage: deps.storage,
+      control: deps.access,
+      operators: deps.operators,
+      clock,
+      logger,
+    });
     const allKnow = (level: number) => this.directory.allKnow(level) ?? foundsWith(deps, level);
     this.guard = new RequestGuard({ machine, random, allKnow, limits: this.access.limits });
     const backend = new LocalBackend({
@@ -242,9 +250,10 @@ export class ClusterRuntime implements ClusterParts {
     const { bulkEndpoint, logger } = runtime;
     this.joiningGroups.start();
     this.record = { id: node, address, bulkPort: bulkEndpoint?.address.port, version, commandLevel };
-    void this.directory.publish(this.record);
+    void this.publish();
     try {
       await this.metadata.group.readBarrier('linearizable', { timeoutMs });
+      await this.access.inherit();
     } catch (error) {
       const { leader } = this.metadata.group.leadership;
       const why = leader === undefined ? 'no leader yet: too few directors run' : 'the log is still being applied';
@@ -255,7 +264,8 @@ export class ClusterRuntime implements ClusterParts {
 
   /** Tells the others where this director serves clients of etcd. */
   publishEtcd(url: string): void {
-    if (this.record !== undefined) void this.directory.publish({ ...this.record, etcd: url });
+    if (this.record !== undefined) this.record = { ...this.record, etcd: url };
+    void this.publish();
   }
 
   /** Returns the services that only a member of the cluster can offer: the registry and the metadata. */
@@ -315,6 +325,21 @@ export class ClusterRuntime implements ClusterParts {
     this.metadata.close();
     await this.groups.close();
     await this.network.close();
+  }
+
+  /** Publishes this director's record, which has to wait for `AccessRecords.inherit`. Never rejects. */
+  private async publish(): Promise<void> {
+    const { runtime, ending } = this.deps;
+    while (!ending.aborted) {
+      try {
+        await this.access.inherit();
+        if (this.record !== undefined) await this.directory.publish(this.record);
+        return;
+      } catch (thrown) {
+        runtime.logger.debug({ error: RpcError.from(thrown).message }, 'the access rules are not known yet');
+        await pause(runtime.clock, INHERIT_RETRY_MS, ending);
+      }
+    }
   }
 
   /** Adds the leader's time to commands for the metadata, also to those that other directors forward. */
@@ -396,3 +421,4 @@ const CHANGE = methodRef(DirectorService, 'changeMembers');
 const KEY_STEP_LEASES = 2;
 /** The number of election timeouts without a leader after which clients are sent to another director. */
 const GRACE_ELECTIONS = 3;
+const INHERIT_RETRY_MS = 100;

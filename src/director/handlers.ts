@@ -1,8 +1,8 @@
-import { ADMINISTER } from '../access/index.js';
 import { type ClusterMember, DirectorService, type IntroductionReply, reachAll } from '../admin/index.js';
 import { type Clock, type Logger, RpcError } from '../base/index.js';
 import type { DirectorDirectory } from '../registry/index.js';
 import { type CallContext, type ChannelPool, type Implementation, implement } from '../rpc/index.js';
+import type { AccessRecords } from './access/records.js';
 import type { Backup } from './backup/backup.js';
 import type { GroupRecords } from './groups/records.js';
 import type { GroupTuning } from './groups/tuning.js';
@@ -15,6 +15,7 @@ import type { Membership } from './members/membership.js';
 
 /** The parts that exist when the director belongs to a cluster. */
 export interface ClusterParts {
+  readonly access: Pick<AccessRecords, 'demandAdministrator'>;
   readonly channels: ChannelPool;
   readonly membership: Membership;
   readonly admission: Admission;
@@ -44,6 +45,7 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
     if (parts === undefined) throw RpcError.of('NO_LEADER', 'the director is starting: it belongs to no cluster yet');
     return parts;
   };
+  const authorizeAdministrator = ({ peer }: CallContext): void => cluster().access.demandAdministrator(peer);
   return implement(DirectorService, {
     introduce: (request, context) => {
       authorizeDirector(context, request.node);
@@ -56,35 +58,35 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
       return await cluster().admission.admit(request);
     },
     changeMembers: async (request, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       const askedBy = context.peer.role === 'director' ? request.askedBy : context.peer.id;
       const timeoutMs = context.remainingMs() ?? CHANGE_TIMEOUT_MS;
       return await changeMembers(cluster(), { ...request, askedBy }, timeoutMs, deps);
     },
     rotateGossipKeys: async (_request, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       return await cluster().gossipKeys.rotate();
     },
     reach: async (_request, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       return { reaches: await reachAll(cluster().channels, deps.others(), REACH_MS) };
     },
     rotateTicketKeys: async (_request, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       await cluster().ticketKeys.rotate();
       return {};
     },
     tuning: (_request, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       return { changes: cluster().tuning.changes };
     },
     tune: async ({ changes }, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       await cluster().tuning.change(changes);
       return {};
     },
     backup: (_request, context) => {
-      context.peer.demand(ADMINISTER);
+      authorizeAdministrator(context);
       return cluster().backup.chunks();
     },
   });

@@ -27,11 +27,11 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
   return implement(AccessService, {
     watch: (_request, context) => watchAccess(deps, context),
     rules: (_request, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       return { rules: records.control.state?.rules ?? [] };
     },
     setRule: async ({ who, rights }, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       checkRule({ who, rights: rights ?? [] });
       if (!records.rulesWith(who, rights).may(peer, ADMINISTER)) {
         const message = `with this rule ${peer.id} could not administer the cluster any more; use another certificate for it`;
@@ -41,11 +41,11 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
       return {};
     },
     denied: (_request, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       return { certificates: records.deniedCertificates };
     },
     deny: async (certificate, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       if (certificate.fingerprint === peer.fingerprint) {
         throw RpcError.of('INPUT_INVALID', 'this is the certificate of the request itself; use another one to deny it');
       }
@@ -55,16 +55,16 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
       return {};
     },
     readmit: async ({ fingerprint }, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       await records.readmit(fingerprint);
       return {};
     },
     limits: (_request, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       return { limits: records.limits.all };
     },
     setLimit: async ({ prefix, bytesMax, keysMax }, { peer }) => {
-      peer.demand(ADMINISTER);
+      records.demandAdministrator(peer);
       const isRemoved = bytesMax === undefined && keysMax === undefined;
       await records.limits.set(prefix, isRemoved ? undefined : { bytesMax, keysMax });
       return {};

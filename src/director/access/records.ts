@@ -2,10 +2,13 @@ import {
   type AccessControl,
   type AccessRule,
   AccessRules,
+  ADMINISTER,
+  CLIENT_RIGHTS,
   type DeniedCertificate,
   installedRules,
+  OPERATOR,
 } from '../../access/index.js';
-import { type Clock, isRecord } from '../../base/index.js';
+import { type Clock, isRecord, type Logger, RpcError } from '../../base/index.js';
 import {
   KeyLimits,
   type KeyValue,
@@ -14,14 +17,17 @@ import {
   WatchedRecords,
   writeRecord,
 } from '../../metadata/index.js';
+import type { CallPeer } from '../../rpc/index.js';
+import { INHERITED_RULE, type InheritanceDependencies, inheritRule } from './inherited-rule.js';
 
-export interface AccessRecordsDependencies {
+export interface AccessRecordsDependencies extends InheritanceDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
   /** What this director's connections ask. It gets the rules and the deny list after each change. */
   readonly control: AccessControl;
   /** Ids of the clients that administer the cluster unless a rule says otherwise. `undefined` for the usual one. */
   readonly operators: readonly string[] | undefined;
   readonly clock: Clock;
+  readonly logger: Logger;
 }
 
 /**
@@ -30,15 +36,19 @@ export interface AccessRecordsDependencies {
 export class AccessRecords {
   readonly control: AccessControl;
   readonly limits: KeyLimits;
-  private readonly metadata: AccessRecordsDependencies['metadata'];
+  private readonly deps: AccessRecordsDependencies;
   private readonly installed: readonly AccessRule[];
   private readonly rules: WatchedRecords<AccessRule>;
   private readonly denied: WatchedRecords<DeniedCertificate>;
   private isInUse = false;
+  private inheriting: Promise<void> | undefined;
+  private hasInherited = false;
+  private isOpenToAll = false;
 
-  constructor({ metadata, control, operators, clock }: AccessRecordsDependencies) {
+  constructor(deps: AccessRecordsDependencies) {
+    const { metadata, control, operators, clock } = deps;
     this.limits = new KeyLimits(metadata, clock);
-    this.metadata = metadata;
+    this.deps = deps;
     this.control = control;
     this.installed = installedRules(operators);
     this.rules = new WatchedRecords(metadata, RULES_PREFIX, decodeRule, () => this.apply());
@@ -49,6 +59,34 @@ export class AccessRecords {
   use(): void {
     this.isInUse = true;
     this.apply();
+  }
+
+  /**
+   * Lets the administrators of a 0.1.0 cluster keep their permissions. Idempotent.
+   *
+   * @throws RpcError as `inheritRule`
+   */
+  async inherit(): Promise<void> {
+    if (!this.mayStillInherit) return;
+    this.inheriting ??= inheritRule(this.deps, RULES_PREFIX + INHERITED_RULE.who, this.rules.records.size > 0).finally(
+      () => {
+        this.inheriting = undefined;
+      },
+    );
+    await this.inheriting;
+    this.hasInherited = true;
+  }
+
+  /** @throws RpcError `FORBIDDEN` unless the peer administers the cluster; `NO_LEADER` while that is not known yet */
+  demandAdministrator(peer: CallPeer): void {
+    if (peer.may(ADMINISTER)) return;
+    if (peer.role === 'client' && this.mayStillInherit) {
+      throw RpcError.of('NO_LEADER', 'the director is starting: it needs a leader to know the access rules');
+    }
+    const [operator = OPERATOR] = this.deps.operators ?? [];
+    const remedy = `use the operator certificate (${operator}.crt), or see \`flotilla access show\``;
+    const message = `${peer.role} ${peer.id} has no right "${ADMINISTER}"; ${remedy}`;
+    throw RpcError.of('FORBIDDEN', message, { details: { right: ADMINISTER } });
   }
 
   /** The rules that would apply if the rule for `who` were replaced, or removed without `rights`. */
@@ -63,17 +101,17 @@ export class AccessRecords {
 
   /** @throws RpcError as `MetadataStore.execute` */
   async setRule(who: string, rights: readonly string[] | undefined): Promise<void> {
-    await writeRecord(this.metadata, RULES_PREFIX + who, rights);
+    await writeRecord(this.deps.metadata, RULES_PREFIX + who, rights);
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
   async deny({ fingerprint, note }: DeniedCertificate): Promise<void> {
-    await writeRecord(this.metadata, DENIED_PREFIX + fingerprint, { note });
+    await writeRecord(this.deps.metadata, DENIED_PREFIX + fingerprint, { note });
   }
 
   /** @throws RpcError as `MetadataStore.execute` */
   async readmit(fingerprint: string): Promise<void> {
-    await writeRecord(this.metadata, DENIED_PREFIX + fingerprint, undefined);
+    await writeRecord(this.deps.metadata, DENIED_PREFIX + fingerprint, undefined);
   }
 
   close(): void {
@@ -82,11 +120,25 @@ export class AccessRecords {
     this.limits.close();
   }
 
+  /** With `operators`, 0.1.0 has the same administrators as the installed rules. */
+  private get mayStillInherit(): boolean {
+    return !this.hasInherited && this.deps.operators === undefined && this.deps.metadata.machine.level === 1;
+  }
+
   private apply(): void {
     if (!this.isInUse) return;
-    const { all } = new AccessRules([...this.installed, ...this.rules.records.values()]);
-    this.control.replace({ rules: all, denied: [...this.denied.records.keys()] });
+    const rules = new AccessRules([...this.installed, ...this.rules.records.values()]);
+    const isOpenToAll = rules.all.some(isInherited);
+    if (isOpenToAll && !this.isOpenToAll) this.deps.logger.warn({ rule: INHERITED_RULE }, OPEN_TO_ALL);
+    this.isOpenToAll = isOpenToAll;
+    // Plaintext etcd clients count as `client:etcd`. They have no certificate, so the inherited rule is not for them.
+    const anonymous = isInherited(rules.ruleFor({ role: 'client', id: 'etcd' })) ? [ANONYMOUS_RULE] : [];
+    this.control.replace({ rules: [...rules.all, ...anonymous], denied: [...this.denied.records.keys()] });
   }
+}
+
+function isInherited(rule: AccessRule | undefined): boolean {
+  return rule?.who === INHERITED_RULE.who && rule.rights.join() === INHERITED_RULE.rights.join();
 }
 
 /** A rule that cannot be read gives no rights, because ignoring it could give more than it did. */
@@ -117,3 +169,7 @@ export const ACCESS_KEYS = {
 } as const;
 const RULES_PREFIX = ACCESS_KEYS.rules.from;
 const DENIED_PREFIX = ACCESS_KEYS.denied.from;
+const ANONYMOUS_RULE: AccessRule = { who: 'client:etcd', rights: CLIENT_RIGHTS };
+const OPEN_TO_ALL =
+  'every client certificate administers this cluster, as in Flotilla 0.1.0; to leave that to the operator certificate, run ' +
+  "`flotilla access set 'client:*' --reset --as operator`";

@@ -15,6 +15,7 @@ function setUp() {
     steps.push(name);
   };
   const cluster = {
+    access: { demandAdministrator: () => undefined },
     membership: { change: step('change') },
     admission: { claimForFounders: step('claim') },
     groupRecords: { withdraw: step('withdraw') },
@@ -28,7 +29,7 @@ function setUp() {
     logger: silentLogger,
   });
   const context = {
-    peer: { role: 'client', id: 'operator', demand: () => undefined },
+    peer: { role: 'client', id: 'operator' },
     remainingMs: () => 1_000,
   } as never;
   const change = async (action: 'add' | 'remove', group?: number): Promise<unknown> =>
