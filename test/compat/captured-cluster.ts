@@ -1,36 +1,119 @@
-/** The cluster whose data is captured: one director with small files. */
-import { type ClusterAdmin, connectDirectors, Director, formatAddress } from '../../src/index.js';
+/** The cluster whose data is captured: one director with small files. It runs with the API of any release. */
+import type { ClusterAdmin, Director, DirectorOptions, StateMachine } from '../../src/index.js';
 import { testTls } from '../support/certs.js';
+import type { Api } from './releases.js';
 
-/** What the last release wrote last, and the next one has to find. */
-export const KEYS: Readonly<Record<string, string>> = { 'after/snapshot': 'ä text', 'count/3': '143' };
+/** Everything that the public API reads from a captured cluster. */
+export interface Contents {
+  readonly entries: readonly unknown[];
+  /** The commands that each user group has applied, by group id. */
+  readonly groups: Readonly<Record<string, readonly string[]>>;
+  /** What an operator has set. Missing for builds without these features. */
+  readonly settings?: Settings | undefined;
+}
 
-export interface RunningDirector {
+type Settings = Readonly<Record<'rule' | 'denied' | 'limits', unknown>>;
+
+export interface CapturedClusterOptions extends Pick<DirectorOptions, 'logger' | 'operators'> {
+  readonly groups?: readonly number[];
+  readonly journal?: boolean;
+}
+
+export class CapturedCluster {
   readonly director: Director;
-  readonly admin: ClusterAdmin;
-  close(): Promise<void>;
+  private readonly api: Api;
+  private readonly machines: ReadonlyMap<number, CommandList>;
+  private readonly clients: { close(): Promise<void> }[] = [];
+
+  private constructor(api: Api, director: Director, machines: ReadonlyMap<number, CommandList>) {
+    this.api = api;
+    this.director = director;
+    this.machines = machines;
+  }
+
+  static async start(api: Api, dataDir: string, options: CapturedClusterOptions = {}): Promise<CapturedCluster> {
+    const { groups = [], journal = false, ...others } = options;
+    const machines = new Map(groups.map((id) => [id, new CommandList()]));
+    const director = await api.Director.start({
+      id: 'd1',
+      listen: '127.0.0.1:0',
+      dataDir,
+      tls: (await testTls({ role: 'director', id: 'd1' })).files,
+      groups: [...machines].map(([id, machine]) => ({ id, machine })),
+      raft: {
+        persistence: { segmentBytes: '64KiB', ...(journal && { journal }) },
+        snapshot: { logEntries: 100, keepEntries: 10 },
+      },
+      ...others,
+    });
+    return new CapturedCluster(api, director, machines);
+  }
+
+  /** Connects with the certificate of the client `id`. */
+  async admin(id: string): Promise<ClusterAdmin> {
+    const address = this.api.formatAddress(this.director.address);
+    const tls = (await testTls({ role: 'client', id })).files;
+    const client = await this.api.connectDirectors({ directors: [address], tls });
+    this.clients.push(client);
+    return client.admin(address);
+  }
+
+  async backup(as: string): Promise<Buffer> {
+    return await collect((await this.admin(as)).backup({ timeoutMs: 60_000 }));
+  }
+
+  async contents(hasSettings: boolean): Promise<Contents> {
+    const entries: unknown[] = [];
+    for await (const entry of this.director.metadata.entries({ prefix: '' })) {
+      const { key, value, createRevision, modRevision, version, lease } = entry;
+      entries.push({ key, hex: Buffer.from(value).toString('hex'), createRevision, modRevision, version, lease });
+    }
+    const groups: Record<string, readonly string[]> = {};
+    for (const [id, machine] of this.machines) {
+      await this.director.group(id).readBarrier('linearizable', { timeoutMs: 60_000 });
+      groups[id] = machine.commands;
+    }
+    return JSON.parse(JSON.stringify({ entries, groups, settings: hasSettings ? await this.settings() : undefined }));
+  }
+
+  async close(): Promise<void> {
+    for (const client of this.clients) await client.close();
+    await this.director.close();
+  }
+
+  private async settings(): Promise<Settings> {
+    const admin = await this.admin('operator');
+    return {
+      rule: (await admin.accessRules()).ruleFor({ role: 'client', id: 'shop' }),
+      denied: await admin.deniedCertificates(),
+      limits: (await admin.keyLimits()).map(({ prefix, keysMax }) => ({ prefix, keysMax })),
+    };
+  }
 }
 
-export async function startDirector(dataDir: string): Promise<RunningDirector> {
-  const director = await Director.start({
-    id: 'd1',
-    listen: '127.0.0.1:0',
-    dataDir,
-    tls: (await testTls({ role: 'director', id: 'd1' })).files,
-    raft: { persistence: { segmentBytes: '64KiB' }, snapshot: { logEntries: 100, keepEntries: 10 } },
-  });
-  const address = formatAddress(director.address);
-  const tls = (await testTls({ role: 'client', id: 'operator' })).files;
-  const client = await connectDirectors({ directors: [address], tls });
-  const close = async (): Promise<void> => {
-    await client.close();
-    await director.close();
-  };
-  return { director, admin: client.admin(address), close };
+/** The state machine of the user groups. Its state is the list of its commands. */
+class CommandList implements StateMachine {
+  commands: string[] = [];
+
+  apply(_index: number, commands: readonly Uint8Array[]): Uint8Array[] {
+    this.commands.push(...commands.map((command) => Buffer.from(command).toString()));
+    return commands.map(() => new Uint8Array());
+  }
+
+  snapshot(): AsyncIterable<Uint8Array> {
+    const frozen = Buffer.from(JSON.stringify(this.commands));
+    return (async function* () {
+      yield frozen;
+    })();
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    this.commands = JSON.parse((await collect(chunks)).toString());
+  }
 }
 
-export async function collect(chunks: AsyncIterable<unknown>): Promise<Buffer> {
-  const parts: Uint8Array[] = [];
-  for await (const chunk of chunks) parts.push(chunk as Uint8Array);
+async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const parts: Buffer[] = [];
+  for await (const chunk of chunks) parts.push(Buffer.from(chunk));
   return Buffer.concat(parts);
 }

@@ -1,46 +1,53 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
-import { restoreBackup } from '../../../src/index.js';
-import { KEYS, startDirector } from '../../compat/captured-cluster.js';
-import { unpackDirectory } from '../../compat/captured-files.js';
+import * as api from '../../../src/index.js';
+import { CapturedCluster, type Contents } from '../../compat/captured-cluster.js';
+import { CAPTURES, restoredCapture, unpackedCapture } from '../../compat/captured-files.js';
+import { RELEASES } from '../../compat/releases.js';
 import { readWire, type WireCapture } from '../../compat/wire-formats.js';
-import { temporaryDirectory } from '../../support/certs.js';
 
-const CAPTURES = fileURLToPath(new URL('../../../../test/compat/captures', import.meta.url));
+function storedIn(name: string): Contents & { readonly commit: string } {
+  return JSON.parse(readFileSync(join(CAPTURES, name, 'contents.jsonl'), 'utf8'));
+}
 
-for (const release of readdirSync(CAPTURES)) {
-  const read = (name: string): Buffer => readFileSync(join(CAPTURES, release, name));
+/** Starts a director, reads everything, and writes a key that `contents` does not show at the next start. */
+async function contentsOf(dataDir: string, like: Contents): Promise<Contents> {
+  const cluster = await CapturedCluster.start(api, dataDir, { groups: Object.keys(like.groups).map(Number) });
+  try {
+    const contents = await cluster.contents(like.settings !== undefined);
+    await cluster.director.metadata.put('new', 'value');
+    expect((await cluster.director.metadata.delete('new')).deleted).to.equal(1);
+    return contents;
+  } finally {
+    await cluster.close();
+  }
+}
 
-  describe(`what release ${release} wrote`, () => {
-    async function check(dataDir: string): Promise<void> {
-      const { director, close } = await startDirector(dataDir);
-      try {
-        for (const [key, value] of Object.entries(KEYS)) {
-          expect((await director.metadata.get(key))?.text()).to.equal(value);
-        }
-        expect((await director.metadata.get('leased'))?.lease).to.be.greaterThan(0);
-        await director.metadata.put('new', 'value');
-      } finally {
-        await close();
-      }
-    }
+for (const name of readdirSync(CAPTURES)) {
+  describe(`what ${name} wrote`, () => {
+    const { commit: _commit, ...stored } = storedIn(name);
 
-    it('to a data directory lets a director start and write', async () => {
-      const dataDir = temporaryDirectory();
-      unpackDirectory(read('data-directory.br'), dataDir);
-      await check(dataDir);
+    it('to a data directory is all there, also after a restart', async () => {
+      const dataDir = unpackedCapture(name);
+      expect(await contentsOf(dataDir, stored)).to.deep.equal(stored);
+      expect(await contentsOf(dataDir, stored)).to.deep.equal(stored);
     });
 
-    it('to a backup can be restored', async () => {
-      const dataDir = temporaryDirectory();
-      await restoreBackup(read('cluster.backup'), dataDir);
-      await check(dataDir);
+    it('to a backup is all restored', async () => {
+      // A backup has the metadata, but not the user groups.
+      const expected = { ...stored, groups: {} };
+      expect(await contentsOf(await restoredCapture(name), expected)).to.deep.equal(expected);
     });
+  });
+}
 
+for (const name of readdirSync(CAPTURES).filter((each) => existsSync(join(CAPTURES, each, 'wire.jsonl')))) {
+  describe(`what ${name} sent`, () => {
     it('to other nodes means the same today', () => {
-      for (const line of read('wire.jsonl').toString().trim().split('\n')) {
+      for (const line of readFileSync(join(CAPTURES, name, 'wire.jsonl'), 'utf8')
+        .trim()
+        .split('\n')) {
         const { format, hex, read: before } = JSON.parse(line) as WireCapture;
         // Later versions may read more in a message, but nothing else.
         expect(readWire(format, hex), `${format}: ${hex}`).to.containSubset(before);
@@ -48,3 +55,17 @@ for (const release of readdirSync(CAPTURES)) {
     });
   });
 }
+
+describe('the captures', () => {
+  it('include one of each release, written by its commit', () => {
+    for (const [release, commit] of Object.entries(RELEASES)) expect(storedIn(release).commit).to.equal(commit);
+  });
+
+  it('include a journal with acknowledged writes that the logs lack', async () => {
+    const stored = storedIn('0.2.0-journal');
+    const dataDir = unpackedCapture('0.2.0-journal');
+    rmSync(join(dataDir, 'journal'), { recursive: true });
+    const commandsIn = ({ groups }: Contents): number => Object.values(groups).flat().length;
+    expect(commandsIn(await contentsOf(dataDir, stored))).to.be.below(commandsIn(stored));
+  });
+});

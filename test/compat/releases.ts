@@ -1,0 +1,59 @@
+/** Builds of earlier commits, made from the history of this repository. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import type * as flotilla from '../../src/index.js';
+
+/** The commit of each earlier release. */
+export const RELEASES: Readonly<Record<string, string>> = { '0.1.0': '6f84e689', '0.2.0': 'cd42dca0' };
+
+/** The public API of a build. An earlier one has only a part of it. */
+export type Api = typeof flotilla;
+
+export interface Build {
+  /** The path of the `flotilla` command. */
+  readonly main: string;
+  /** The URL of the public API. */
+  readonly api: string;
+  readonly dir: string;
+}
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+
+/** The build that runs these tests. */
+export const CURRENT = buildIn(ROOT);
+
+/** Whether the history has the commit. A shallow clone or an unpacked archive does not. */
+export function hasCommit(commit: string): boolean {
+  return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;
+}
+
+/**
+ * Builds a commit with the dependencies of its own lockfile. The result is kept in `FLOTILLA_RELEASES_DIR`, by default
+ * `~/.cache/flotilla/releases`, so only the first call needs the npm registry.
+ */
+export function buildOf(commit: string): Build {
+  const hash = execFileSync('git', ['rev-parse', `${commit}^{commit}`], { cwd: ROOT, encoding: 'utf8' }).trim();
+  const cache = process.env.FLOTILLA_RELEASES_DIR ?? join(homedir(), '.cache', 'flotilla', 'releases');
+  const dir = join(cache, hash);
+  if (existsSync(dir)) return buildIn(dir);
+  mkdirSync(cache, { recursive: true });
+  const partial = mkdtempSync(`${dir}.partial-`);
+  try {
+    execFileSync('git', ['archive', '--output', join(partial, 'source.tar'), hash], { cwd: ROOT });
+    execFileSync('tar', ['-xf', 'source.tar'], { cwd: partial });
+    execFileSync('npm', ['ci', '--ignore-scripts', '--include=dev', '--no-audit', '--no-fund'], { cwd: partial });
+    execFileSync('npm', ['run', '-s', 'build'], { cwd: partial });
+    // Another process may have built the same commit meanwhile.
+    if (!existsSync(dir)) renameSync(partial, dir);
+  } finally {
+    rmSync(partial, { recursive: true, force: true });
+  }
+  return buildIn(dir);
+}
+
+function buildIn(dir: string): Build {
+  return { dir, main: join(dir, 'dist/src/cli/main.js'), api: pathToFileURL(join(dir, 'dist/src/index.js')).href };
+}
