@@ -1,114 +1,147 @@
-import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
-import { freePorts } from '../../../src/cli/supervise/free-ports.js';
-import { ClusterClient, ensureNodeCertificate } from '../../../src/index.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
-import { Directors, SteadyWriter } from '../cli/directors.js';
-import type { Started } from '../cli/flotilla.js';
-import { buildEarlier } from './earlier-build.js';
+import { type Build, buildOf, CURRENT, hasCommit, RELEASES } from '../../compat/releases.js';
+import { skip } from '../../support/skip.js';
+import { Directors } from '../cli/directors.js';
+import { Sandbox, type Started, until } from '../cli/flotilla.js';
 
 const DIRECTORS = ['d1', 'd2', 'd3'];
 const WORKERS = ['w1', 'w2'];
+const PROGRAM = fileURLToPath(new URL('client-program.js', import.meta.url));
+/** The command level of each release. */
+const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4 };
 
-describe('a rolling upgrade from an earlier build, back, and forward again', function () {
-  this.timeout(600_000);
-  let directors: Directors | undefined;
+for (const [release, commit] of Object.entries(RELEASES)) {
+  describe(`a rolling upgrade from ${release}, back, and forward again`, function () {
+    this.timeout(1_200_000);
+    const sandbox = new Sandbox();
+    let site: Site | undefined;
 
-  after(async () => await directors?.close());
+    after(async () => {
+      await site?.directors.close();
+      await sandbox.clean();
+    });
 
-  it('fails no write and no idempotent call', async function () {
-    const earlier = buildEarlier();
-    if ('why' in earlier) {
-      process.stdout.write(`skipped: ${earlier.why}\n`);
-      this.skip();
-    }
-    const cluster = await Directors.prepare(DIRECTORS);
-    directors = cluster;
-    const { sandbox } = cluster;
-    const builds = { now: sandbox.main, earlier: earlier.main };
-    const ports = await freePorts('127.0.0.1', WORKERS.length);
-    const workers = new Map<string, Started>();
-    const startWorker = async (id: string): Promise<void> => {
-      const listen = `127.0.0.1:${ports[WORKERS.indexOf(id)]}`;
-      const join_ = DIRECTORS.map((each) => cluster.address(each)).join(',');
-      const started = sandbox.start(['worker', '--id', id, '--listen', listen, '--join', join_, '--log-level', 'warn']);
-      await started.sees(/^flotilla: ready role=worker/m);
-      workers.set(id, started);
-    };
+    it('keeps the certificates, programs, scripts and metric names of that release working', async function () {
+      if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
+      const old = buildOf(commit);
+      sandbox.main = old.main;
+      site = new Site(await Directors.prepare(DIRECTORS, sandbox), old);
+      await site.start();
+      const served = [await site.metricNames(DIRECTORS), await site.metricNames(WORKERS)];
 
-    sandbox.main = builds.earlier;
-    await Promise.all(DIRECTORS.map((id) => cluster.start(id, ...cluster.peers())));
-    await Promise.all(WORKERS.map(startWorker));
-    const { metadata } = await cluster.client();
-    const writer = new SteadyWriter(metadata);
-    const tls = await ensureNodeCertificate({ dir: join(sandbox.dir, 'certs'), role: 'client', id: 'client' });
-    const client = await ClusterClient.connect({ directors: DIRECTORS.map((id) => cluster.address(id)), tls });
-    const calls = new SteadyCaller(client);
+      // There is no way back from a higher feature level, which the cluster takes when its last director knows it.
+      const onTrial = LEVELS[release] === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
+      for (const id of [...onTrial, ...WORKERS]) await site.replace(id, CURRENT);
+      for (const id of onTrial) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
+      for (const id of [...onTrial, ...WORKERS]) await site.replace(id, old);
+      for (const id of [...DIRECTORS, ...WORKERS]) await site.replace(id, CURRENT);
 
-    // There is no way back from a higher feature level, which the cluster takes when its last director knows it.
-    const protocol = await import(new URL('../metadata/index.js', pathToFileURL(earlier.main)).href);
-    const onTrial = protocol.COMMAND_LEVEL === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
-    for (const [step, build] of (['now', 'earlier', 'now'] as const).entries()) {
-      sandbox.main = builds[build];
-      for (const id of step < 2 ? onTrial : DIRECTORS) {
-        expect((await cluster.running.get(id)?.signal('SIGTERM'))?.code).to.equal(0);
-        await cluster.start(id, ...cluster.peers());
-        await writer.writes(20);
+      await site.oldCommand('keys', 'rotate');
+      await site.oldCommand('member', 'transfer', 'd1');
+      await site.oldCommand('status');
+      await site.oldCommand('kv', 'put', 'from/script', 'value');
+      await site.oldCommand('call', 'text.count', '{"text":"a b"}');
+      const members: { readonly version?: string }[] = JSON.parse(await site.oldCommand('members', '--json'));
+      expect(new Set(members.map(({ version }) => version)).size).to.equal(1);
+      for (const id of DIRECTORS) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
+      for (const [at, ids] of [DIRECTORS, WORKERS].entries()) {
+        const names = await site.metricNames(ids);
+        expect(served[at]).to.include('flotilla_up');
+        expect(
+          served[at]?.filter((name) => !names.includes(name)),
+          `lost metrics of ${ids}`,
+        ).to.deep.equal([]);
       }
-      for (const id of WORKERS) {
-        expect((await workers.get(id)?.signal('SIGTERM'))?.code).to.equal(0);
-        await startWorker(id);
-        await calls.more(20);
-      }
-    }
-    const { failures, made } = await calls.end();
-    await client.close();
-    expect(await writer.missing()).to.deep.equal([]);
-    expect(writer.failures).to.deep.equal([]);
-    expect(failures).to.deep.equal([]);
-    process.stdout.write(`from ${earlier.commit}: ${writer.acknowledged.length} writes and ${made} calls\n`);
-    const members = JSON.parse(await cluster.output(['members', '--json'])) as { readonly version?: string }[];
-    expect(new Set(members.map(({ version }) => version)).size).to.equal(1);
-    await Promise.all([...workers.values()].map((worker) => worker.signal('SIGTERM')));
+      await site.endPrograms();
+    });
   });
-});
-
-/** Makes one idempotent call after the other. */
-class SteadyCaller {
-  private readonly failures: unknown[] = [];
-  private made = 0;
-  private isStopping = false;
-  private readonly calling: Promise<void>;
-
-  constructor(client: ClusterClient) {
-    this.calling = this.call(client);
-  }
-
-  async more(count: number): Promise<void> {
-    const goal = this.made + count;
-    while (this.made < goal) await pause();
-  }
-
-  async end(): Promise<{ readonly failures: readonly unknown[]; readonly made: number }> {
-    this.isStopping = true;
-    await this.calling;
-    return { failures: this.failures, made: this.made };
-  }
-
-  private async call(client: ClusterClient): Promise<void> {
-    while (!this.isStopping) {
-      try {
-        await client.callWorker('text.count', { text: 'a b' }, '', { idempotent: true, timeoutMs: 20_000 });
-      } catch (error) {
-        this.failures.push(error);
-      }
-      this.made += 1;
-      await pause();
-    }
-  }
 }
 
-function pause(): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, 10));
+/** A cluster that an earlier release has set up, under the load of a program of that release and one of this version. */
+class Site {
+  readonly directors: Directors;
+  private readonly old: Build;
+  private readonly addresses: string;
+  private readonly nodes = new Map<string, Started>();
+  private readonly programs: Started[] = [];
+
+  constructor(directors: Directors, old: Build) {
+    this.directors = directors;
+    this.old = old;
+    this.addresses = DIRECTORS.map((id) => directors.address(id)).join(',');
+  }
+
+  async start(): Promise<void> {
+    await Promise.all(DIRECTORS.map((id) => this.startNode(id, this.old)));
+    await Promise.all(WORKERS.map((id) => this.startNode(id, this.old)));
+    const { sandbox } = this.directors;
+    sandbox.main = PROGRAM;
+    this.programs.push(sandbox.start([this.old.api, 'old', this.addresses]));
+    this.programs.push(sandbox.start([CURRENT.api, 'new', this.addresses]));
+    await this.moreRounds();
+  }
+
+  /** Restarts a node with another build. After a director, the nightly backup runs. */
+  async replace(id: string, build: Build): Promise<void> {
+    expect((await this.nodes.get(id)?.signal('SIGTERM'))?.code).to.equal(0);
+    await this.startNode(id, build);
+    await this.moreRounds();
+    if (DIRECTORS.includes(id)) await this.oldCommand('backup', 'nightly.backup');
+  }
+
+  /** Runs a command of the earlier release that must succeed, and returns its output. */
+  async oldCommand(...args: readonly string[]): Promise<string> {
+    this.directors.sandbox.main = this.old.main;
+    return await this.directors.output(args);
+  }
+
+  /** Whether this director gives a backup to `client.crt`. The command line would choose the leader. */
+  async clientMayBackUp(id: string): Promise<boolean> {
+    const admin = (await this.directors.client()).admin(this.directors.address(id));
+    try {
+      for await (const chunk of admin.backup({ timeoutMs: 60_000 })) expect(chunk).to.be.instanceOf(Uint8Array);
+      return true;
+    } catch (error) {
+      expect(error).to.include({ reason: 'FORBIDDEN' });
+      return false;
+    }
+  }
+
+  /** The names of all samples that these nodes serve. */
+  async metricNames(ids: readonly string[]): Promise<string[]> {
+    const names = new Set<string>();
+    for (const id of ids) {
+      const [, address] = / http=(\S+)/.exec(this.nodes.get(id)?.stdout ?? '') ?? [];
+      const text = await (await fetch(`http://${address}/metrics`)).text();
+      for (const [name] of text.matchAll(/^\w+/gm)) names.add(name);
+    }
+    return [...names];
+  }
+
+  async endPrograms(): Promise<void> {
+    for (const program of this.programs) {
+      program.child.stdin.end();
+      const { code, stderr } = await program.ended;
+      expect(code, stderr).to.equal(0);
+    }
+  }
+
+  private async startNode(id: string, { main }: Build): Promise<void> {
+    const { directors } = this;
+    directors.sandbox.main = main;
+    const worker = ['worker', '--id', id, '--listen', '127.0.0.1:0', '--join', this.addresses, '--http', '0'];
+    const node = WORKERS.includes(id) ? directors.sandbox.start(worker) : directors.launch(id, ...directors.peers());
+    this.nodes.set(id, node);
+    await node.sees(/^flotilla: ready .*\n/m);
+  }
+
+  private async moreRounds(): Promise<void> {
+    for (const program of this.programs) {
+      const goal = program.stdout.length + 20 * 'round\n'.length;
+      await until(() => program.stdout.length >= goal || program.child.exitCode !== null);
+      expect(program.child.exitCode, program.stderr).to.equal(null);
+    }
+  }
 }
