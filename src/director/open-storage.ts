@@ -1,19 +1,16 @@
 import { statfsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { FlotillaError } from '../base/index.js';
+import { FlotillaError, isRecord } from '../base/index.js';
 import type { NodeRuntime } from '../node/index.js';
 import {
   DataDirLock,
   DiskLogStore,
   DiskSnapshotStore,
   type FileSystem,
-  GroupJournal,
-  JOURNAL_TUNING,
-  type JournalTuning,
+  JOURNAL,
   JsonRecord,
   type LockOptions,
-  MarkedRecord,
   NodeFileSystem,
   replayJournal,
 } from '../storage/disk/index.js';
@@ -30,12 +27,11 @@ import { type DirectorStorage, type DiskSpace, volatileStorage } from './storage
 export async function openStorage(
   dataDir: string | undefined,
   runtime: NodeRuntime,
-  { segmentBytes, journal }: PersistenceOptions,
+  { segmentBytes }: { readonly segmentBytes: number },
 ): Promise<DirectorStorage> {
   if (dataDir !== undefined) {
     const directory = (name: string) => NodeFileSystem.at(join(dataDir, name));
-    const place = { directory, journal: journal ? JOURNAL_TUNING : undefined };
-    return await openDiskStorage(place, runtime, segmentBytes);
+    return await openDiskStorage({ directory }, runtime, segmentBytes);
   }
   return volatileStorage(() => ({ store: new MemoryLogStore(), snapshots: new MemorySnapshotStore() }));
 }
@@ -65,25 +61,17 @@ export async function restoreBackup(backup: Buffer, dataDir: string): Promise<Ba
   }
 }
 
-/** The options of `raft.persistence` that the files depend on. */
-export interface PersistenceOptions {
-  readonly segmentBytes: number;
-  readonly journal: boolean;
-}
-
 /** The place of a data directory: on the real disk, or on a simulated one. */
 export interface DataDirectory {
   /** Opens one of its directories, which is created if it does not exist. The name of the data directory itself is ''. */
   directory(name: string): Promise<FileSystem>;
   /** Default: the clock and the processes of the system. */
   readonly lock?: LockOptions;
-  /** How the logs share a journal. Default: they have none. */
-  readonly journal?: JournalTuning | undefined;
 }
 
 /**
- * Opens the storage of a director on a disk. The data directory contains `node.json`, `LOCK`, `initial.backup`, `journal`,
- * `groups/N/log` and `groups/N/snapshots`.
+ * Opens the storage of a director on a disk. The data directory contains `node.json`, `LOCK`, `initial.backup`,
+ * `groups/N/log` and `groups/N/snapshots`. A `journal` of Flotilla 0.2.0 is replayed first.
  *
  * @throws as {@link openStorage}
  */
@@ -95,21 +83,20 @@ export async function openDiskStorage(
   const files = await place.directory('');
   const lock = await DataDirLock.acquire(files, place.lock);
   try {
-    const file = new JsonRecord(files, RECORD);
-    const record = new MarkedRecord(file);
+    const record = new JsonRecord(files, RECORD);
     const logOf = (group: number) => place.directory(`groups/${group}/log`);
-    const shared = { files: await place.directory('journal'), clock, logger };
-    const wasJournalCut = await replayJournal({ ...shared, logOf });
-    await record.clear();
-    const onUse = (isInUse: boolean) => record.mark(isInUse);
-    const tuning = place.journal;
-    const journal = tuning === undefined ? undefined : new GroupJournal({ ...shared, random, tuning, onUse });
+    const found = await record.read();
+    const isMarked = isRecord(found) && found.version === RECORD_VERSION_WITH_JOURNAL;
+    const wasJournalCut =
+      (isMarked || (await files.list()).includes(JOURNAL)) &&
+      (await replayJournal({ files: await place.directory(JOURNAL), logOf, clock, logger }));
+    if (isMarked) await record.write({ ...found, version: RECORD_VERSION });
     return {
       isDurable: true,
       record,
       group: async (id) => {
         const snapshots = await place.directory(`groups/${id}/snapshots`);
-        const log = { files: await logOf(id), group: id, segmentBytes, journal, wasJournalCut };
+        const log = { files: await logOf(id), group: id, segmentBytes, wasJournalCut };
         return {
           store: new DiskLogStore({ clock, random, logger, ...log }),
           snapshots: new DiskSnapshotStore({ files: snapshots, group: id, logger }),
@@ -122,8 +109,7 @@ export async function openDiskStorage(
       },
       room: () => spaceOf(files.path),
       close: async () => {
-        await journal?.close();
-        await file.settled();
+        await record.settled();
         await lock.release();
       },
     };
@@ -148,4 +134,7 @@ async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 const RECORD = 'node.json';
+export const RECORD_VERSION = 1;
+/** Marks a directory whose journal may hold writes, so that Flotilla 0.1.0, which cannot replay them, rejects it. */
+export const RECORD_VERSION_WITH_JOURNAL = 2;
 const INITIAL_BACKUP = 'initial.backup';

@@ -5,10 +5,8 @@ export type { EntryRange, GroupInspection, LogProblem, SegmentInspection } from 
 export { inspectLog, type LogInspection } from './inspection/inspect-log.js';
 export type { SnapshotInspection } from './inspection/inspect-snapshots.js';
 export { type GroupRepair, type RepairOptions, type RepairReport, repairLog } from './inspection/repair-log.js';
-export { GroupJournal, JOURNAL_TUNING, type JournalTuning } from './journal/group-journal.js';
-export { MarkedRecord } from './journal/marked-record.js';
-export { replayJournal } from './journal/replay-journal.js';
 export { JsonRecord } from './json-record.js';
 export { DiskLogStore } from './log/disk-log-store.js';
 export { type ProcessName, type ProcessTable, systemProcesses } from './process-table.js';
+export { JOURNAL, replayJournal } from './replay-journal.js';
 export { DiskSnapshotStore } from './snapshots/disk-snapshot-store.js';

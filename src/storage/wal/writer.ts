@@ -39,6 +39,12 @@ export interface WriterSegment {
   readonly chain: number;
 }
 
+/** Bytes to write to the current segment. */
+export interface Chunk {
+  readonly bytes: Buffer;
+  readonly position: number;
+}
+
 /**
  * Encodes batches as the records of a log's segments. It does no I/O: the caller writes the chunks that it returns.
  *
@@ -89,11 +95,6 @@ export class LogWriter {
     return this.segment?.header.sequence ?? 0;
   }
 
-  /** Incarnation of the current segment, or 0 when there is none. */
-  get incarnation(): number {
-    return this.segment?.header.incarnation ?? 0;
-  }
-
   get segmentBytes(): number {
     return this.segment?.sizeBytes ?? 0;
   }
@@ -137,18 +138,17 @@ export class LogWriter {
    * at a time, and its bytes stay valid until `onChunkDurable`.
    *
    * The chunk ends with zeros up to the end of a page, and the next chunk overwrites them. If it ended within a page
-   * that is not in the kernel's cache, the kernel would have to read that page first. `usedBytes` is the length without them.
+   * that is not in the kernel's cache, the kernel would have to read that page first.
    */
-  nextChunk(): { readonly bytes: Buffer; readonly position: number; readonly usedBytes: number } {
+  nextChunk(): Chunk {
     assert(this.inFlight.length === 0, 'one chunk in writing');
     const buffer = this.pending;
     this.pending = this.inFlight;
     this.inFlight = buffer;
     const position = this.pendingStart;
-    const usedBytes = buffer.length;
-    this.pendingStart += usedBytes;
+    this.pendingStart += buffer.length;
     this.fillPage(buffer);
-    return { bytes: buffer.view(buffer.length), position, usedBytes };
+    return { bytes: buffer.view(buffer.length), position };
   }
 
   /** Call this when the last chunk is durable. */

@@ -1,5 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
-import { decodeWrites, encodeWrites, type JournaledWrite } from '../../../src/storage/disk/journal/journal-codec.js';
+import { decodeWrites, type JournaledWrite } from '../../../src/storage/disk/replay-journal.js';
+import { encodeWrites } from '../../support/journal-writer.js';
 
 export function seeds(): Uint8Array[] {
   return [

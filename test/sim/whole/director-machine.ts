@@ -7,7 +7,7 @@ import { checkOptions } from '../../../src/director/options.js';
 import type { GroupStores } from '../../../src/director/storage.js';
 import { COMMAND_LEVEL, type MetadataStore } from '../../../src/metadata/index.js';
 import type { GroupId, ReplicatedGroup } from '../../../src/raft/index.js';
-import type { JournalTuning, ProcessName, ProcessTable } from '../../../src/storage/disk/index.js';
+import type { ProcessName, ProcessTable } from '../../../src/storage/disk/index.js';
 import { SimulatedDisk } from '../../../src/testing/index.js';
 import { promptDeflate } from '../../support/prompt-deflate.js';
 import { LogWitness } from './log-witness.js';
@@ -41,8 +41,6 @@ export class DirectorMachine extends Machine {
   /** The director joins a running cluster; it is no founder. */
   private readonly joins: boolean;
   private boots = 0;
-  /** Few groups run here, so the journal of their logs is used for fewer writes than usual. */
-  private readonly journal: JournalTuning | undefined;
   private readonly witnesses = new Map<GroupId, LogWitness>();
 
   constructor(world: World, id: string, joins = false) {
@@ -50,11 +48,6 @@ export class DirectorMachine extends Machine {
     this.joins = joins;
     this.knownLevel = joins ? COMMAND_LEVEL : (world.options.oldLevel ?? COMMAND_LEVEL);
     const random = this.random.fork('disk');
-    const journal = random.fork('journal');
-    const logsMin = 1 + journal.int(3);
-    const checkpointBytes = 1_000 * 10 ** journal.int(4);
-    const { hasJournal } = world.options;
-    this.journal = hasJournal ? { logsMin, checkpointBytes, segmentBytes: JOURNAL_SEGMENT_BYTES } : undefined;
     const { diskMsMax } = world.options;
     this.disk = new SimulatedDisk({
       clock: this.process,
@@ -164,7 +157,7 @@ export class DirectorMachine extends Machine {
     const lock = { clock, random, processes: this.processes() };
     const directory = async (name: string) => this.disk.directory(name);
     const { segmentBytes } = checked.settings.raft.persistence;
-    const opened = await openDiskStorage({ directory, lock, journal: this.journal }, runtime, segmentBytes);
+    const opened = await openDiskStorage({ directory, lock }, runtime, segmentBytes);
     const storage = { ...opened, group: async (id: GroupId) => this.witnessed(id, await opened.group(id)) };
     const dependencies = await directorDependencies(checked, runtime, storage);
     const director = Director.assemble({ ...dependencies, deflate: promptDeflate, commandLevel: this.knownLevel });
@@ -230,6 +223,5 @@ export interface DiskState {
   readonly roomBytes?: number;
 }
 
-const JOURNAL_SEGMENT_BYTES = 256 * 1024;
 const RESTART_MS = 1_000;
 const NEEDS_NEW_DISK: readonly string[] = ['LOG_CORRUPT', 'SNAPSHOT_CORRUPT', 'MEMBER_DATA_LOST'];

@@ -27,8 +27,6 @@ export interface WorldOptions {
    * processor time of a run, and few operations at a time are enough to find most faults.
    */
   readonly pauseFactor: number;
-  /** Whether the logs of the groups share a journal. */
-  readonly hasJournal: boolean;
   /** Whether the directors have a Raft group of the user's own, too. */
   readonly hasList: boolean;
   /** Whether little is added to that group, so that it is quiet most of the time. */
@@ -96,7 +94,6 @@ export function drawOptions(random: Prng): WorldOptions {
     pauseFactor,
     hasList: random.chance(0.3),
     isListIdle,
-    hasJournal: random.fork('journal').chance(0.2),
     oldLevel: !isMemoryFirst && random.chance(0.2) ? 1 + random.int(COMMAND_LEVEL - 1) : undefined,
     settings: {
       raft: {
@@ -119,7 +116,6 @@ export const GOOD_WEATHER = {
     hasNames: false,
     pauseFactor: 1,
     hasList: false,
-    hasJournal: false,
     isListIdle: false,
     oldLevel: undefined,
   },

@@ -1,11 +1,16 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { expect } from 'chai';
 import { Prng, silentLogger } from '../../../src/base/index.js';
 import { NodeMemory } from '../../../src/director/node-record.js';
 import { openDiskStorage } from '../../../src/director/open-storage.js';
 import type { DirectorStorage } from '../../../src/director/storage.js';
-import type { GroupId, LogEntry, LogStore } from '../../../src/raft/index.js';
-import { JsonRecord } from '../../../src/storage/disk/index.js';
+import type { GroupId, LogStore, StoredLog } from '../../../src/raft/index.js';
+import { JsonRecord, NodeFileSystem } from '../../../src/storage/disk/index.js';
+import { systemClock, systemRandom } from '../../../src/system/index.js';
 import { SimulatedClock, SimulatedDisk } from '../../../src/testing/index.js';
+import { takeRecords, writeJournal } from '../../support/journal-writer.js';
 import { batchOf, entryOf } from '../storage/disk/log/log-harness.js';
 
 const GROUPS = [1, 2] as GroupId[];
@@ -25,12 +30,11 @@ class World {
     const place = {
       directory: async (name: string) => this.disk.directory(name),
       lock: { clock: this.clock, random, processes },
-      journal: { logsMin: 2, checkpointBytes: 100_000, segmentBytes: 65_536 },
     };
     return await this.run(openDiskStorage(place, { clock: this.clock, random, logger: silentLogger }, 65_536));
   }
 
-  /** What a version of Flotilla without a journal finds. */
+  /** What Flotilla 0.1.0, which cannot replay a journal, finds. */
   async found(): Promise<string> {
     const read = NodeMemory.read(new JsonRecord(this.disk.directory(''), 'node.json'));
     return await this.run(
@@ -51,10 +55,10 @@ class World {
     return await promise;
   }
 
-  async logsOf(storage: DirectorStorage): Promise<{ stores: LogStore[]; entries: (readonly LogEntry[])[] }> {
+  async logsOf(storage: DirectorStorage): Promise<{ stores: LogStore[]; opened: StoredLog[] }> {
     const stores = await Promise.all(GROUPS.map(async (id) => (await storage.group(id)).store));
     const opened = await Promise.all(stores.map((store) => this.run(store.open())));
-    return { stores, entries: opened.map(({ entries }) => entries) };
+    return { stores, opened };
   }
 
   async writeTo(stores: readonly LogStore[], index: number): Promise<void> {
@@ -63,28 +67,51 @@ class World {
   }
 }
 
-describe('director: the data directory', () => {
-  it('is refused by versions without a journal while a log may lack writes, and accepted after a proper end', async () => {
-    const world = new World();
-    const storage = await world.open();
-    await world.run(NodeMemory.open(storage.record, 'd1' as never, () => 'data'));
-    const { stores } = await world.logsOf(storage);
-    expect(await world.found()).to.equal('a record that it knows');
-    for (const index of [1, 2, 3]) await world.writeTo(stores, index);
-    expect(await world.found()).to.equal('FORMAT_UNSUPPORTED');
-    world.disk.crash();
-    expect(await world.found()).to.equal('FORMAT_UNSUPPORTED');
+/** A directory as Flotilla 0.2.0 leaves it in a crash, with three entries of each group only in the journal. */
+async function crashedWithJournal(): Promise<World> {
+  const world = new World();
+  const { disk, clock } = world;
+  const storage = await world.open();
+  const { record } = await world.run(NodeMemory.open(storage.record, 'd1' as never, () => 'data'));
+  const { stores } = await world.logsOf(storage);
+  for (const index of [1, 2, 3]) await world.writeTo(stores, index);
+  await world.run(storage.record.write({ ...record, version: 2 }));
+  disk.kill();
+  const writes = await world.run(Promise.all(GROUPS.map((id) => takeRecords(disk.directory(`groups/${id}/log`)))));
+  await world.run(writeJournal(disk.directory('journal'), clock, [writes.flat()]));
+  disk.crash();
+  return world;
+}
 
-    const second = await world.open();
-    expect(await world.found()).to.equal('a record that it knows');
-    const reopened = await world.logsOf(second);
-    expect(reopened.entries.map((entries) => entries.length)).to.deep.equal([3, 3]);
-    for (const index of [4, 5]) await world.writeTo(reopened.stores, index);
+describe('director: the data directory', () => {
+  it('opens with all writes of a journal, and has the format of 0.1.0 afterwards', async () => {
+    const world = await crashedWithJournal();
     expect(await world.found()).to.equal('FORMAT_UNSUPPORTED');
-    await world.run(Promise.all(reopened.stores.map((store) => store.close())));
-    await world.run(second.close());
+    const { opened } = await world.logsOf(await world.open());
+    expect(opened.map(({ entries }) => entries.length)).to.deep.equal([3, 3]);
+    expect(opened.map(({ mayLackEntries }) => mayLackEntries === true)).to.deep.equal([false, false]);
     expect(await world.found()).to.equal('a record that it knows');
-    expect((await world.run(world.disk.directory('journal').list())).filter((name) => name.endsWith('.wal'))).to.be
-      .empty;
+    expect(await world.run(world.disk.directory('journal').list())).to.deep.equal([]);
+  });
+
+  it('tells every log that it may lack entries when the last write of the journal is damaged', async () => {
+    const world = await crashedWithJournal();
+    world.disk.corrupt('journal', '0000000000000001.wal', 120);
+    const { opened } = await world.logsOf(await world.open());
+    expect(opened.map(({ mayLackEntries }) => mayLackEntries)).to.deep.equal([true, true]);
+  });
+
+  it('gets no journal when it is new', async () => {
+    const dir = await mkdtemp(join(tmpdir(), 'flotilla-storage-'));
+    try {
+      const directory = (name: string) => NodeFileSystem.at(join(dir, name));
+      const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
+      const storage = await openDiskStorage({ directory }, runtime, 65_536);
+      await storage.group(1 as GroupId);
+      await storage.close();
+      expect(await readdir(dir)).to.deep.equal(['groups']);
+    } finally {
+      await rm(dir, { recursive: true });
+    }
   });
 });

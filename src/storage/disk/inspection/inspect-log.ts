@@ -6,6 +6,7 @@ import { segmentSequence } from '../../wal/segment-header.js';
 import { type DataDirUser, dataDirUser } from '../data-dir-lock.js';
 import { diskError } from '../errors.js';
 import { ReadOnlyDirectory } from '../files/read-only-directory.js';
+import { JOURNAL } from '../replay-journal.js';
 import { type GroupDirectories, type GroupInspection, inspectGroup } from './inspect-group.js';
 
 /** The result of {@link inspectLog}. */
@@ -79,6 +80,3 @@ function isInGroups(path: string): boolean {
 async function namesIn(path: string): Promise<string[]> {
   return await readdir(path).catch(() => []);
 }
-
-/** The directory of `GroupJournal` in a data directory. */
-export const JOURNAL = 'journal';

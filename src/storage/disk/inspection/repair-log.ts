@@ -5,10 +5,10 @@ import { systemClock } from '../../../system/index.js';
 import { DataDirLock } from '../data-dir-lock.js';
 import { diskError, isMissing } from '../errors.js';
 import { NodeFileSystem } from '../files/node-file-system.js';
-import { replayJournal } from '../journal/replay-journal.js';
 import { cutTornTail } from '../log/cut-torn-tail.js';
+import { JOURNAL, replayJournal } from '../replay-journal.js';
 import type { GroupInspection, LogProblem } from './inspect-group.js';
-import { findGroups, inspectLog, JOURNAL } from './inspect-log.js';
+import { findGroups, inspectLog } from './inspect-log.js';
 
 export interface RepairOptions {
   /**

@@ -11,10 +11,9 @@ import { systemCrc32 } from '../../../system/index.js';
 import { RECORD_HEAD_BYTES } from '../../wal/record.js';
 import type { SegmentCatalog } from '../../wal/segment-catalog.js';
 import { segmentName } from '../../wal/segment-header.js';
-import { LogWriter } from '../../wal/writer.js';
+import { type Chunk, LogWriter } from '../../wal/writer.js';
 import { asError, diskError, isDiskFull } from '../errors.js';
-import type { DiskFile, FileSystem } from '../files/file-system.js';
-import { type Chunk, type ChunkFile, DirectFile } from './chunk-file.js';
+import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
 import type { DiskLogStoreOptions } from './options.js';
 import { readSegments } from './read-segments.js';
 import { RecycledSegments } from './recycled-segments.js';
@@ -61,7 +60,7 @@ export class DiskLogStore implements LogStore {
   private readonly roomListeners = new Listeners();
   private catalog: SegmentCatalog | undefined;
   private writer: LogWriter | undefined;
-  private file: ChunkFile | undefined;
+  private file: DiskFile | undefined;
   /** Callbacks of the batches in the chunk that is being written. */
   private inFlightCallbacks: Appended[] = [];
   /** Callbacks of the batches in the next chunk. */
@@ -112,16 +111,14 @@ export class DiskLogStore implements LogStore {
   /** @throws FlotillaError `LOG_CORRUPT`, `DATA_DIR_FOREIGN`, `DISK_FAILED`, `DISK_FULL` */
   async open(): Promise<StoredLog> {
     assert(this.writer === undefined, 'one open');
-    this.options.journal?.checkOpen(this.options.group);
     try {
       const names = await this.files.list();
       const segments = segmentsAmong(names);
       const recovered = await readSegments(segments, this.options);
       const last = segments.at(-1)?.name;
-      const file = last === undefined ? undefined : await reopenSegment(last, recovered, this.options);
+      if (last !== undefined) this.file = await reopenSegment(last, recovered, this.options);
       this.catalog = recovered.catalog;
       this.writer = new LogWriter(recovered.start, this.crc32);
-      if (file !== undefined) this.file = this.attach(file, this.writer);
       await this.spare.removeUnfinished();
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
@@ -172,7 +169,8 @@ export class DiskLogStore implements LogStore {
     const { writer, file } = this;
     if (writer !== undefined && file !== undefined && this.failure === undefined && writer.isIdle && writer.fitsSeal) {
       writer.addSeal();
-      await file.writeInPlace(writer.nextChunk()).catch(nothing);
+      const { bytes, position } = writer.nextChunk();
+      await toPromise((done) => file.writeDurably(bytes, position, done)).catch(nothing);
     }
     this.fail(new FlotillaError('CLOSED', 'the log is closed'));
     await this.closeFiles();
@@ -187,11 +185,6 @@ export class DiskLogStore implements LogStore {
       await this.recycled.close();
       await this.spare.close();
     }
-  }
-
-  private attach(file: DiskFile, { sequence, incarnation }: LogWriter): ChunkFile {
-    const { journal, group } = this.options;
-    return journal?.attach(file, { group, sequence, incarnation }) ?? new DirectFile(file);
   }
 
   /** Confirms the last write. A write that is under way does that too, and a full disk needs its reserve for other things. */
@@ -244,7 +237,7 @@ export class DiskLogStore implements LogStore {
     const { chunk, file } = this;
     if (chunk === undefined || file === undefined || this.isWriting || this.failure !== undefined) return;
     this.isWriting = true;
-    file.write(chunk, this.onChunkWritten);
+    file.writeDurably(chunk.bytes, chunk.position, this.onChunkWritten);
   }
 
   private readonly onChunkWritten = (error: Error | undefined): void => {
@@ -290,14 +283,13 @@ export class DiskLogStore implements LogStore {
   private async roll(batch: LogBatch): Promise<void> {
     const writer = this.writer as LogWriter;
     await this.spare.prepare(writer.segmentBytesFor(batch, this.nextSegmentBytes));
-    await this.file?.flush();
     this.setFull(false);
     const incarnation = this.options.random.int(2 ** 32);
     const head = writer.roll({ group: this.options.group, incarnation, sizeBytes: this.spare.sizeBytes });
     const before = this.file;
     if (this.spare.isRecycled) this.counters.recycled += 1;
     try {
-      this.file = this.attach(await this.spare.activate(head, segmentName(writer.sequence)), writer);
+      this.file = await this.spare.activate(head, segmentName(writer.sequence));
     } catch (error) {
       // The writer has moved to the new segment, and the file may have been renamed or not. Even a full disk is
       // therefore a permanent error here.

@@ -1,6 +1,5 @@
 import type { Clock, Crc32, Logger, Random } from '../../../base/index.js';
 import type { FileSystem } from '../files/file-system.js';
-import type { ChunkFiles } from './chunk-file.js';
 
 export interface DiskLogStoreOptions {
   /** The directory of the log. It must not contain anything else. */
@@ -18,8 +17,6 @@ export interface DiskLogStoreOptions {
   /** Pause before the next attempt while the disk is full, in milliseconds. Default 1,000. */
   readonly retryMs?: number;
   readonly crc32?: Crc32;
-  /** Shares durable writes with other logs. Default: each log writes to its own file at once. */
-  readonly journal?: ChunkFiles | undefined;
   /** Whether an invalid write was cut off the end of the journal, which may have had records of this log. Default false. */
   readonly wasJournalCut?: boolean;
 }

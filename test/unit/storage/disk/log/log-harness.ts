@@ -1,44 +1,26 @@
 import { Prng, silentLogger } from '../../../../../src/base/index.js';
 import type { LogBatch, LogEntry, LogIndex, StoredLog, Term } from '../../../../../src/raft/index.js';
 import { DiskLogStore } from '../../../../../src/storage/disk/index.js';
-import type { ChunkFiles } from '../../../../../src/storage/disk/log/chunk-file.js';
 import { segmentSequence } from '../../../../../src/storage/wal/segment-header.js';
 import { SimulatedClock, SimulatedDisk } from '../../../../../src/testing/index.js';
 
 export const SEGMENT_BYTES = 64 * 1024;
-
-/** The log of one of several groups on the same disk. */
-export interface SharedDisk {
-  readonly clock: SimulatedClock;
-  readonly disk: SimulatedDisk;
-  readonly journal: ChunkFiles | undefined;
-}
 
 /** A log store on a simulated disk that can be crashed and opened again. */
 export class LogHarness {
   readonly clock: SimulatedClock;
   readonly random: Prng;
   readonly disk: SimulatedDisk;
-  readonly directory: string;
+  readonly directory = 'log';
   private readonly segmentBytes: number;
-  private readonly group: number;
-  private readonly shared: SharedDisk | undefined;
   store: DiskLogStore;
 
-  constructor(
-    seed: string | number = 1,
-    latencyMs = 0.2,
-    segmentBytes = SEGMENT_BYTES,
-    { group = 1, shared }: { readonly group?: number; readonly shared?: SharedDisk } = {},
-  ) {
+  constructor(seed: string | number = 1, latencyMs = 0.2, segmentBytes = SEGMENT_BYTES) {
     this.segmentBytes = segmentBytes;
     this.random = new Prng(seed);
-    this.group = group;
-    this.shared = shared;
-    this.directory = shared === undefined ? 'log' : `log-${group}`;
-    this.clock = shared?.clock ?? new SimulatedClock();
+    this.clock = new SimulatedClock();
     const random = this.random.fork('disk');
-    this.disk = shared?.disk ?? new SimulatedDisk({ clock: this.clock, random, latencyMs: () => latencyMs });
+    this.disk = new SimulatedDisk({ clock: this.clock, random, latencyMs: () => latencyMs });
     this.store = this.makeStore();
   }
 
@@ -75,8 +57,7 @@ export class LogHarness {
   private makeStore(): DiskLogStore {
     return new DiskLogStore({
       files: this.disk.directory(this.directory),
-      group: this.group,
-      journal: this.shared?.journal,
+      group: 1,
       clock: this.clock,
       random: this.random,
       logger: silentLogger,

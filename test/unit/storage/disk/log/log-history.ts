@@ -75,10 +75,6 @@ export class LogHistory {
     else if (kind < 17) this.compact();
   }
 
-  close(): Promise<void> {
-    return this.log.store.close();
-  }
-
   private get now(): LogState {
     return this.states.at(-1) as LogState;
   }

@@ -1,12 +1,10 @@
-import type { Clock, Logger } from '../../../base/index.js';
-import { systemCrc32 } from '../../../system/index.js';
-import { LogDamage } from '../../wal/log-damage.js';
-import { decodeSegmentHeader, HEADER_BYTES, segmentName } from '../../wal/segment-header.js';
-import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
-import type { SegmentPlace } from '../log/chunk-file.js';
-import { readSegments } from '../log/read-segments.js';
-import { segmentsAmong } from '../log/spare-segment.js';
-import { decodeWrites, type JournaledWrite } from './journal-codec.js';
+import type { Clock, Logger } from '../../base/index.js';
+import { systemCrc32 } from '../../system/index.js';
+import { LogDamage } from '../wal/log-damage.js';
+import { decodeSegmentHeader, HEADER_BYTES, type SegmentHeader, segmentName } from '../wal/segment-header.js';
+import { type DiskFile, type FileSystem, toPromise } from './files/file-system.js';
+import { readSegments } from './log/read-segments.js';
+import { segmentsAmong, sparesAmong } from './log/spare-segment.js';
 
 export interface ReplayOptions {
   /** The directory of the journal. */
@@ -18,15 +16,17 @@ export interface ReplayOptions {
 }
 
 /**
- * Adds to the logs what only the journal has, because the last process did not end properly, and empties the journal. Call this
- * before any log is opened. It can be repeated after a crash: it writes the same bytes to the same places.
+ * Adds to the logs what only the journal has, and empties the journal. Call this before any log is opened. It can be repeated
+ * after a crash: it writes the same bytes to the same places.
+ *
+ * Only Flotilla 0.2.0 writes a journal, with `raft.persistence.journal`. The journal has the format of a log, and its entries hold
+ * acknowledged writes of several groups that may be missing from their segments after a crash.
  *
  * @returns whether the journal ended in an invalid write, see `StoredLog.mayLackEntries`
  * @throws FlotillaError `LOG_CORRUPT` when the journal is damaged, `FORMAT_UNSUPPORTED`
  */
 export async function replayJournal({ files, logOf, clock, logger }: ReplayOptions): Promise<boolean> {
   const segments = segmentsAmong(await files.list());
-  if (segments.length === 0) return false;
   const { stored, tornTail } = await readSegments(segments, { files, group: JOURNAL_GROUP, clock, logger });
   const bySegment = new Map<string, JournaledWrite[]>();
   for (const { index, data } of stored.entries) {
@@ -46,9 +46,11 @@ export async function replayJournal({ files, logOf, clock, logger }: ReplayOptio
   return tornTail !== undefined;
 }
 
-/** Removes all records, the oldest first, so that a crash leaves no gap. */
-export async function clearJournal(files: FileSystem): Promise<void> {
-  for (const { name } of segmentsAmong(await files.list())) await files.remove(name);
+/** Removes the segments, the oldest first, so that a crash leaves no gap, and then the files that were kept for reuse. */
+async function clearJournal(files: FileSystem): Promise<void> {
+  const names = await files.list();
+  for (const { name } of segmentsAmong(names)) await files.remove(name);
+  for (const name of sparesAmong(names)) await files.remove(name);
   await files.syncDirectory();
 }
 
@@ -68,7 +70,7 @@ async function complete(log: FileSystem, writes: readonly JournaledWrite[]): Pro
   }
 }
 
-async function isSame(file: DiskFile, { group, sequence, incarnation }: SegmentPlace): Promise<boolean> {
+async function isSame(file: DiskFile, { group, sequence, incarnation }: JournaledWrite['place']): Promise<boolean> {
   const header = decodeSegmentHeader(await file.read(0, HEADER_BYTES), systemCrc32);
   if (typeof header === 'string') return false; // the log itself reports this
   return header.group === group && header.sequence === sequence && header.incarnation === incarnation;
@@ -91,5 +93,41 @@ function groupOf([first]: readonly JournaledWrite[]): number {
   return first?.place.group ?? 0;
 }
 
-/** The journal has the format of a log. This is its group, which no Raft group can have. */
+/** Bytes that belong in the file of a segment. */
+export interface JournaledWrite {
+  readonly place: Pick<SegmentHeader, 'group' | 'sequence' | 'incarnation'>;
+  readonly position: number;
+  readonly bytes: Buffer;
+}
+
+/**
+ * Decodes an entry of the journal, or returns `undefined` when it is malformed. Each of its writes is, little-endian:
+ *
+ * ```
+ *   u32 group · u32 incarnation · f64 sequence · u32 position · u32 length · bytes
+ * ```
+ */
+export function decodeWrites(encoded: Buffer): JournaledWrite[] | undefined {
+  const writes: JournaledWrite[] = [];
+  let at = 0;
+  while (at < encoded.length) {
+    if (at + HEAD_BYTES > encoded.length) return undefined;
+    const place = {
+      group: encoded.readUInt32LE(at),
+      incarnation: encoded.readUInt32LE(at + 4),
+      sequence: encoded.readDoubleLE(at + 8),
+    };
+    const position = encoded.readUInt32LE(at + 16);
+    const start = at + HEAD_BYTES;
+    at = start + encoded.readUInt32LE(at + 20);
+    if (at > encoded.length || !Number.isSafeInteger(place.sequence) || place.sequence < 1) return undefined;
+    writes.push({ place, position, bytes: encoded.subarray(start, at) });
+  }
+  return writes;
+}
+
+/** The directory of the journal in a data directory. */
+export const JOURNAL = 'journal';
+/** The group in the headers of the journal's segments, which no Raft group can have. */
 export const JOURNAL_GROUP = 0xffff_ffff;
+const HEAD_BYTES = 24;
