@@ -43,7 +43,7 @@ export interface DiskFile {
   write(bytes: Uint8Array, position: number, done: Done): void;
   /**
    * Writes all of `bytes` durably, in one step of the thread pool instead of two. After an error, any part of them may
-   * be on the disk or not. No other write to one of their pages of 4 KiB may be in progress at the same time.
+   * be on the disk or not.
    */
   writeDurably(bytes: Uint8Array, position: number, done: Done): void;
   /** Makes all earlier writes durable. */

@@ -1,11 +1,8 @@
-import { constants, fdatasync, fsync, open as openFile } from 'node:fs';
+import { constants, fdatasync, fsync, write } from 'node:fs';
 import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { isMissing } from '../errors.js';
-import { DirectWrites } from './direct-writes.js';
 import type { DiskFile, Done, FileSystem, ReadableFile } from './file-system.js';
-import { writeAll } from './write-all.js';
 
 /**
  * A directory on the real disk.
@@ -77,7 +74,7 @@ export class NodeFileSystem implements FileSystem {
     const handle = await open(path, flags, 0o600);
     if (DSYNC === undefined) return new NodeFile(handle, undefined);
     try {
-      return new NodeFile(handle, new DirectWrites(await openDescriptor(path, constants.O_RDWR | DSYNC)));
+      return new NodeFile(handle, await open(path, constants.O_RDWR | DSYNC));
     } catch (error) {
       await handle.close();
       throw error;
@@ -87,25 +84,24 @@ export class NodeFileSystem implements FileSystem {
 
 class NodeFile implements DiskFile {
   private readonly handle: FileHandle;
-  /** `undefined` where `O_DSYNC` does not exist. */
-  private readonly durable: DirectWrites | undefined;
+  /** The same file with `O_DSYNC`; `undefined` where that flag does not exist. */
+  private readonly durable: FileHandle | undefined;
 
-  constructor(handle: FileHandle, durable: DirectWrites | undefined) {
+  constructor(handle: FileHandle, durable: FileHandle | undefined) {
     this.handle = handle;
     this.durable = durable;
   }
 
   write(bytes: Uint8Array, position: number, done: Done): void {
-    this.durable?.forget();
-    writeAll(this.handle.fd, bytes, position, done);
+    writeAll(this.handle, bytes, position, done);
   }
 
   writeDurably(bytes: Uint8Array, position: number, done: Done): void {
     if (this.durable !== undefined) {
-      this.durable.writeDurably(bytes, position, done);
+      writeAll(this.durable, bytes, position, done);
       return;
     }
-    writeAll(this.handle.fd, bytes, position, (error) => {
+    writeAll(this.handle, bytes, position, (error) => {
       if (error === undefined) fdatasync(this.handle.fd, (failure) => done(failure ?? undefined));
       else done(error);
     });
@@ -129,7 +125,6 @@ class NodeFile implements DiskFile {
   }
 
   async truncate(sizeBytes: number): Promise<void> {
-    this.durable?.forget();
     await this.handle.truncate(sizeBytes);
   }
 
@@ -137,6 +132,19 @@ class NodeFile implements DiskFile {
     await this.durable?.close();
     await this.handle.close();
   }
+}
+
+/** Writes all bytes, also when a call writes only some of them, as happens on a disk that is nearly full. */
+function writeAll(handle: FileHandle, bytes: Uint8Array, position: number, done: Done): void {
+  if (handle.fd < 0) {
+    process.nextTick(done, Object.assign(new Error('EBADF: the file is closed'), { code: 'EBADF' }));
+    return;
+  }
+  write(handle.fd, bytes, 0, bytes.length, position, (error, written) => {
+    if (error !== null) done(error);
+    else if (written === bytes.length) done(undefined);
+    else writeAll(handle, bytes.subarray(written), position + written, done);
+  });
 }
 
 /**
@@ -154,4 +162,3 @@ export async function readAll(handle: FileHandle, bytes: Uint8Array, position: n
 }
 
 const DSYNC: number | undefined = constants.O_DSYNC;
-const openDescriptor = promisify<string, number, number>(openFile);

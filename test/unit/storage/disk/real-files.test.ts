@@ -126,6 +126,17 @@ describe('storage/disk: real files', () => {
     }
   });
 
+  it('never write to the file that has got the descriptor of a closed one', async () => {
+    const files = await NodeFileSystem.at(directory);
+    const closed = await files.create('closed');
+    await closed.close();
+    const other = await files.create('other');
+    const error = await new Promise((resolve) => closed.writeDurably(Buffer.from('stray'), 0, resolve));
+    expect(error).to.include({ code: 'EBADF' });
+    expect(await other.sizeBytes()).to.equal(0);
+    await other.close();
+  });
+
   it('hold snapshots', async () => {
     const files = await NodeFileSystem.at(directory);
     const store = new DiskSnapshotStore({ files, group: 1, logger: silentLogger });
