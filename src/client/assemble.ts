@@ -23,9 +23,9 @@ import {
   type NodeChannel,
   RetryBudget,
 } from '../rpc/index.js';
-import { createStrategy } from './balancing/create-strategy.js';
 import { Router } from './balancing/router.js';
 import type { Strategy } from './balancing/strategy.js';
+import { createStrategy } from './balancing/strategy.js';
 import type { CallEnvironment } from './calls/environment.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
 import { ClientReporter } from './client-reporter.js';
@@ -93,15 +93,7 @@ export function assembleClient(
   const table = new WorkerTable();
   // One owner of the connections to directors: the registry, the metadata and the administration share them.
   const channels = new ChannelPool(open, clock);
-  const watcher = new RegistryWatcher({
-    ...{ ...runtime, channels, table },
-    directors: options.directors,
-    reconnect: settings.reconnect,
-    askOthers: (leaderless) => {
-      const directors = leaderless.map((address) => directorToAsk(channels, address));
-      return askForDirectors([...directors, ...askersOf(links.links())], random);
-    },
-  });
+  const watcher = registryWatcher(options, channels, table, () => askersOf(links.links()));
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
   const router = new Router<WorkerLink>(strategyOf(options), random, () => links.links());
@@ -152,6 +144,18 @@ export function assembleClient(
   return { table, env, registry, watcher, accessFollower, measure, openMetadata, interceptors, dispose };
 }
 
+/** Follows the registry into `table`. When no known director has a leader, it asks them and `workers` for other directors. */
+function registryWatcher(
+  { runtime, settings, directors }: CommonParts,
+  channels: ChannelPool,
+  table: WorkerTable,
+  workers: () => AskNode[],
+): RegistryWatcher {
+  const askOthers = (leaderless: readonly SocketAddress[]) =>
+    askForDirectors([...leaderless.map((address) => directorToAsk(channels, address)), ...workers()], runtime.random);
+  return new RegistryWatcher({ ...runtime, directors, channels, table, reconnect: settings.reconnect, askOthers });
+}
+
 /** Returns functions that ask workers, if possible only those with a connection. */
 function askersOf(links: readonly WorkerLink[]): AskNode[] {
   const connected = links.filter(({ channel }) => channel.state === 'ready');
@@ -163,7 +167,7 @@ function askersOf(links: readonly WorkerLink[]): AskNode[] {
 }
 
 /** Returns a function that creates a metadata client. */
-export function metadataOpener(
+function metadataOpener(
   { clock, random, logger }: CommonParts['runtime'],
   directors: () => readonly SocketAddress[],
   channels: ChannelPool,
@@ -194,18 +198,11 @@ export function assembleRegistry(options: CommonParts): {
   readonly watcher: RegistryWatcher;
   start(): void;
 } {
-  const { runtime, settings, directors, open } = options;
+  const { runtime, open } = options;
   const table = new WorkerTable();
   const channels = new ChannelPool(open, runtime.clock);
-  const watcher = new RegistryWatcher({
-    ...{ ...runtime, directors, channels, table },
-    reconnect: settings.reconnect,
-    askOthers: (leaderless) => {
-      const directors = leaderless.map((address) => directorToAsk(channels, address));
-      const workers = table.list().map((worker) => workerToAsk(channels, worker));
-      return askForDirectors([...directors, ...workers], runtime.random);
-    },
-  });
+  const workers = (): AskNode[] => table.list().map((worker) => workerToAsk(channels, worker));
+  const watcher = registryWatcher(options, channels, table, workers);
   const router = createListRouter(table, strategyOf(options), runtime.random);
   const { watches } = options;
   const follower = accessFollowerOf(options, channels, () => watcher.directors.current);

@@ -1,6 +1,6 @@
 import type { AccessFollower } from '../access/index.js';
 import { ClusterAdmin, type ClusterMember, ClusterService, type ClusterStatus } from '../admin/index.js';
-import { formatAddress, pause, RpcError } from '../base/index.js';
+import { pause, RpcError } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import type { RegistryWatcher, WorkerRecord } from '../registry/index.js';
@@ -23,17 +23,14 @@ import { broadcast, type WorkerResult } from './calls/broadcast.js';
 import { ClusterCall } from './calls/cluster-call.js';
 import { clusterBidiStream, clusterClientStream, clusterServerStream } from './calls/cluster-stream.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { noWorker } from './calls/no-worker.js';
+import { noWorker } from './calls/retries.js';
 import { openParts } from './connect.js';
 import { FollowedDirector } from './followed-director.js';
 import { type ClusterClientOptions, clientNumbers } from './options.js';
-import type { ClientStats, WorkerStats } from './stats.js';
+import { type ClientStats, clientMetrics, clientStats } from './stats.js';
 import type { WorkerRegistry } from './worker-registry.js';
-import type { WorkerLink } from './workers/link.js';
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
-
-import { clientMetrics } from './metrics.js';
 
 /**
  * The client of a cluster. Each call goes directly to a worker: the balancing strategy picks one from those that serve
@@ -197,13 +194,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   /** Returns the client's counters and the state of each worker at this moment. */
   stats(): ClientStats {
-    const { counters, links, waiting } = this.env;
-    const workers = links
-      .links()
-      .map(statsOf)
-      .sort((a, b) => (a.id < b.id ? -1 : 1));
-    const latencyMs = links.latency().snapshot();
-    return { ...counters, waiting: waiting.size, directorConnected: this.watcher.isConnected, latencyMs, workers };
+    return clientStats(this.env, this.watcher.isConnected);
   }
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
@@ -302,22 +293,6 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private async askDirector(method: MethodRef, options: ClusterCallOptions | undefined): Promise<unknown> {
     return await this.director.repeatable(method, {}, { timeoutMs: ASK_TIMEOUT_MS, ...options });
   }
-}
-
-function statsOf(link: WorkerLink): WorkerStats {
-  const { record, channel, outlier, outstanding, calls, liveness } = link;
-  return {
-    id: record.id,
-    address: formatAddress(record.address),
-    connection: channel.state,
-    outstanding,
-    calls,
-    latencyMs: channel.latencyEwmaMs,
-    ejected: outlier.ejectedUntilMs !== 0,
-    suspected: link.suspected || liveness !== 'alive',
-    resumed: channel.resumed,
-    earlyData: channel.earlyData,
-  };
 }
 
 function kindMismatch({ name, definition }: MethodRef): RpcError {

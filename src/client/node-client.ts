@@ -61,7 +61,9 @@ export class NodeClient implements ClientOfNode {
     const { runtime, settings, directors } = this.options;
     const interceptors = this.options.interceptors.flatMap(({ client }) => client ?? []);
     const parts = {
-      ...{ runtime, settings, directors: directors() },
+      runtime,
+      settings,
+      directors: directors(),
       open: channelOpener(runtime, settings),
       strategy: undefined,
       // Users may close the client that they got. The next use opens another one.

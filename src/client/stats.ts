@@ -1,5 +1,9 @@
+import { formatAddress } from '../base/index.js';
+import { callDurations } from '../node/index.js';
+import { countersOf, type Metric, single } from '../observability/index.js';
 import type { ClassLatencySummary, NodeChannelState } from '../rpc/index.js';
-import type { CallCounters } from './calls/environment.js';
+import type { CallCounters, CallEnvironment } from './calls/environment.js';
+import type { WorkerLink } from './workers/link.js';
 
 export interface ClientStats extends CallCounters {
   /** The number of calls that wait for a worker or for their next attempt. */
@@ -32,4 +36,51 @@ export interface WorkerStats {
   readonly resumed: boolean;
   /** Whether the connection offered its first calls as 0-RTT data. */
   readonly earlyData: boolean;
+}
+
+/** Returns a client's counters and the state of each worker at this moment. */
+export function clientStats({ counters, links, waiting }: CallEnvironment, directorConnected: boolean): ClientStats {
+  const workers = links
+    .links()
+    .map(statsOf)
+    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  return { ...counters, waiting: waiting.size, directorConnected, latencyMs: links.latency().snapshot(), workers };
+}
+
+function statsOf(link: WorkerLink): WorkerStats {
+  const { record, channel, outlier, outstanding, calls, liveness } = link;
+  return {
+    id: record.id,
+    address: formatAddress(record.address),
+    connection: channel.state,
+    outstanding,
+    calls,
+    latencyMs: channel.latencyEwmaMs,
+    ejected: outlier.ejectedUntilMs !== 0,
+    suspected: link.suspected || liveness !== 'alive',
+    resumed: channel.resumed,
+    earlyData: channel.earlyData,
+  };
+}
+
+/** What a client measures: its unary calls with all their attempts, and the workers that it knows. */
+export function clientMetrics({ methods, counters }: CallEnvironment, stats: ClientStats): Metric[] {
+  const calls = [...methods.values()].flatMap((method) => method.latencies());
+  const workers = (isMeant: (worker: WorkerStats) => boolean): number => stats.workers.filter(isMeant).length;
+  return [
+    callDurations('client_call_duration_seconds', 'Duration of unary calls, with all attempts.', calls),
+    ...countersOf(counters, 'client_'),
+    single('gauge', 'client_waiting_calls', 'Calls that wait for a worker or their next attempt.', stats.waiting),
+    single('gauge', 'client_director_connected', '1 while a director updates the registry.', +stats.directorConnected),
+    {
+      name: 'client_workers',
+      type: 'gauge',
+      help: 'Known workers by state.',
+      samples: [
+        { labels: { state: 'usable' }, value: workers(({ ejected, suspected }) => !ejected && !suspected) },
+        { labels: { state: 'ejected' }, value: workers(({ ejected }) => ejected) },
+        { labels: { state: 'suspected' }, value: workers(({ suspected }) => suspected) },
+      ],
+    },
+  ];
 }

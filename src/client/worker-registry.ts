@@ -6,10 +6,9 @@ import {
   type WorkerTable,
   workerWeight,
 } from '../registry/index.js';
-import { hash32 } from './balancing/consistent-hash.js';
 import { parseFilter } from './balancing/filter.js';
 import { type RoutedWorker, Router } from './balancing/router.js';
-import { type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
+import { hash32, type Strategy, USABILITY, type Usability } from './balancing/strategy.js';
 
 export interface SelectOptions {
   /** The key for the strategy `consistentHash`. */

@@ -1,7 +1,7 @@
 import * as v from 'valibot';
 import { FlotillaError } from '../base/index.js';
 import { nearest } from './nearest.js';
-import { type GroupSchema, isGroup, optionsSchema } from './schema/options.js';
+import { type GroupSchema, isGroup, optionsSchema, type ParsedOptions } from './schema/options.js';
 
 /** A mistake in the options. */
 export interface OptionProblem {
@@ -10,8 +10,6 @@ export interface OptionProblem {
   /** `option transport.idleTimeoutMs is -5; allowed: 100..3600000`, or `unknown option transport.idleTimeout; ...`. */
   readonly message: string;
 }
-
-export type ParsedOptions = v.InferOutput<typeof optionsSchema>;
 
 /** Writes a key as the user does: `idleTimeoutMs` in code, `idle_timeout_ms` in a file. */
 export type Spelling = (key: string) => string;

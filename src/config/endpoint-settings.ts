@@ -1,7 +1,7 @@
 import { LIMITS } from '../base/index.js';
-import type { BackoffSettings, Settings } from './parse-options.js';
 import { definedOnly } from './role-options.js';
 import type { CompressionSettings } from './schema/calls.js';
+import type { Settings } from './schema/options.js';
 import type { TransportSettings } from './schema/transport.js';
 
 /**
@@ -58,11 +58,7 @@ export function bufferBytesMax(settings: Pick<Settings, 'network'>, memoryBytes:
 }
 
 /** The options for `ClassScheduler`, which divides the capacity of a connection between the traffic classes. */
-export function schedulerSettings(settings: Pick<Settings, 'network'>): {
-  readonly controlReserveBytes: number;
-  readonly streamQuantumBytes: number;
-  readonly bulkQuantumBytes: number;
-} {
+export function schedulerSettings(settings: Pick<Settings, 'network'>) {
   const { control, data, bulk } = settings.network;
   return {
     controlReserveBytes: control.reserveBytes,
@@ -83,7 +79,7 @@ export function classTimeoutsMs({ network, rpc }: Pick<Settings, 'network' | 'rp
 /** The options for a node's channels to other nodes, except for their retries. */
 export function channelSettings(
   settings: Pick<Settings, 'transport' | 'network' | 'rpc' | 'compression' | 'reconnect'>,
-): ChannelSettings {
+) {
   const { rpc, compression, reconnect } = settings;
   const { connectionAgeMsMax } = settings.transport;
   const { main, bulk } = endpointSettings(settings);
@@ -110,11 +106,13 @@ function halfOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings)
 }
 
 /** The limits for a node's `RpcServer`. */
-export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>): ServerSettings {
+export function serverLimits(settings: Pick<Settings, 'network' | 'rpc'>) {
   const { concurrentCallsMax, connectionsPerPeerMax, messageBytesMax } = settings.rpc;
   const { control, data, bulk } = settings.network;
   return {
-    ...{ concurrentCallsMax, connectionsPerPeerMax, messageBytesMax },
+    concurrentCallsMax,
+    connectionsPerPeerMax,
+    messageBytesMax,
     classCallsMax: definedOnly({
       control: control.concurrentCallsMax,
       data: data.concurrentCallsMax,
@@ -146,29 +144,6 @@ export function directorCompression(settings: Pick<Settings, 'compression'>): (m
 
 function messageCompression(compression: CompressionSettings, aboveBytes: number): MessageCompression {
   return { algorithm: compression.algorithm, aboveBytes, streamsAboveBytes: compression.streams };
-}
-
-interface ChannelSettings {
-  readonly classTimeoutsMs: ByClass;
-  readonly messageBytesMax: number;
-  readonly lanes: number;
-  readonly compression: MessageCompression;
-  readonly reconnect: BackoffSettings;
-  readonly silenceMs: number;
-  readonly connectionAgeMsMax: number;
-  readonly connectionStreamsMax: number;
-  readonly unreadStreamsMax: { readonly main: number; readonly bulk: number };
-}
-
-interface ServerSettings {
-  readonly concurrentCallsMax: number;
-  readonly connectionsPerPeerMax: number;
-  readonly messageBytesMax: number;
-  readonly classCallsMax: Partial<ByClass>;
-  readonly classStreamsMax: Partial<ByClass>;
-  readonly callsPerPeerMax: number;
-  readonly retryAfterMs: number;
-  readonly helloTimeoutMs: number;
 }
 
 /** Messages of unary calls are compressed above `aboveBytes`, those of streaming calls above `streamsAboveBytes`. */

@@ -1,3 +1,4 @@
+export { mistakesIn } from './check-combinations.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export {
   bufferBytesMax,
@@ -10,12 +11,9 @@ export {
   serverLimits,
 } from './endpoint-settings.js';
 export { mergeOptions } from './merge-options.js';
-export { mistakesIn } from './mistakes.js';
 export { nearest } from './nearest.js';
 export { OPTION_DOCS, type OptionDoc, type OptionRole } from './option-docs.js';
 export {
-  type BackoffSettings,
-  type BalancingSettings,
   type ClientSettings,
   type DirectorSettings,
   parseClientOptions,
@@ -23,7 +21,6 @@ export {
   parseOptions,
   parseTransportOptions,
   parseWorkerOptions,
-  type Settings,
   type WorkerSettings,
 } from './parse-options.js';
 export { PRESET_NAMES, PRESET_TEXTS, PRESETS, type PresetName } from './presets.js';
@@ -33,5 +30,12 @@ export { type CompressionSettings, STRATEGY_NAMES, type StrategyName } from './s
 export type { Duration, Size } from './schema/field.js';
 export { type GossipSettings, gossipNodeOptions } from './schema/gossip.js';
 export type { MetadataSettings } from './schema/metadata.js';
-export type { ClientGroups, Options, WorkerGroups } from './schema/options.js';
+export type {
+  BackoffSettings,
+  BalancingSettings,
+  ClientGroups,
+  Options,
+  Settings,
+  WorkerGroups,
+} from './schema/options.js';
 export type { RaftSettings } from './schema/raft.js';

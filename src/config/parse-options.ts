@@ -1,47 +1,10 @@
-import type * as v from 'valibot';
-import { checkContradictions } from './check-contradictions.js';
-import { checkOptions, type ParsedOptions } from './check-options.js';
+import { checkContradictions } from './check-combinations.js';
+import { checkOptions } from './check-options.js';
 import { endpointSettings } from './endpoint-settings.js';
-import type { BackupSettings } from './schema/backup.js';
-import {
-  type balancingSchema,
-  type CompressionSettings,
-  type leaseSchema,
-  type outlierSchema,
-  type reconnectSchema,
-  type retrySchema,
-  type rpcSchema,
-  settleCompression,
-} from './schema/calls.js';
-import { type GossipSettings, settleGossip } from './schema/gossip.js';
-import type { MetadataSettings } from './schema/metadata.js';
-import type { NetworkSettings } from './schema/network.js';
-import type { RaftSettings } from './schema/raft.js';
+import { settleCompression } from './schema/calls.js';
+import { settleGossip } from './schema/gossip.js';
+import type { ParsedOptions, Settings } from './schema/options.js';
 import { settleTransport, type TransportSettings } from './schema/transport.js';
-
-export type RpcSettings = v.InferOutput<typeof rpcSchema>;
-export type RetrySettings = v.InferOutput<typeof retrySchema>;
-export type BackoffSettings = v.InferOutput<typeof reconnectSchema>;
-export type LeaseSettings = v.InferOutput<typeof leaseSchema>;
-export type BalancingSettings = v.InferOutput<typeof balancingSchema>;
-export type OutlierSettings = v.InferOutput<typeof outlierSchema>;
-
-/** All options with their defaults filled in. Durations are numbers of milliseconds, sizes numbers of bytes. */
-export interface Settings {
-  readonly transport: TransportSettings;
-  readonly network: NetworkSettings;
-  readonly rpc: RpcSettings;
-  readonly retry: RetrySettings;
-  readonly reconnect: BackoffSettings;
-  readonly lease: LeaseSettings;
-  readonly balancing: BalancingSettings;
-  readonly outlier: OutlierSettings;
-  readonly compression: CompressionSettings;
-  readonly raft: RaftSettings;
-  readonly gossip: GossipSettings;
-  readonly metadata: MetadataSettings;
-  readonly backup: BackupSettings;
-}
 
 export type ClientSettings = Pick<
   Settings,

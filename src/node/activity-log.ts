@@ -2,7 +2,6 @@ import { type Clock, LatencyHistogram, type LoopMeter, type Timer } from '../bas
 import { ClassLatency, INTERNAL_PREFIX, type MethodLatency, type RpcServer } from '../rpc/index.js';
 import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeActivity, NodeHistory, NodePath } from './activity.js';
-import { RecentLatencies } from './recent-latencies.js';
 
 export interface ActivitySources {
   readonly server: () => Pick<RpcServer, 'counters' | 'handlerLatency'> & {
@@ -171,13 +170,29 @@ interface Totals {
 }
 
 const ZERO: Totals = {
-  ...{ control: 0, data: 0, bulk: 0, failed: 0, controlBytes: 0, dataBytes: 0, bulkBytes: 0, busyMs: 0 },
+  control: 0,
+  data: 0,
+  bulk: 0,
+  failed: 0,
+  controlBytes: 0,
+  dataBytes: 0,
+  bulkBytes: 0,
+  busyMs: 0,
   latency: new ClassLatency(),
 };
 const COLUMNS = [
-  ...(['control', 'data', 'bulk', 'failed', 'p50Ms', 'p99Ms'] as const),
-  ...(['load', 'delayMs', 'controlBytes', 'dataBytes', 'bulkBytes'] as const),
-];
+  'control',
+  'data',
+  'bulk',
+  'failed',
+  'p50Ms',
+  'p99Ms',
+  'load',
+  'delayMs',
+  'controlBytes',
+  'dataBytes',
+  'bulkBytes',
+] as const;
 const STEP_MS = 15_000;
 /** One hour. */
 const STEPS_MAX = 240;
@@ -185,3 +200,38 @@ const STEPS_MAX = 240;
 const WINDOW_STEPS = 20;
 const METHODS_MAX = 2_048;
 const PATHS_MAX = 256;
+
+/**
+ * Tells histograms that grow for ever apart from what they had one or two windows ago. It copies them only when a window ends.
+ */
+class RecentLatencies<T extends { readonly latency: LatencyHistogram }> {
+  private readonly keyOf: (item: T) => string;
+  private atWindowStart: ReadonlyMap<string, LatencyHistogram> = new Map();
+  private atPreviousStart: ReadonlyMap<string, LatencyHistogram> = new Map();
+
+  constructor(keyOf: (item: T) => string) {
+    this.keyOf = keyOf;
+  }
+
+  /** Returns what was added since the start of the window before the present one. Those without any are left out. */
+  since(items: readonly T[]): { readonly of: T; readonly latency: LatencyHistogram }[] {
+    return items.flatMap((of) => {
+      const latency = copyOf(of.latency);
+      const before = this.atPreviousStart.get(this.keyOf(of));
+      if (before !== undefined) latency.subtract(before);
+      return latency.count > 0 ? [{ of, latency }] : [];
+    });
+  }
+
+  /** Begins a new window. */
+  advance(items: readonly T[]): void {
+    this.atPreviousStart = this.atWindowStart;
+    this.atWindowStart = new Map(items.map((item) => [this.keyOf(item), copyOf(item.latency)]));
+  }
+}
+
+function copyOf(latency: LatencyHistogram): LatencyHistogram {
+  const copy = new LatencyHistogram();
+  copy.merge(latency);
+  return copy;
+}

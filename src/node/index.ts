@@ -1,15 +1,29 @@
 export { decodeNodeActivity, type NodeActivity, type NodeHistory, type NodePath } from './activity.js';
 export type { GroupWork } from './activity-log.js';
-export { type AskNode, askForDirectors, directorToAsk, workerToAsk } from './ask-for-directors.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
-export { datagramStatus, type LongPacketsStatus } from './datagram-status.js';
+export { certificateProblem } from './certificate-expiry.js';
 export { forgottenClients } from './forgotten-clients.js';
 export { type HttpOption, serveHttp } from './http.js';
 export { callDurations, commonMetrics, serverMetrics } from './metrics.js';
-export { certificateProblem } from './readiness.js';
 export { NodeReporter } from './reporter.js';
-export { channelOpener, channelPool, closeSockets, type NodeOptions, type NodeRuntime, openNode } from './runtime.js';
-export { implementNodeService, NodeService } from './service.js';
+export {
+  channelOpener,
+  channelPool,
+  closeSockets,
+  datagramStatus,
+  type LongPacketsStatus,
+  type NodeOptions,
+  type NodeRuntime,
+  openNode,
+} from './runtime.js';
+export {
+  type AskNode,
+  askForDirectors,
+  directorToAsk,
+  implementNodeService,
+  NodeService,
+  workerToAsk,
+} from './service.js';
 export {
   type ChannelOptions,
   ClassScheduler,

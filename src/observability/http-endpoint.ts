@@ -2,13 +2,12 @@ import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout } from 'node:timers/promises';
 import { FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
 import { paceServer } from '../system/index.js';
 import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRefusal } from './http-access.js';
 import { toJson } from './json.js';
-import { SharedAnswers } from './shared-answers.js';
 
 /** The information about a node that the HTTP endpoint serves. */
 export interface NodeView extends MeasuredNode {
@@ -222,3 +221,30 @@ const CONNECTIONS_MAX = 64;
 const TIMEOUTS = { requestTimeout: 10_000, headersTimeout: 5_000, connectionsCheckingInterval: 1_000 };
 /** How often changed certificate files are read. */
 const RELOAD_MS = 3_600_000;
+
+/**
+ * Makes long answers one after the other, each in a turn of the event loop of its own, with a pause after it. All who ask for the
+ * same one before its turn comes get that one. So a client that asks again and again costs little time, and what waits here is
+ * bounded by the number of different answers.
+ */
+export class SharedAnswers<T> {
+  private readonly waiting = new Map<string, Promise<T>>();
+  private last: Promise<unknown> = Promise.resolve();
+
+  /** The answer called `name`, which `make` returns in its turn. */
+  get(name: string, make: () => T | Promise<T>): Promise<T> {
+    const waiting = this.waiting.get(name);
+    if (waiting !== undefined) return waiting;
+    const answer = this.last.then(async () => {
+      await setImmediate();
+      this.waiting.delete(name);
+      return await make();
+    });
+    this.waiting.set(name, answer);
+    this.last = answer.catch(() => undefined).then(() => setTimeout(PAUSE_MS, undefined, { ref: false }));
+    return answer;
+  }
+}
+
+/** An answer takes some milliseconds. */
+const PAUSE_MS = 20;

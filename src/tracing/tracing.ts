@@ -1,7 +1,16 @@
-import type { ClientInterceptor, ClientInvoke, ClusterCallOptions, MethodRef, UntypedHandler } from '../rpc/index.js';
-import { traceClient } from './client-spans.js';
-import { loadOpenTelemetry } from './open-telemetry.js';
-import { traceServer } from './server-spans.js';
+import { createRequire } from 'node:module';
+import type { Attributes, Context, Span, SpanKind } from '@opentelemetry/api';
+import { FlotillaError, type RpcCode, RpcError } from '../base/index.js';
+import type {
+  CallContext,
+  Carrier,
+  ClientInterceptor,
+  ClientInvoke,
+  ClientRequest,
+  ClusterCallOptions,
+  MethodRef,
+  UntypedHandler,
+} from '../rpc/index.js';
 
 /** An interceptor for clients and for servers. */
 export interface Tracing {
@@ -30,4 +39,219 @@ export function tracing(): Tracing {
       ? client(next as ClientInvoke<ClusterCallOptions>)
       : traceServer(api, next as UntypedHandler, method);
   return Object.assign(either as Omit<Tracing, 'client'> as Tracing, { client });
+}
+
+/** Wraps the calls of a client in spans. A call that is retried or hedged has one span. */
+function traceClient(api: OpenTelemetry, next: ClientInvoke<ClusterCallOptions>): ClientInvoke<ClusterCallOptions> {
+  return (request) => {
+    const parent = parentOf(api, request);
+    const begin = () => new CallSpan(api, parent, request.method, api.SpanKind.CLIENT, {}, () => true);
+    const { kind } = request.method.definition;
+    if (kind === 'serverStream' || kind === 'bidiStream') {
+      return streamWithin(begin, (span) => next(carrying(api, request, span)) as AsyncIterable<unknown>);
+    }
+    const span = begin();
+    return untilSettled(
+      span,
+      span.within(() => next(carrying(api, request, span)) as Promise<unknown>),
+    );
+  };
+}
+
+/** The active span is the parent. Where the program lost track of it, the span of the handler that makes the call is. */
+function parentOf({ context, trace }: OpenTelemetry, { options }: ClientRequest<ClusterCallOptions>): Context {
+  const active = context.active();
+  if (trace.getSpan(active) !== undefined || options.context === undefined) return active;
+  return handlerContext(options.context) ?? active;
+}
+
+/** Adds the context of the span to the headers, and the address of the server to the span. */
+function carrying(
+  { propagation }: OpenTelemetry,
+  request: ClientRequest<ClusterCallOptions>,
+  { context, span }: CallSpan,
+): ClientRequest<ClusterCallOptions> {
+  const headers = { ...request.options.headers };
+  propagation.inject(context, headers);
+  const { onCarrier } = request.options;
+  const options = {
+    ...request.options,
+    headers,
+    onCarrier: (carrier: Carrier) => {
+      const { remote } = carrier;
+      if (remote !== undefined) span.setAttributes({ 'server.address': remote.host, 'server.port': remote.port });
+      onCarrier?.(carrier);
+    },
+  };
+  return { ...request, options };
+}
+
+/** Wraps the handler of a method in spans, which belong to the trace of the caller. */
+function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef): UntypedHandler {
+  const begin = (call: CallContext): CallSpan => {
+    const parent = api.propagation.extract(api.ROOT_CONTEXT, call.headers);
+    const { host, port } = call.remote;
+    const attributes = { 'client.address': host, 'client.port': port, 'flotilla.peer': call.peer.id };
+    const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, (code) => SERVER_FAULTS.has(code));
+    call.values.set(HANDLER_CONTEXT, span.context);
+    return span;
+  };
+  const { kind } = method.definition;
+  if (kind === 'serverStream' || kind === 'bidiStream') {
+    return (input, call) =>
+      streamWithin(
+        () => begin(call),
+        () => next(input, call) as AsyncIterable<unknown>,
+      );
+  }
+  return (input, call) => {
+    const span = begin(call);
+    return untilSettled(
+      span,
+      span.within(async () => await next(input, call)),
+    );
+  };
+}
+
+/** The context of the span in which a handler runs. */
+function handlerContext({ values }: CallContext): Context | undefined {
+  return values.get(HANDLER_CONTEXT) as Context | undefined;
+}
+
+const HANDLER_CONTEXT = Symbol('context of the handler');
+
+/** Codes that mean a failure of the server. The others are mistakes or decisions of the caller, as in the conventions for gRPC. */
+const SERVER_FAULTS: ReadonlySet<RpcCode> = new Set<RpcCode>([
+  'UNKNOWN',
+  'DEADLINE_EXCEEDED',
+  'UNIMPLEMENTED',
+  'INTERNAL',
+  'UNAVAILABLE',
+  'DATA_LOSS',
+]);
+
+/**
+ * The span of one call, by the semantic conventions for RPC spans of OpenTelemetry
+ * (https://opentelemetry.io/docs/specs/semconv/rpc/rpc-spans/).
+ */
+class CallSpan {
+  /** The context in which the call is made or handled. */
+  readonly context: Context;
+  readonly span: Span;
+  private readonly api: OpenTelemetry;
+  private readonly isFault: (code: RpcCode) => boolean;
+
+  /** @param isFault whether a code means that this side has failed */
+  constructor(
+    api: OpenTelemetry,
+    parent: Context,
+    { name }: MethodRef,
+    kind: SpanKind,
+    attributes: Attributes,
+    isFault: (code: RpcCode) => boolean,
+  ) {
+    const method = name.replace(/\.(?=[^.]*$)/, '/');
+    const own = { 'rpc.system.name': 'flotilla', 'rpc.method': method, 'network.transport': 'quic' };
+    const tracer = api.trace.getTracer('flotilla-rpc');
+    this.span = tracer.startSpan(method, { kind, attributes: { ...own, ...attributes } }, parent);
+    this.context = api.trace.setSpan(parent, this.span);
+    this.api = api;
+    this.isFault = isFault;
+  }
+
+  /** Runs a function with this span as the active one. */
+  within<Result>(run: () => Result): Result {
+    return this.api.context.with(this.context, run);
+  }
+
+  succeed(): void {
+    this.end('OK');
+  }
+
+  /** The reader of a stream has read enough. */
+  stop(): void {
+    this.end('CANCELLED');
+  }
+
+  /** Ends the span with the code of an error. A handler's own error becomes `INTERNAL`, and is recorded with its stack. */
+  fail(thrown: unknown): void {
+    const { span } = this;
+    const isOwn = !(thrown instanceof RpcError);
+    const { code, reason, message } = isOwn ? RpcError.of('HANDLER_FAILED', String(thrown)) : thrown;
+    if (isOwn) span.recordException(thrown instanceof Error ? thrown : String(thrown));
+    span.setAttribute('flotilla.reason', reason);
+    if (this.isFault(code)) {
+      span.setAttribute('error.type', code);
+      span.setStatus({ code: this.api.SpanStatusCode.ERROR, message });
+    }
+    this.end(code);
+  }
+
+  private end(code: RpcCode | 'OK'): void {
+    this.span.setAttribute('rpc.response.status_code', code);
+    this.span.end();
+  }
+}
+
+/** Ends the span with the outcome of the promise. */
+async function untilSettled<Result>(span: CallSpan, result: PromiseLike<Result>): Promise<Result> {
+  try {
+    const value = await result;
+    span.succeed();
+    return value;
+  } catch (error) {
+    span.fail(error);
+    throw error;
+  }
+}
+
+/** Reads a stream within a span, which begins with the first read and ends with the stream. */
+async function* streamWithin(
+  begin: () => CallSpan,
+  open: (span: CallSpan) => AsyncIterable<unknown> | Iterable<unknown>,
+): AsyncGenerator<unknown, void, undefined> {
+  const span = begin();
+  let stop: (() => unknown) | undefined;
+  try {
+    const iterator = span.within(() => iteratorOf(open(span)));
+    stop = () => iterator.return?.();
+    for (;;) {
+      const result = await span.within(() => iterator.next());
+      if (result.done === true) break;
+      yield result.value;
+    }
+    stop = undefined;
+    span.succeed();
+  } catch (error) {
+    stop = undefined;
+    span.fail(error);
+    throw error;
+  } finally {
+    if (stop !== undefined) {
+      span.stop();
+      await stop();
+    }
+  }
+}
+
+function iteratorOf(messages: AsyncIterable<unknown> | Iterable<unknown>): AsyncIterator<unknown> | Iterator<unknown> {
+  return Symbol.asyncIterator in messages ? messages[Symbol.asyncIterator]() : messages[Symbol.iterator]();
+}
+
+type OpenTelemetry = typeof import('@opentelemetry/api');
+
+/**
+ * Loads the API package of OpenTelemetry, which only programs with traces have. It shares its global tracer with all other
+ * copies of the package in the process.
+ *
+ * @throws FlotillaError `PACKAGE_MISSING`
+ */
+function loadOpenTelemetry(load: NodeJS.Require = createRequire(import.meta.url)): OpenTelemetry {
+  try {
+    return load('@opentelemetry/api') as OpenTelemetry;
+  } catch (cause) {
+    const message =
+      'tracing() needs the package @opentelemetry/api: run `npm install @opentelemetry/api`, and keep it external in bundles';
+    throw new FlotillaError('PACKAGE_MISSING', message, { cause });
+  }
 }

@@ -152,8 +152,16 @@ export class WorkerGossip {
     const { endpoint, clock, random, logger } = runtime;
     const { clusterId, keys } = secrets;
     const gossip = new GossipNode({
-      ...{ id, role: 'worker', address: this.addressFrom(secrets.observed), tags, clusterId },
-      ...{ endpoint, channels: this.deps.channels, clock, random, logger },
+      id,
+      role: 'worker',
+      address: this.addressFrom(secrets.observed),
+      tags,
+      clusterId,
+      endpoint,
+      channels: this.deps.channels,
+      clock,
+      random,
+      logger,
       knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),

@@ -1,17 +1,19 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
-import { formatAddress, type NodeId, pause, type SocketAddress } from '../base/index.js';
+import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import { type ClusterClient, NodeClient } from '../client/index.js';
-import type { GossipSettings } from '../config/index.js';
+import { replyCompression, serverLimits } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
   askForDirectors,
   certificateProblem,
+  channelPool,
   closeSockets,
   commonMetrics,
   directorToAsk,
   implementNodeService,
   NodeReporter,
+  type NodeRuntime,
   type NodeStats,
   openNode,
   serveHttp,
@@ -26,6 +28,7 @@ import {
   type WorkerRegistration,
 } from '../registry/index.js';
 import {
+  type ChannelPool,
   type Implementation,
   INTERNAL_PREFIX,
   lateImplementation,
@@ -34,10 +37,8 @@ import {
   type ServerCounters,
 } from '../rpc/index.js';
 import type { EndpointCounters } from '../transport/index.js';
-import { type WorkerDependencies, workerDependencies } from './dependencies.js';
-import { firstRegistration } from './first-registration.js';
 import { WorkerGossip } from './gossip.js';
-import { checkOptions, type WorkerOptions } from './options.js';
+import { advertisedAddress, type CheckedOptions, checkOptions, type WorkerOptions } from './options.js';
 
 export interface WorkerCounters {
   /** Number of calls whose handler has not finished. */
@@ -63,7 +64,10 @@ export interface WorkerCounters {
 export class Worker implements AsyncDisposable {
   /** A random text that is new for every start. Directors use it to distinguish this process from an earlier one. */
   readonly instance: string;
-  private readonly deps: WorkerDependencies;
+  private readonly runtime: NodeRuntime;
+  private readonly channels: ChannelPool;
+  /** What the worker registers. A director replaces a wildcard host in its address by the one that it sees. */
+  private readonly self: WorkerRegistration;
   private readonly server: RpcServer;
   private readonly reporter: NodeReporter;
   private readonly registration: Registration;
@@ -73,33 +77,40 @@ export class Worker implements AsyncDisposable {
   private readonly audit: AuditLog;
   private readonly accessFollower: AccessFollower;
   private readonly nodeClient: NodeClient;
-  private readonly methods: readonly WorkerMethod[];
   private http: HttpEndpoint | undefined;
   private closing: Promise<void> | undefined;
 
-  /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
-  private constructor(deps: WorkerDependencies) {
-    this.deps = deps;
-    const { runtime } = deps;
+  /** @throws FlotillaError `ADDRESS_INVALID` for `advertise`, `SERVICE_INVALID` when two services define the same method */
+  private constructor(options: CheckedOptions, runtime: NodeRuntime, gossips: boolean) {
+    const { given, settings } = options;
+    const { services, tags = {}, interceptors = [] } = given;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
+    this.runtime = runtime;
     this.instance = Buffer.from(random.bytes(8)).toString('hex');
+    this.self = {
+      id: identity.id,
+      instance: this.instance,
+      address: advertisedAddress(given.advertise, endpoint.address),
+      bulkPort: bulkEndpoint?.address.port,
+      tags,
+      methods: services.flatMap(methodsOf),
+      version: VERSION,
+    };
+    this.channels = channelPool(runtime, settings);
     this.reporter = new NodeReporter({
       ...runtime,
       identity: { id: identity.id, role: 'worker' },
       server: () => this.server,
       paths: () => pathsOf(this.gossip?.node),
     });
-    this.methods = deps.services.flatMap(methodsOf);
-    this.audit = new AuditLog({ node: `worker:${identity.id}`, write: deps.audit, clock, logger });
+    this.audit = new AuditLog({ node: `worker:${identity.id}`, write: given.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
-    this.nodeClient = new NodeClient({
-      ...{ runtime, settings: deps.client, interceptors: deps.interceptors },
-      directors: () => this.registration.directors.list(),
-    });
+    const directors = () => this.registration.directors.list();
+    this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors });
     this.server = new RpcServer({
       identity,
       services: [
-        ...deps.services,
+        ...services,
         implementNodeService({
           reporter: this.reporter,
           directors: () => this.knownDirectors(),
@@ -110,43 +121,25 @@ export class Worker implements AsyncDisposable {
       clock,
       random,
       logger,
-      limits: deps.limits,
+      limits: serverLimits(settings),
       ...runtime.forCalls,
       access: this.access,
-      interceptors: deps.interceptors,
+      interceptors,
       clientFor: (context) => this.nodeClient.within(context),
       bulkPort: () => bulkEndpoint?.address.port,
-      compression: deps.compression,
+      compression: replyCompression(settings),
     });
-    this.gossip = deps.gossip === undefined ? undefined : this.newGossip(deps.gossip);
-    this.registration = new Registration({
-      directors: deps.directors,
-      channels: deps.channels,
-      self: () => this.self(),
-      renewRatio: deps.renewRatio,
-      reconnect: deps.reconnect,
-      findDirectors: async () => (await this.gossip?.directors(FIND_TIMEOUT_MS)) ?? [],
-      gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
-      askOthers: (leaderless) => {
-        const directors = leaderless.map((address) => directorToAsk(deps.channels, address));
-        return this.gossip?.askOthers(directors) ?? askForDirectors(directors, deps.runtime.random);
-      },
-      onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
-      prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
-      onTicketKey: (key) => {
-        endpoint.setTicketKey(key);
-        bulkEndpoint?.setTicketKey(key);
-      },
+    this.gossip = gossips ? this.newGossip(options) : undefined;
+    this.registration = this.newRegistration(options);
+    this.access.denyAt([endpoint, bulkEndpoint]);
+    this.accessFollower = new AccessFollower({
+      control: this.access,
       clock,
       random,
       logger,
-    });
-    this.access.denyAt([endpoint, bulkEndpoint]);
-    this.accessFollower = new AccessFollower({
-      ...{ control: this.access, clock, random, logger },
-      channels: deps.channels,
+      channels: this.channels,
       director: () => this.registration.directors.current,
-      reconnect: deps.reconnect,
+      reconnect: settings.reconnect,
     });
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
@@ -167,9 +160,9 @@ export class Worker implements AsyncDisposable {
     const runtime = await openNode(checked.node);
     let worker: Worker | undefined;
     try {
-      worker = new Worker(workerDependencies(checked, runtime));
+      worker = new Worker(checked, runtime, true);
       worker.http = await serveHttp(options.http, worker, options.tls, runtime.logger);
-      await worker.start(checked.registerTimeoutMs);
+      if (checked.registerTimeoutMs > 0) await worker.firstRegistration(checked.registerTimeoutMs);
       return worker;
     } catch (error) {
       await (worker === undefined ? closeSockets(runtime, 'the worker did not start') : worker.close());
@@ -178,22 +171,21 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Makes a worker of parts from `workerDependencies`, which may contain simulated sockets. The worker begins to
-   * register.
+   * Makes a worker on sockets that are already open, for example simulated ones. The worker begins to register.
    *
    * @internal
    */
-  static assemble(deps: WorkerDependencies): Worker {
-    return new Worker(deps);
+  static assemble(options: CheckedOptions, runtime: NodeRuntime, { gossips = true } = {}): Worker {
+    return new Worker(options, runtime, gossips);
   }
 
   get id(): NodeId {
-    return this.deps.runtime.identity.id;
+    return this.runtime.identity.id;
   }
 
   /** The address that the worker listens on, with the real port. */
   get address(): SocketAddress {
-    return this.deps.runtime.endpoint.address;
+    return this.runtime.endpoint.address;
   }
 
   /** Where `/readyz` and `/metrics` are answered, with the actual port; `undefined` without the option `http`. */
@@ -203,7 +195,7 @@ export class Worker implements AsyncDisposable {
 
   /** Whether the cluster or the deny list of this node refuses the certificate with this SHA-256 fingerprint, in lower-case digits. */
   isDenied(fingerprint: string): boolean {
-    return this.deps.runtime.endpoint.trust.denied.has(fingerprint);
+    return this.runtime.endpoint.trust.denied.has(fingerprint);
   }
 
   /** True when the last reply of a director confirmed the registration. */
@@ -246,7 +238,7 @@ export class Worker implements AsyncDisposable {
 
   /** Returns what the worker measures; `formatMetrics` makes text of it. */
   metrics(): readonly Metric[] {
-    const { runtime } = this.deps;
+    const { runtime } = this;
     return [
       ...commonMetrics(runtime, 'worker'),
       single('gauge', 'registered', '1 while a director confirms the registration.', Number(this.registered)),
@@ -260,7 +252,7 @@ export class Worker implements AsyncDisposable {
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
     if (!this.registered) return 'no director confirms the registration';
-    return certificateProblem(this.deps.runtime);
+    return certificateProblem(this.runtime);
   }
 
   /** What `/status` shows. */
@@ -277,7 +269,7 @@ export class Worker implements AsyncDisposable {
       draining: this.server.draining,
       server: { ...this.server.counters },
       registration: { ...this.registration.counters },
-      endpoint: { ...this.deps.runtime.endpoint.counters },
+      endpoint: { ...this.runtime.endpoint.counters },
     };
   }
 
@@ -288,7 +280,7 @@ export class Worker implements AsyncDisposable {
    * @returns true when all calls had ended in time
    */
   async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
-    const { clock } = this.deps.runtime;
+    const { clock } = this.runtime;
     const endMs = clock.nowMs() + options.timeoutMs;
     await this.registration.drain();
     const leaving = this.gossip?.leave();
@@ -320,14 +312,25 @@ export class Worker implements AsyncDisposable {
     await this.nodeClient.close();
     this.audit.close();
     this.reporter.close();
-    await this.deps.channels.close();
-    await closeSockets(this.deps.runtime, 'the worker is shutting down');
+    await this.channels.close();
+    await closeSockets(this.runtime, 'the worker is shutting down');
   }
 
-  private async start(timeoutMs: number): Promise<void> {
-    if (timeoutMs === Number.POSITIVE_INFINITY) {
-      await firstRegistration((sliceMs) => this.ready(sliceMs), this.deps.runtime.logger);
-    } else if (timeoutMs > 0) await this.ready(timeoutMs);
+  /**
+   * Waits until a director has accepted the registration, by default however long that takes: a program that ended instead would
+   * be started again and again, which only burdens a slow control plane. A refusal ends the wait. The log says what the worker
+   * waits for, because a wrong address must not look like a program that hangs for no reason.
+   */
+  private async firstRegistration(timeoutMs: number): Promise<void> {
+    const isEndless = timeoutMs === Number.POSITIVE_INFINITY;
+    for (;;) {
+      try {
+        return await this.ready(isEndless ? NOTICE_MS : timeoutMs);
+      } catch (error) {
+        if (!isEndless || !(error instanceof RpcError) || error.reason !== 'CONNECT_FAILED') throw error;
+        this.runtime.logger.warn({ error: error.message }, 'the worker waits for a director');
+      }
+    }
   }
 
   /** What this worker has heard from directors and by gossip, but not what other workers have told it. */
@@ -335,27 +338,44 @@ export class Worker implements AsyncDisposable {
     return [...this.registration.directors.named().map(formatAddress), ...(this.gossip?.knownDirectors() ?? [])];
   }
 
-  private newGossip(settings: GossipSettings): WorkerGossip {
-    const { runtime, advertise, tags, channels, directors, reconnect } = this.deps;
+  private newGossip({ settings, directors }: CheckedOptions): WorkerGossip {
     return new WorkerGossip({
-      ...{ runtime, id: this.id, advertise, tags, settings, reconnect },
-      channels,
+      runtime: this.runtime,
+      id: this.id,
+      advertise: this.self.address,
+      tags: this.self.tags,
+      settings: settings.gossip,
+      reconnect: settings.reconnect,
+      channels: this.channels,
       knowsDenied: () => this.access.state !== undefined,
       seeds: () => this.registration?.directors.list() ?? directors,
     });
   }
 
-  private self(): WorkerRegistration {
-    const { runtime, advertise, tags } = this.deps;
-    return {
-      id: this.id,
-      instance: this.instance,
-      address: advertise,
-      bulkPort: runtime.bulkEndpoint?.address.port,
-      tags,
-      methods: this.methods,
-      version: VERSION,
-    };
+  private newRegistration({ settings, directors }: CheckedOptions): Registration {
+    const { clock, random, logger, endpoint, bulkEndpoint } = this.runtime;
+    return new Registration({
+      directors,
+      channels: this.channels,
+      self: () => this.self,
+      renewRatio: settings.lease.renewRatio,
+      reconnect: settings.reconnect,
+      findDirectors: async () => (await this.gossip?.directors(FIND_TIMEOUT_MS)) ?? [],
+      gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
+      askOthers: (leaderless) => {
+        const known = leaderless.map((address) => directorToAsk(this.channels, address));
+        return this.gossip?.askOthers(known) ?? askForDirectors(known, random);
+      },
+      onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
+      prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
+      onTicketKey: (key) => {
+        endpoint.setTicketKey(key);
+        bulkEndpoint?.setTicketKey(key);
+      },
+      clock,
+      random,
+      logger,
+    });
   }
 }
 
@@ -373,3 +393,5 @@ const LINGER_MS = 1_000;
 const LEAVE_TIMEOUT_MS = 1_500;
 /** Time to find a director by gossip, when `join` contains only workers. */
 const FIND_TIMEOUT_MS = 10_000;
+/** How often the log reports that the worker waits for a director. */
+const NOTICE_MS = 10_000;

@@ -1,4 +1,5 @@
 import type { Random } from '../../base/index.js';
+import type { BalancingSettings, StrategyName } from '../../config/index.js';
 import type { Liveness } from '../../registry/index.js';
 
 /** A worker as a strategy sees it. The fields are updated when something changes, so that a pick only reads them. */
@@ -61,3 +62,254 @@ export function eligible(candidate: Candidate, context: PickContext): boolean {
     (context.excluded === undefined || !context.excluded.includes(candidate))
   );
 }
+
+/**
+ * Picks the worker with the fewest calls in progress in proportion to its weight. Calls of other clients count too, as
+ * far as the worker's replies reported them. Ties are broken at random, because clients that see the same numbers would
+ * otherwise all pick the same worker.
+ */
+export class LeastConnections implements Strategy {
+  pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
+    let best: C | undefined;
+    let bestLoad = 0;
+    let equals = 0;
+    for (let index = 0; index < candidates.length; index += 1) {
+      const candidate = candidates[index] as C;
+      if (!eligible(candidate, context)) continue;
+      const load = loadOf(candidate);
+      if (best === undefined || load < bestLoad) {
+        best = candidate;
+        bestLoad = load;
+        equals = 1;
+      } else if (load === bestLoad) {
+        equals += 1;
+        if (context.random.int(equals) === 0) best = candidate;
+      }
+    }
+    return best;
+  }
+}
+
+/** The number of calls that would be in progress at the worker with one more, per unit of its weight. */
+function loadOf(candidate: Candidate): number {
+  return (candidate.outstanding + candidate.othersLoad + 1) / candidate.weight;
+}
+
+/**
+ * Picks the workers in turn, in the order of the list, and skips those that cannot be used. Weights work as in deficit
+ * round robin (Shreedhar and Varghese 1995): at the start of its turn a worker is credited with its weight, and each
+ * call costs 1. A worker of weight 3 gets three calls in a row, one of weight 0.1 gets a call in every tenth turn.
+ */
+export class RoundRobin implements Strategy {
+  private next = 0;
+  /** Credit that workers have kept from earlier turns. A worker of weight 1 normally has no entry. */
+  private readonly credits = new WeakMap<Candidate, number>();
+
+  pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
+    const count = candidates.length;
+    let fallback: C | undefined;
+    let fallbackIndex = 0;
+    let fallbackCredit = 0;
+    for (let step = 0; step < count; step += 1) {
+      const index = (this.next + step) % count;
+      const candidate = candidates[index] as C;
+      if (!eligible(candidate, context)) continue;
+      if (this.payForCall(candidate)) {
+        // A worker that has credit for another call keeps its turn.
+        this.next = (this.credits.get(candidate) ?? 0) >= 1 ? index : index + 1;
+        return candidate;
+      }
+      const credit = this.credits.get(candidate) ?? 0;
+      if (fallback !== undefined && credit <= fallbackCredit) continue;
+      fallback = candidate;
+      fallbackIndex = index;
+      fallbackCredit = credit;
+    }
+    if (fallback === undefined) return undefined;
+    // All weights are so small that nobody could pay in this round. The worker with the most credit goes into debt.
+    this.credits.set(fallback, fallbackCredit - 1);
+    this.next = fallbackIndex + 1;
+    return fallback;
+  }
+
+  /**
+   * Takes the price of a call from the candidate's credit. Returns false when the credit is too low: its turn is over.
+   */
+  private payForCall(candidate: Candidate): boolean {
+    const before = this.credits.get(candidate);
+    if (candidate.weight === 1 && before === undefined) return true;
+    // Credit for a whole call means that the turn has not ended, so no new credit is due.
+    const credit = before !== undefined && before >= 1 ? before : (before ?? 0) + candidate.weight;
+    const left = credit >= 1 ? credit - 1 : credit;
+    if (candidate.weight === 1 && left === 0) this.credits.delete(candidate);
+    else this.credits.set(candidate, left);
+    return credit >= 1;
+  }
+}
+
+/** Picks a worker at random, with a probability proportional to its weight. */
+export class RandomChoice implements Strategy {
+  pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
+    return pickRandom(candidates, context, undefined);
+  }
+}
+
+/**
+ * Picks an eligible candidate other than `except`, with a probability proportional to its weight. One pass is enough:
+ * this is weighted reservoir sampling with a reservoir of one.
+ */
+function pickRandom<C extends Candidate>(
+  candidates: readonly C[],
+  context: PickContext,
+  except: C | undefined,
+): C | undefined {
+  let chosen: C | undefined;
+  let weightSum = 0;
+  for (let index = 0; index < candidates.length; index += 1) {
+    const candidate = candidates[index] as C;
+    if (candidate === except || !eligible(candidate, context)) continue;
+    weightSum += candidate.weight;
+    if (chosen === undefined || context.random.float() * weightSum < candidate.weight) chosen = candidate;
+  }
+  return chosen;
+}
+
+/**
+ * Draws two workers at random and picks the one with the smaller product of load and latency (M. Mitzenmacher, "The
+ * power of two choices in randomized load balancing"). It notices a slow worker before calls pile up there, which
+ * `leastConnections` does not. Many clients that share the workers do not all pick the same one.
+ */
+export class PowerOfTwo implements Strategy {
+  pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
+    const first = pickRandom(candidates, context, undefined);
+    if (first === undefined) return undefined;
+    const second = pickRandom(candidates, context, first);
+    if (second === undefined) return first;
+    return costOf(second) < costOf(first) ? second : first;
+  }
+}
+
+function costOf(candidate: Candidate): number {
+  return loadOf(candidate) * Math.max(candidate.latencyMs, LATENCY_FLOOR_MS);
+}
+
+/** The lowest latency that counts. A worker without samples has latency 0, looks fast and so gets its first calls. */
+const LATENCY_FLOOR_MS = 0.05;
+
+/**
+ * Picks the same worker for the same key (`hashKey` of the call) as long as the same workers are eligible, by rendezvous
+ * hashing (Thaler and Ravishankar 1998): a worker's score for a key is a hash of both, and the highest score wins. When
+ * one of n workers leaves, only its own keys move (1/n of all if all have the same capacity). When a worker joins, only the keys that it wins move.
+ *
+ * A worker gets keys in proportion to its capacity (logarithmic method, Schindelhauer and Schomaker 2005). The slow
+ * start is ignored, because keys would move during it. A call without a key goes to the least loaded worker.
+ */
+export class ConsistentHash implements Strategy {
+  private readonly withoutKey = new LeastConnections();
+
+  pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
+    if (context.hashKey === undefined) return this.withoutKey.pick(candidates, context);
+    const key = hash32(context.hashKey);
+    let best: C | undefined;
+    let bestScore = Number.NEGATIVE_INFINITY;
+    for (let index = 0; index < candidates.length; index += 1) {
+      const candidate = candidates[index] as C;
+      if (!eligible(candidate, context)) continue;
+      // The negated score is exponentially distributed with rate `capacity`. The smallest of several such variables is
+      // each worker's with a probability proportional to its capacity.
+      const score = Math.log((mix32(key ^ candidate.hash) + 0.5) / HASHES) / candidate.capacity;
+      if (score > bestScore) {
+        best = candidate;
+        bestScore = score;
+      }
+    }
+    return best;
+  }
+}
+
+const HASHES = 2 ** 32;
+
+/**
+ * A 32-bit hash of a text: FNV-1a over its UTF-16 units, finished with {@link mix32}. Collisions are easy to construct
+ * on purpose.
+ */
+export function hash32(text: string): number {
+  let hash = 0x811c9dc5;
+  for (let index = 0; index < text.length; index += 1) {
+    hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
+  }
+  return mix32(hash);
+}
+
+/** The finalizer of MurmurHash3: every input bit changes every output bit with a probability of about a half. */
+function mix32(value: number): number {
+  let mixed = value;
+  mixed = Math.imul(mixed ^ (mixed >>> 16), 0x85ebca6b);
+  mixed = Math.imul(mixed ^ (mixed >>> 13), 0xc2b2ae35);
+  return (mixed ^ (mixed >>> 16)) >>> 0;
+}
+
+/**
+ * Applies a strategy to the workers of one zone first. The strategy may pick from all zones in two cases:
+ * - No worker of the zone can be used: all have failed, are draining or ejected, or this call has failed there.
+ * - The zone is overloaded: its load per unit of weight exceeds `spillFactor` times that of the other zones by more
+ *   than {@link SPILL_LOAD_MIN} calls. Calls stay in the zone again as soon as the load is below that.
+ */
+export class ZonePreference implements Strategy {
+  private readonly zone: string;
+  private readonly strategy: Strategy;
+  private readonly spillFactor: number;
+
+  /** @param spillFactor see the option `balancing.zoneSpillFactor`; 0 keeps calls in the zone whatever its load */
+  constructor(zone: string, strategy: Strategy, spillFactor: number) {
+    this.zone = zone;
+    this.strategy = strategy;
+    this.spillFactor = spillFactor;
+  }
+
+  pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
+    if (this.spillFactor > 0 && this.isOverloaded(candidates, context)) return this.strategy.pick(candidates, context);
+    context.zone = this.zone;
+    const local = this.strategy.pick(candidates, context);
+    context.zone = undefined;
+    return local ?? this.strategy.pick(candidates, context);
+  }
+
+  private isOverloaded(candidates: readonly Candidate[], context: PickContext): boolean {
+    let localLoad = 0;
+    let localWeight = 0;
+    let otherLoad = 0;
+    let otherWeight = 0;
+    for (let index = 0; index < candidates.length; index += 1) {
+      const candidate = candidates[index] as Candidate;
+      if (!eligible(candidate, context)) continue;
+      const load = candidate.outstanding + candidate.othersLoad;
+      if (candidate.zone === this.zone) {
+        localLoad += load;
+        localWeight += candidate.weight;
+      } else {
+        otherLoad += load;
+        otherWeight += candidate.weight;
+      }
+    }
+    if (localWeight === 0 || otherWeight === 0) return false;
+    return localLoad / localWeight > this.spillFactor * (otherLoad / otherWeight) + SPILL_LOAD_MIN;
+  }
+}
+
+/** A zone with at most this many calls in progress per unit of weight is never overloaded. */
+const SPILL_LOAD_MIN = 8;
+
+/** Creates the strategy that the options name. Clients must not share an instance. */
+export function createStrategy({ strategy: name, zone, zoneSpillFactor }: BalancingSettings): Strategy {
+  const strategy = new CLASSES[name]();
+  return zone === undefined ? strategy : new ZonePreference(zone, strategy, zoneSpillFactor);
+}
+
+const CLASSES: Readonly<Record<StrategyName, new () => Strategy>> = {
+  leastConnections: LeastConnections,
+  roundRobin: RoundRobin,
+  random: RandomChoice,
+  p2c: PowerOfTwo,
+  consistentHash: ConsistentHash,
+};

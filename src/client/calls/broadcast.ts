@@ -1,8 +1,8 @@
 import { type NodeId, RpcError } from '../../base/index.js';
 import { type ClientInterceptor, type ClientRequest, type ClusterCallOptions, chainClient } from '../../rpc/index.js';
 import type { WorkerLink } from '../workers/link.js';
+import { recordFailure, recordSuccess } from './cluster-call.js';
 import type { CallEnvironment } from './environment.js';
-import { recordFailure, recordSuccess } from './outcome.js';
 
 /** The result of `callAllWorkers` at one worker: a value or an error. */
 export type WorkerResult<T = unknown> =

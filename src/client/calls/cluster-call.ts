@@ -1,8 +1,16 @@
-import { type Clock, type FlotillaError, RpcError, rejectAtCaller, type Settle, type Timer } from '../../base/index.js';
+import {
+  type Clock,
+  type FlotillaError,
+  REASONS,
+  RpcError,
+  rejectAtCaller,
+  type Settle,
+  type Timer,
+} from '../../base/index.js';
 import { type ClusterCallOptions, MethodCalls, type MethodRef } from '../../rpc/index.js';
+import { isAnswer } from '../workers/health.js';
 import type { Attempt, WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
-import { recordFailure, recordSuccess } from './outcome.js';
 import { type AttemptHandler, CallRetries } from './retries.js';
 
 /**
@@ -239,4 +247,21 @@ class Hedge {
     this.timer.cancel();
     this.slower.abort();
   }
+}
+
+/** Records that the worker of `link` has answered a call with a result. Successes pay for later retries. */
+export function recordSuccess(env: CallEnvironment, link: WorkerLink): void {
+  link.countAnswer();
+  link.outlier.failures = 0;
+  env.budget.deposit();
+}
+
+/** Records that a call on `link` has failed. Errors that are the worker's fault count towards its ejection. */
+export function recordFailure(env: CallEnvironment, link: WorkerLink, error: RpcError): void {
+  const answered = isAnswer(error);
+  if (answered) link.countAnswer();
+  else link.countEnd();
+  if (REASONS[error.reason].againstPeer) env.links.countFailure(link);
+  else if (answered) link.outlier.failures = 0;
+  if (error.reason === 'DRAINING') link.refreshUsability();
 }

@@ -1,8 +1,8 @@
 import { atCaller, RpcError } from '../../base/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import type { WorkerLink } from '../workers/link.js';
+import { recordFailure, recordSuccess } from './cluster-call.js';
 import type { CallEnvironment } from './environment.js';
-import { recordFailure, recordSuccess } from './outcome.js';
 import { CallRetries } from './retries.js';
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;

@@ -1,7 +1,6 @@
 import { type Liveness, type WorkerRecord, workerWeight } from '../../registry/index.js';
 import type { NodeChannel } from '../../rpc/index.js';
-import { hash32 } from '../balancing/consistent-hash.js';
-import { type Candidate, USABILITY, type Usability } from '../balancing/strategy.js';
+import { type Candidate, hash32, USABILITY, type Usability } from '../balancing/strategy.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
 
 /** An attempt of a unary call that is in progress at a worker. */

@@ -3,6 +3,7 @@ import * as v from 'valibot';
 import { backupSchema } from './backup.js';
 import {
   balancingSchema,
+  type CompressionSettings,
   compressionSchema,
   leaseSchema,
   outlierSchema,
@@ -10,11 +11,11 @@ import {
   retrySchema,
   rpcSchema,
 } from './calls.js';
-import { gossipSchema } from './gossip.js';
+import { type GossipSettings, gossipSchema } from './gossip.js';
 import { metadataSchema } from './metadata.js';
 import { networkSchema } from './network.js';
 import { raftSchema } from './raft.js';
-import { transportSchema } from './transport.js';
+import { type TransportSettings, transportSchema } from './transport.js';
 
 export const optionsSchema = v.strictObject({
   transport: v.optional(transportSchema, {}),
@@ -34,6 +35,18 @@ export const optionsSchema = v.strictObject({
 
 /** Options as users write them. All are optional; durations and sizes may be text with a unit. */
 export type Options = v.InferInput<typeof optionsSchema>;
+
+/** Options after validation. Defaults that depend on other options are still missing. */
+export type ParsedOptions = v.InferOutput<typeof optionsSchema>;
+
+/** All options with their defaults filled in. Durations are numbers of milliseconds, sizes numbers of bytes. */
+export interface Settings extends Readonly<Omit<ParsedOptions, 'transport' | 'compression' | 'gossip'>> {
+  readonly transport: TransportSettings;
+  readonly compression: CompressionSettings;
+  readonly gossip: GossipSettings;
+}
+export type BackoffSettings = Settings['reconnect'];
+export type BalancingSettings = Settings['balancing'];
 
 /** The groups that a worker accepts in code. */
 export interface WorkerGroups extends Omit<Options, 'raft' | 'metadata' | 'backup'> {

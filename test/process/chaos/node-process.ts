@@ -12,7 +12,6 @@ import { openDiskStorage } from '../../../src/director/open-storage.js';
 import { checkOptions as checkDirector } from '../../../src/director/options.js';
 import type { DirectorOptions, WorkerOptions } from '../../../src/index.js';
 import { type NodeOptions, type NodeRuntime, openNode } from '../../../src/node/index.js';
-import { workerDependencies } from '../../../src/worker/dependencies.js';
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { TestDisk } from './disk/test-disk.js';
@@ -68,7 +67,7 @@ async function startWorker(): Promise<Worker> {
   // Written at once, so that it outlives the process.
   const services = [jobsService(id, (call) => writeSync(executed, `${call}\n`))];
   const checked = checkWorker({ ...(plan.options as WorkerOptions), services, logger });
-  const worker = Worker.assemble(workerDependencies(checked, await openSockets(checked.node)));
+  const worker = Worker.assemble(checked, await openSockets(checked.node));
   await worker.ready(Number.POSITIVE_INFINITY);
   return worker;
 }

@@ -19,7 +19,6 @@ import { defineService, implement, unary } from '../../../src/rpc/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
-import { workerDependencies } from '../../../src/worker/dependencies.js';
 import { checkOptions as checkWorker, type WorkerOptions } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 import { recordReads } from '../../support/read-recorder.js';
@@ -59,7 +58,7 @@ class ObservedCluster {
     });
     const ofWorker = recordReads(forWorker.settings, reads.worker);
     const atWorker = this.runtime('worker', 7402, ofWorker);
-    const worker = Worker.assemble(workerDependencies({ ...forWorker, settings: ofWorker }, atWorker));
+    const worker = Worker.assemble({ ...forWorker, settings: ofWorker }, atWorker);
     await this.until(() => worker.registered);
 
     const forClient = checkClient({ tls: NO_TLS, directors: DIRECTOR });

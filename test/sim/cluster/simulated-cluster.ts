@@ -35,7 +35,6 @@ import {
   testIdentity,
 } from '../../../src/testing/index.js';
 import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
-import { workerDependencies } from '../../../src/worker/dependencies.js';
 import { checkOptions as checkWorker } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 
@@ -94,7 +93,7 @@ export class SimulatedCluster {
     const runtime = this.runtime('worker', id, address);
     const join = formatAddress(directorAddress(director));
     const checked = checkWorker({ ...this.options, tls: NO_TLS, join, services, tags: { role: 'worker', name: id } });
-    const worker = Worker.assemble({ ...workerDependencies(checked, runtime), gossip: undefined });
+    const worker = Worker.assemble(checked, runtime, { gossips: false });
     this.endpoints.set(worker, runtime.endpoint as MemoryEndpoint);
     return worker;
   }

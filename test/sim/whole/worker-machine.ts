@@ -1,6 +1,5 @@
 import { formatAddress, RpcError } from '../../../src/base/index.js';
 import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
-import { workerDependencies } from '../../../src/worker/dependencies.js';
 import { checkOptions } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
 import type { DirectorMachine } from './director-machine.js';
@@ -62,7 +61,7 @@ export class WorkerMachine extends Machine {
       services: [this.jobs()],
       tags: { machine: this.id },
     });
-    this.worker = Worker.assemble(workerDependencies(checked, runtime));
+    this.worker = Worker.assemble(checked, runtime);
   }
 
   protected async finish(timeoutMs: number): Promise<void> {

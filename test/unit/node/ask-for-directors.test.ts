@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { Prng, RpcError } from '../../../src/base/index.js';
-import { type AskNode, askForDirectors } from '../../../src/node/ask-for-directors.js';
+import { type AskNode, askForDirectors } from '../../../src/node/service.js';
 
 describe('the question where directors are', () => {
   const random = new Prng('ask');

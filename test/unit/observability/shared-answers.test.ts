@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { SharedAnswers } from '../../../src/observability/shared-answers.js';
+import { SharedAnswers } from '../../../src/observability/http-endpoint.js';
 import { rejects } from '../../support/rejects.js';
 
 describe('shared answers', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { advertisedAddress } from '../../../src/worker/advertised-address.js';
+import { advertisedAddress } from '../../../src/worker/options.js';
 
 const BOUND = { host: '0.0.0.0', port: 7_500 };
 

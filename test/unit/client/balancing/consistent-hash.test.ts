@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { ConsistentHash } from '../../../../src/client/balancing/consistent-hash.js';
+import { ConsistentHash } from '../../../../src/client/balancing/strategy.js';
 import { candidate, candidates, pickContext, seededRandom, type TestCandidate } from '../workers/candidate.js';
 
 const KEYS = Array.from({ length: 4_000 }, (_, index) => `key-${index}`);

@@ -1,11 +1,13 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { createStrategy } from '../../../../src/client/balancing/create-strategy.js';
-import { LeastConnections } from '../../../../src/client/balancing/least-connections.js';
-import { PowerOfTwo } from '../../../../src/client/balancing/power-of-two.js';
-import { RandomChoice } from '../../../../src/client/balancing/random-choice.js';
-import { RoundRobin } from '../../../../src/client/balancing/round-robin.js';
-import { ZonePreference } from '../../../../src/client/balancing/zone-preference.js';
+import {
+  createStrategy,
+  LeastConnections,
+  PowerOfTwo,
+  RandomChoice,
+  RoundRobin,
+  ZonePreference,
+} from '../../../../src/client/balancing/strategy.js';
 import type { Usability } from '../../../../src/client/index.js';
 import { STRATEGY_NAMES } from '../../../../src/config/index.js';
 import { candidate, candidates, pickContext, seededRandom, type TestCandidate } from '../workers/candidate.js';

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { type Logger, silentLogger } from '../../../src/base/index.js';
-import { warnOfExpiry } from '../../../src/node/expiry-warnings.js';
+import { warnOfExpiry } from '../../../src/node/certificate-expiry.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
 const DAY_MS = 86_400_000;

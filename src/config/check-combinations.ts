@@ -1,8 +1,5 @@
 import { FlotillaError } from '../base/index.js';
-import type { GossipSettings } from './schema/gossip.js';
-import type { NetworkSettings } from './schema/network.js';
-import type { RaftSettings } from './schema/raft.js';
-import type { TransportSettings } from './schema/transport.js';
+import type { Settings } from './schema/options.js';
 
 /**
  * Checks what options say together; the range of each alone is in its schema.
@@ -10,18 +7,11 @@ import type { TransportSettings } from './schema/transport.js';
  * @throws FlotillaError `OPTION_INVALID`: `option raft.heartbeatIntervalMs is 400; allowed: up to half of
  * raft.electionTimeoutMs (600)`
  */
-export function checkContradictions(settings: CheckedSettings): void {
+export function checkContradictions(settings: Settings): void {
   const broken = rulesOf(settings).filter(({ holds }) => !holds);
   if (broken.length === 0) return;
   const messages = broken.map(({ key, value, allowed }) => `option ${key} is ${value}; allowed: ${allowed}`);
   throw new FlotillaError('OPTION_INVALID', messages.join('; '));
-}
-
-interface CheckedSettings {
-  readonly transport: TransportSettings;
-  readonly network: NetworkSettings;
-  readonly raft: RaftSettings;
-  readonly gossip: GossipSettings;
 }
 
 /** What one option may be, given another. */
@@ -32,10 +22,11 @@ interface Rule {
   readonly allowed: string;
 }
 
-function rulesOf({ transport, network, raft, gossip }: CheckedSettings): readonly Rule[] {
+function rulesOf({ transport, network, raft, gossip }: Settings): readonly Rule[] {
   const { idleTimeoutMs, connectionWindowBytes, streamWindowBytes } = transport;
   const keepAlive = (key: string, value: number | undefined): Rule => ({
-    ...{ key, value },
+    key,
+    value,
     holds: value === undefined || value < idleTimeoutMs,
     allowed: `0 (off) or less than transport.idleTimeoutMs (${idleTimeoutMs})`,
   });
@@ -69,4 +60,24 @@ function rulesOf({ transport, network, raft, gossip }: CheckedSettings): readonl
       allowed: `up to gossip.probeIntervalMs (${gossip.probeIntervalMs})`,
     },
   ];
+}
+
+/**
+ * Combinations of options that are allowed, but do not do what they seem to do. Each is a sentence that says what to do instead. A
+ * node writes them to its log when it starts.
+ */
+export function mistakesIn({ raft }: Pick<Settings, 'raft'>): string[] {
+  const { strategy, flushPolicy, journal } = raft.persistence;
+  const mistakes: string[] = [];
+  if (strategy === 'memFirst' && flushPolicy === 'immediate') {
+    mistakes.push(
+      'raft.persistence: "memFirst" with the flush policy "immediate" syncs the disk as often as "diskFirst", and can lose ' +
+        'acknowledged writes all the same: use "diskFirst", or the policy "batch"',
+    );
+  }
+  if (raft.heartbeatIntervalMs * 3 > raft.electionTimeoutMs) {
+    mistakes.push('raft.electionTimeoutMs is less than three heartbeats: two lost packets cause an election');
+  }
+  if (journal) mistakes.push('raft.persistence.journal is deprecated and has no effect: remove it');
+  return mistakes;
 }

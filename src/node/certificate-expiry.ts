@@ -1,4 +1,5 @@
 import { type Clock, formatDuration, type Logger, type Timer } from '../base/index.js';
+import type { Endpoint } from '../transport/index.js';
 
 export interface ExpiryWarningsOptions {
   /** The end of the node's certificate, in milliseconds since the epoch. It changes when the certificate is replaced. */
@@ -33,3 +34,15 @@ export function warnOfExpiry({ notAfterMs, clock, logger }: ExpiryWarningsOption
 const DAY_MS = 86_400_000;
 const STEPS_MS = [30 * DAY_MS, 7 * DAY_MS, DAY_MS, 0];
 const LOOK_MS = 600_000;
+
+/** Why a node cannot serve, whatever its role: its certificate is not valid. `undefined` when it can. */
+export function certificateProblem({
+  endpoint,
+  clock,
+}: {
+  readonly endpoint: Pick<Endpoint, 'identity'>;
+  readonly clock: Clock;
+}): string | undefined {
+  const notAfterMs = endpoint.identity?.notAfterMs ?? Number.POSITIVE_INFINITY;
+  return clock.wallMs() <= notAfterMs ? undefined : `the certificate expired at ${new Date(notAfterMs).toISOString()}`;
+}
