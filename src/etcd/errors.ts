@@ -19,11 +19,9 @@ const ERRORS = {
   leaseNotFound: [STATUS.notFound, 'requested lease not found'],
   leaseExists: [STATUS.failedPrecondition, 'lease already exists'],
   leaseTtlTooLarge: [STATUS.outOfRange, 'too large lease TTL'],
-  watchCanceled: [STATUS.cancelled, 'watch canceled'],
   memberNotFound: [STATUS.notFound, 'member not found'],
   memberExists: [STATUS.failedPrecondition, 'member ID already exist'],
   memberNotLearner: [STATUS.failedPrecondition, 'can only promote a learner member'],
-  learnerNotReady: [STATUS.failedPrecondition, 'can only promote a learner member which is in sync with leader'],
   memberBadUrls: [STATUS.invalidArgument, 'given member URLs are invalid'],
   badLeaderTransferee: [STATUS.failedPrecondition, 'bad leader transferee'],
   requestTooLarge: [STATUS.invalidArgument, 'request is too large'],
@@ -37,7 +35,6 @@ const ERRORS = {
   notLeader: [STATUS.failedPrecondition, 'not leader'],
   stopped: [STATUS.unavailable, 'server stopped'],
   timeout: [STATUS.unavailable, 'request timed out'],
-  corrupt: [STATUS.dataLoss, 'corrupt cluster'],
 } as const;
 
 export type EtcdReason = keyof typeof ERRORS;

@@ -1,6 +1,6 @@
 import { encodeHeaders } from '../http2/header-encoder.js';
 import type { ClientMemory } from '../memory.js';
-import { GrpcError, STATUS } from './status.js';
+import { GrpcError, STATUS, TOO_MANY } from './status.js';
 
 /**
  * Puts the length-prefixed messages of one stream together: a byte that says whether the message is compressed, its length
@@ -27,7 +27,7 @@ export class MessageAssembler {
     this.counted = 0;
     this.assemble(part);
     if (this.bytes === 0) return;
-    if (!memory.take(this.bytes)) throw new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');
+    if (!memory.take(this.bytes)) throw TOO_MANY;
     this.counted = this.bytes;
   }
 

@@ -2,7 +2,6 @@ import { decodeMessage } from '../protobuf/decode.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import type { GrpcError } from './status.js';
-import type { StreamCall } from './stream-call.js';
 
 /** Who calls, and how long he waits. */
 export interface Call<User> {
@@ -33,9 +32,7 @@ export interface StreamMethod<User> {
   readonly kind: 'stream';
   readonly request: Schema;
   readonly response: Schema;
-  run(call: StreamCall<User>): Promise<void>;
-  /** Like `run`, for requests that do not come as protobuf. */
-  runDecoded(stream: MessageStream<Schema, Schema, User>): Promise<void>;
+  run(stream: MessageStream<Schema, Schema, User>): Promise<void>;
 }
 
 /** The server's side of a call with any number of decoded requests and responses. */
@@ -85,55 +82,7 @@ export function streaming<Request extends Schema, Response extends Schema, User>
   response: Response,
   run: (stream: MessageStream<Request, Response, User>) => Promise<void>,
 ): StreamMethod<User> {
-  return {
-    kind: 'stream',
-    request,
-    response,
-    run: async (call) => await run(new ProtobufStream(call, request, response)),
-    runDecoded: async (stream) => await run(stream as unknown as MessageStream<Request, Response, User>),
-  };
-}
-
-class ProtobufStream<Request extends Schema, Response extends Schema, User>
-  implements MessageStream<Request, Response, User>
-{
-  readonly user: User;
-  readonly signal: AbortSignal;
-  private readonly call: StreamCall<User>;
-  private readonly request: Request;
-  private readonly response: Response;
-
-  constructor(call: StreamCall<User>, request: Request, response: Response) {
-    this.call = call;
-    this.user = call.user;
-    this.signal = call.signal;
-    this.request = request;
-    this.response = response;
-  }
-
-  get waitingBytes(): number {
-    return this.call.waitingBytes;
-  }
-
-  async *requests(): AsyncGenerator<Message<Request>, void, undefined> {
-    for await (const bytes of this.call.requests()) yield decodeMessage(this.request, bytes);
-  }
-
-  begin(): void {
-    this.call.begin();
-  }
-
-  send(response: Draft<Response>): void {
-    this.call.send((headBytes) => encodeMessage(this.response, response, headBytes));
-  }
-
-  room(): Promise<void> {
-    return this.call.room();
-  }
-
-  finish(error?: GrpcError): void {
-    this.call.finish(error);
-  }
+  return { kind: 'stream', request, response, run: run as StreamMethod<User>['run'] };
 }
 
 /**

@@ -14,9 +14,8 @@ import {
   type RequestLimits,
   withMessageHead,
 } from './framing.js';
-import type { Call, Methods, UnaryMethod } from './method.js';
-import { LongResponse } from './method.js';
-import { CANCELLED, GrpcError, STATUS } from './status.js';
+import { type Call, LongResponse, type Methods, type UnaryMethod } from './method.js';
+import { CANCELLED, GrpcError, STATUS, TOO_MANY } from './status.js';
 import { StreamCall } from './stream-call.js';
 
 export interface GrpcServerOptions<User> extends RequestLimits {
@@ -52,7 +51,7 @@ export class GrpcServer<User> {
         const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
         return new UnaryCall(this, method, stream, { user, path, timeoutMs, running, limits });
       }
-      const call = new StreamCall(stream, user, limits);
+      const call = new StreamCall(method, stream, user, limits);
       running.count += 1;
       const forget =
         headers.get('hasleader') === 'true' ? limits.onLeaderLost((error) => call.finish(error)) : undefined;
@@ -224,7 +223,6 @@ const NOT_GRPC_BLOCK = encodeHeaders([
   ['content-type', 'text/plain'],
 ]);
 const NOT_GRPC_TRAILERS = encodeHeaders(errorTrailers(NOT_GRPC));
-const TOO_MANY = new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');
 /** There cannot be so many calls that shorter requests matter. */
 const LONG_BYTES = 16 * 1024;
 /** Most calls of one connection that are being executed. */

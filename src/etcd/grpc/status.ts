@@ -30,3 +30,4 @@ export class GrpcError extends Error {
 
 /** The same for all calls: to make one takes longer than to begin a call. */
 export const CANCELLED = new GrpcError(STATUS.cancelled, 'the client has given up the call');
+export const TOO_MANY = new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');

@@ -2,6 +2,9 @@ import { setTimeout } from 'node:timers/promises';
 import { FixedQueue } from '../../base/index.js';
 import { encodeHeaders } from '../http2/header-encoder.js';
 import type { ServerStream, StreamReader } from '../http2/stream.js';
+import { decodeMessage } from '../protobuf/decode.js';
+import { encodeMessage } from '../protobuf/encode.js';
+import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import {
   errorTrailers,
   MESSAGE_HEAD_BYTES,
@@ -11,13 +14,14 @@ import {
   type RequestLimits,
   withMessageHead,
 } from './framing.js';
-import { GrpcError, STATUS } from './status.js';
+import type { MessageStream, StreamMethod } from './method.js';
+import { GrpcError, TOO_MANY } from './status.js';
 
 /** The server's side of a streaming call. */
-export class StreamCall<User> implements StreamReader {
+export class StreamCall<User> implements StreamReader, MessageStream<Schema, Schema, User> {
   readonly user: User;
-  /** Aborted when the client is gone, or the call has ended. */
   readonly signal: AbortSignal;
+  private readonly method: StreamMethod<User>;
   private readonly stream: ServerStream;
   private readonly ending = new AbortController();
   private readonly assembler: MessageAssembler;
@@ -27,40 +31,36 @@ export class StreamCall<User> implements StreamReader {
   private hasStarted = false;
   private wake: () => void = () => undefined;
 
-  constructor(stream: ServerStream, user: User, limits: RequestLimits) {
+  constructor(method: StreamMethod<User>, stream: ServerStream, user: User, limits: RequestLimits) {
+    this.method = method;
     this.stream = stream;
     this.user = user;
     this.signal = this.ending.signal;
     this.memory = limits.memory;
     this.assembler = new MessageAssembler(limits, (message) => {
-      if (!this.memory.take(message.length + MESSAGE_COST_BYTES)) {
-        throw new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');
-      }
+      if (!this.memory.take(message.length + MESSAGE_COST_BYTES)) throw TOO_MANY;
       // The message is copied, because it may wait long and is part of a larger buffer.
       this.waiting.push(Buffer.from(message));
       this.wake();
     });
   }
 
-  /** Bytes that the client has not taken yet. */
   get waitingBytes(): number {
     return this.stream.waitingBytes;
   }
 
-  /** Resolves when the client has taken everything, or is gone. */
   async room(): Promise<void> {
     await this.stream.room();
     // Other clients may have left no room.
     while (this.memory.isFull && !this.signal.aborted) await setTimeout(FULL_PAUSE_MS);
   }
 
-  /** The requests as bytes, until the client ends the stream or is gone. */
-  async *requests(): AsyncGenerator<Buffer, void, undefined> {
+  async *requests(): AsyncGenerator<Message<Schema>, void, undefined> {
     for (;;) {
       const next = this.waiting.shift();
       if (next !== undefined) {
         this.memory.give(next.length + MESSAGE_COST_BYTES);
-        yield next;
+        yield decodeMessage(this.method.request, next);
       } else if (this.hasClientEnded || this.signal.aborted) return;
       else {
         await new Promise<void>((resolve) => {
@@ -70,11 +70,10 @@ export class StreamCall<User> implements StreamReader {
     }
   }
 
-  /** @param encode returns the message after as many free bytes as its argument says */
-  send(encode: (headBytes: number) => Buffer): void {
+  send(response: Draft<Schema>): void {
     if (this.signal.aborted) return;
     this.begin();
-    this.stream.send(withMessageHead(encode(MESSAGE_HEAD_BYTES)));
+    this.stream.send(withMessageHead(encodeMessage(this.method.response, response, MESSAGE_HEAD_BYTES)));
   }
 
   /** Sends the headers, if that has not happened. Clients wait for them. */
@@ -84,7 +83,6 @@ export class StreamCall<User> implements StreamReader {
     this.stream.start(RESPONSE_BLOCK);
   }
 
-  /** Ends the call, with an error if it failed. */
   finish(error?: GrpcError): void {
     if (this.signal.aborted) return;
     this.begin();
@@ -95,9 +93,7 @@ export class StreamCall<User> implements StreamReader {
   data(bytes: Buffer): void {
     try {
       this.assembler.add(bytes);
-      if (this.waiting.length > REQUESTS_MAX) {
-        throw new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');
-      }
+      if (this.waiting.length > REQUESTS_MAX) throw TOO_MANY;
     } catch (error) {
       if (!(error instanceof GrpcError)) throw error;
       this.finish(error);

@@ -53,8 +53,7 @@ interface Exchange {
 async function run(method: Method<MetadataUser>, input: Message<Schema>, exchange: Exchange): Promise<void> {
   const { user, response, signal } = exchange;
   if (method.kind === 'stream') {
-    const stream = new JsonStream(method.response, input, exchange);
-    await method.runDecoded(stream);
+    await method.run(new JsonStream(method.response, input, exchange));
     response.end();
     return;
   }

@@ -17,7 +17,7 @@ import {
   LeaseTimeToLiveResponse,
 } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
-import type { Draft } from '../protobuf/schema.js';
+import type { Draft, Message } from '../protobuf/schema.js';
 
 /**
  * etcd's service Lease. Its leases belong to nobody: whoever knows the id, and may write all keys that a lease has, may renew it,
@@ -38,10 +38,8 @@ export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
     '/etcdserverpb.Lease/LeaseKeepAlive': streaming(LeaseKeepAliveRequest, LeaseKeepAliveResponse, (stream) =>
       keepAlive(context, stream),
     ),
-    '/etcdserverpb.Lease/LeaseTimeToLive': unary(
-      LeaseTimeToLiveRequest,
-      LeaseTimeToLiveResponse,
-      ({ ID, keys }, call) => timeToLive(context, { ID, withKeys: keys }, call),
+    '/etcdserverpb.Lease/LeaseTimeToLive': unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, (request, call) =>
+      timeToLive(context, request, call),
     ),
     '/etcdserverpb.Lease/LeaseLeases': unary(LeaseLeasesRequest, LeaseLeasesResponse, async (_request, call) => {
       if (!call.user.may('read')) throw etcdError('permissionDenied');
@@ -77,35 +75,29 @@ export async function grantLease(context: EtcdContext, chosen: number, ttlMs: nu
       const { answer } = await context.execute({ type: 'createLease', lease, ttlMs, nowMs: 0 }, call);
       return answer.lease;
     } catch (error) {
-      const isTaken = (error as Error).message === etcdError('leaseExists').message;
-      if (chosen !== 0 || !isTaken) throw error;
+      if (chosen !== 0 || !isEtcdError(error, 'leaseExists')) throw error;
     }
   }
 }
 
 async function timeToLive(
   context: EtcdContext,
-  { ID, withKeys }: { readonly ID: number; readonly withKeys: boolean },
+  { ID, keys: withKeys }: Message<typeof LeaseTimeToLiveRequest>,
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof LeaseTimeToLiveResponse> | LongResponse> {
   checkWaiting(call);
   try {
-    const { remainingMs, ttlMs, keys } = await leaseOf(context, ID, withKeys, call);
+    const command = { type: 'timeToLive', lease: checkedLease(ID), withKeys } as const;
+    await context.barrier(call.timeoutMs);
+    const { remainingMs, ttlMs, keys } = (await context.answer(command, call)).answer;
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);
     const reply = { header: context.header(), ID, TTL, grantedTTL, keys };
     return await replyOf(context, call, bytes, LeaseTimeToLiveResponse, reply);
   } catch (error) {
-    if (!isUnknownLease(error)) throw error;
+    if (!isEtcdError(error, 'leaseNotFound')) throw error;
     return { header: context.header(), ID, TTL: -1 };
   }
-}
-
-/** @throws GrpcError */
-async function leaseOf(context: EtcdContext, ID: number, withKeys: boolean, call: Caller) {
-  const command = { type: 'timeToLive', lease: checkedLease(ID), withKeys } as const;
-  await context.barrier(call.timeoutMs);
-  return (await context.answer(command, call)).answer;
 }
 
 /** Answers each request as soon as its lease is renewed. Many leases share the stream of one client. */
@@ -123,7 +115,7 @@ async function keepAlive(
       // Others may have put keys under one of the leases. That must not end the renewals of the rest.
       const isOthers = isEtcdError(error, 'permissionDenied') && stream.user.may('write');
       if (isOthers) context.audit.denied(stream.user, 'etcdserverpb.Lease/LeaseKeepAlive', error);
-      else if (!isUnknownLease(error)) throw error;
+      else if (!isEtcdError(error, 'leaseNotFound')) throw error;
       stream.send({ header: context.header(), ID }); // a time to live of 0
     }
   };
@@ -143,10 +135,6 @@ async function keepAlive(
 function checkedLease(ID: number): number {
   if (Number.isSafeInteger(ID) && ID > 0) return ID;
   throw etcdError('leaseNotFound');
-}
-
-function isUnknownLease(error: unknown): boolean {
-  return (error as Error).message === etcdError('leaseNotFound').message;
 }
 
 /** Shortest time to live in seconds. It is that of etcd with its default election timeout. */

@@ -17,7 +17,8 @@ describe('etcd: requests that wait for a leader', () => {
       methods: {
         '/put': unary(PutRequest, PutResponse, () => new Promise<object>((resolve) => waiting.push(resolve))),
       },
-      ...{ messageBytesMax: 1_000_000, memory },
+      messageBytesMax: 1_000_000,
+      memory,
       onLeaderLost: () => () => undefined,
       onDenied: () => undefined,
       errorOf: () => new GrpcError(STATUS.unknown, 'unknown'),
