@@ -3,21 +3,7 @@ import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { type Method, type Methods, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import {
-  AuthenticateRequest,
-  AuthenticateResponse,
-  AuthRoleGetRequest,
-  AuthRoleGetResponse,
-  AuthRoleListRequest,
-  AuthRoleListResponse,
-  AuthStatusRequest,
-  AuthStatusResponse,
-  AuthUserGetRequest,
-  AuthUserGetResponse,
-  AuthUserListRequest,
-  AuthUserListResponse,
-  type Permission,
-} from '../messages.js';
+import * as pb from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
 /**
@@ -35,23 +21,23 @@ export function authMethods(context: EtcdContext): Methods<MetadataUser> {
   };
   const header = () => context.header();
   return {
-    '/etcdserverpb.Auth/AuthStatus': unary(AuthStatusRequest, AuthStatusResponse, () => ({ header: header() })),
-    '/etcdserverpb.Auth/Authenticate': unary(AuthenticateRequest, AuthenticateResponse, () => {
+    '/etcdserverpb.Auth/AuthStatus': unary(pb.AuthStatusRequest, pb.AuthStatusResponse, () => ({ header: header() })),
+    '/etcdserverpb.Auth/Authenticate': unary(pb.AuthenticateRequest, pb.AuthenticateResponse, () => {
       throw etcdError('authNotEnabled');
     }),
-    '/etcdserverpb.Auth/UserList': unary(AuthUserListRequest, AuthUserListResponse, (_request, { user }) => ({
+    '/etcdserverpb.Auth/UserList': unary(pb.AuthUserListRequest, pb.AuthUserListResponse, (_request, { user }) => ({
       header: header(),
       users: rules(user).map(({ who }) => who),
     })),
-    '/etcdserverpb.Auth/UserGet': unary(AuthUserGetRequest, AuthUserGetResponse, ({ name }, { user }) => {
+    '/etcdserverpb.Auth/UserGet': unary(pb.AuthUserGetRequest, pb.AuthUserGetResponse, ({ name }, { user }) => {
       if (!rules(user).some(({ who }) => who === name)) throw etcdError('userNotFound');
       return { header: header(), roles: [name] };
     }),
-    '/etcdserverpb.Auth/RoleList': unary(AuthRoleListRequest, AuthRoleListResponse, (_request, { user }) => ({
+    '/etcdserverpb.Auth/RoleList': unary(pb.AuthRoleListRequest, pb.AuthRoleListResponse, (_request, { user }) => ({
       header: header(),
       roles: rules(user).map(({ who }) => who),
     })),
-    '/etcdserverpb.Auth/RoleGet': unary(AuthRoleGetRequest, AuthRoleGetResponse, ({ role }, { user }) => {
+    '/etcdserverpb.Auth/RoleGet': unary(pb.AuthRoleGetRequest, pb.AuthRoleGetResponse, ({ role }, { user }) => {
       const rule = rules(user).find(({ who }) => who === role);
       if (rule === undefined) throw etcdError('roleNotFound');
       return { header: header(), perm: rule.rights.flatMap(permissionsOf) };
@@ -61,7 +47,7 @@ export function authMethods(context: EtcdContext): Methods<MetadataUser> {
 }
 
 /** The permission of etcd for a right such as `read:shop/*`. Rights that are not about keys have none. */
-function permissionsOf(right: string): Draft<typeof Permission>[] {
+function permissionsOf(right: string): Draft<typeof pb.Permission>[] {
   if (right === '*') return [{ permType: READ_WRITE, key: ZERO, range_end: ZERO }];
   const [, kind, target = '', star] = /^(read|write):(.*?)(\*?)$/s.exec(right) ?? [];
   if (kind === undefined) return [];

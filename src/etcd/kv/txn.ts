@@ -13,18 +13,7 @@ import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import type { Call, LongResponse } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import {
-  type CompareMessage,
-  type DeleteRangeRequestMessage,
-  type DeleteRangeResponse,
-  type PutRequestMessage,
-  type PutResponse,
-  type RangeRequestMessage,
-  type RequestOpMessage,
-  type ResponseOp,
-  type TxnRequestMessage,
-  TxnResponse,
-} from '../messages.js';
+import * as pb from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { checkWaiting, replyOf } from './long-reply.js';
 import { keyRangeOf, rangeOpOf, rangeResultOf } from './range.js';
@@ -33,9 +22,9 @@ import { bytesOf, keyValueOf } from './range-items.js';
 /** Executes a TxnRequest. */
 export async function txn(
   context: EtcdContext,
-  request: TxnRequestMessage,
+  request: pb.TxnRequestMessage,
   call: Call<MetadataUser>,
-): Promise<Draft<typeof TxnResponse> | LongResponse> {
+): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
   const command = txnOf(request, OPS_MAX);
   if (onlyReads(command)) return await readingTxn(context, request, command, call);
   const { answer, revision } = await context.execute(command, call, 'duplicateKey');
@@ -46,20 +35,20 @@ export async function txn(
 /** Executes a transaction without writes. As in etcd, it needs no log entry, and can be serializable. */
 async function readingTxn(
   context: EtcdContext,
-  request: TxnRequestMessage,
+  request: pb.TxnRequestMessage,
   command: TxnCommand,
   call: Call<MetadataUser>,
-): Promise<Draft<typeof TxnResponse> | LongResponse> {
+): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
   checkWaiting(call);
   if (!isSerializable(request)) await context.barrier(call.timeoutMs);
   const { answer, revision } = await context.answer(command, call);
   const revisions = { after: revision, hasChanged: false, changes: false };
   const reply = { header: context.header(revision), ...txnResultOf(request, answer, revisions) };
-  return await replyOf(context, call, readBytesOf(answer), TxnResponse, reply);
+  return await replyOf(context, call, readBytesOf(answer), pb.TxnResponse, reply);
 }
 
 /** Whether the caller does not mind a state that is not the latest. */
-function isSerializable({ success, failure }: TxnRequestMessage): boolean {
+function isSerializable({ success, failure }: pb.TxnRequestMessage): boolean {
   const ops = [...success, ...failure];
   return (
     ops.length > 0 &&
@@ -78,7 +67,7 @@ function readBytesOf({ replies }: TxnReply): number {
 }
 
 /** @throws GrpcError */
-export function putOpOf(request: PutRequestMessage): PutOp {
+export function putOpOf(request: pb.PutRequestMessage): PutOp {
   const { key, value, lease, prev_kv: returnPrevious, ignore_value: keepsValue, ignore_lease: keepsLease } = request;
   if (key === '') throw etcdError('emptyKey');
   if (keepsValue && value.length > 0) throw etcdError('valueProvided');
@@ -88,28 +77,28 @@ export function putOpOf(request: PutRequestMessage): PutOp {
   return keepsValue || keepsLease ? { ...put, keepsValue, keepsLease } : put;
 }
 
-export function deleteOpOf(request: DeleteRangeRequestMessage): DeleteOp {
+export function deleteOpOf(request: pb.DeleteRangeRequestMessage): DeleteOp {
   return { type: 'delete', range: keyRangeOf(request), returnPrevious: request.prev_kv };
 }
 
-export function putResultOf({ previous }: TxnOpReply & { type: 'put' }): Draft<typeof PutResponse> {
+export function putResultOf({ previous }: TxnOpReply & { type: 'put' }): Draft<typeof pb.PutResponse> {
   return previous === undefined ? {} : { prev_kv: keyValueOf(previous) };
 }
 
-export function deleteResultOf(reply: TxnOpReply & { type: 'delete' }): Draft<typeof DeleteRangeResponse> {
+export function deleteResultOf(reply: TxnOpReply & { type: 'delete' }): Draft<typeof pb.DeleteRangeResponse> {
   return { deleted: reply.deleted, prev_kvs: reply.previous.map(keyValueOf) };
 }
 
 /** @param opsMax most operations in each list; one within another transaction may only have what that one leaves */
-function txnOf({ compare, success, failure }: TxnRequestMessage, opsMax: number): TxnCommand {
+function txnOf({ compare, success, failure }: pb.TxnRequestMessage, opsMax: number): TxnCommand {
   const ops = Math.max(compare.length, success.length, failure.length);
   if (ops > opsMax) throw etcdError('tooManyOps');
-  const steps = (requests: readonly RequestOpMessage[]): TxnStep[] =>
+  const steps = (requests: readonly pb.RequestOpMessage[]): TxnStep[] =>
     requests.map((request) => stepOf(request, opsMax - ops));
   return { type: 'txn', compare: compare.map(comparisonOf), thenOps: steps(success), elseOps: steps(failure) };
 }
 
-function stepOf(request: RequestOpMessage, opsMax: number): TxnStep {
+function stepOf(request: pb.RequestOpMessage, opsMax: number): TxnStep {
   const { request_range: range, request_put: put, request_delete_range: deletion, request_txn: inner } = request;
   if (range !== undefined) return rangeOpOf(range);
   if (put !== undefined) return putOpOf(put);
@@ -118,7 +107,7 @@ function stepOf(request: RequestOpMessage, opsMax: number): TxnStep {
   throw etcdError('keyNotFound');
 }
 
-function comparisonOf(compare: CompareMessage): Comparison {
+function comparisonOf(compare: pb.CompareMessage): Comparison {
   const { key, result, range_end: end } = compare;
   if (key === '') throw etcdError('emptyKey');
   const operator = OPERATORS[result];
@@ -141,22 +130,22 @@ interface Revision {
 }
 
 function txnResultOf(
-  request: TxnRequestMessage,
+  request: pb.TxnRequestMessage,
   { succeeded, replies }: TxnReply,
   revision: Revision,
-): Draft<typeof TxnResponse> {
+): Draft<typeof pb.TxnResponse> {
   const requests = succeeded ? request.success : request.failure;
-  const responses = replies.map((reply, at): Draft<typeof ResponseOp> => {
-    const asked = requests[at] as RequestOpMessage;
+  const responses = replies.map((reply, at): Draft<typeof pb.ResponseOp> => {
+    const asked = requests[at] as pb.RequestOpMessage;
     if (reply.type === 'txn') {
-      const inner = txnResultOf(asked.request_txn as TxnRequestMessage, reply, revision);
+      const inner = txnResultOf(asked.request_txn as pb.TxnRequestMessage, reply, revision);
       return { response_txn: { header: {}, ...inner } };
     }
     revision.hasChanged ||= isChange(reply);
     const header = { revision: revision.changes && !revision.hasChanged ? revision.after - 1 : revision.after };
     if (reply.type === 'put') return { response_put: { header, ...putResultOf(reply) } };
     if (reply.type === 'delete') return { response_delete_range: { header, ...deleteResultOf(reply) } };
-    const range = asked.request_range as RangeRequestMessage;
+    const range = asked.request_range as pb.RangeRequestMessage;
     // What does not fit into the reply of the store cannot be read later, because the next operation may change it.
     if (reply.more && (range.limit <= 0 || reply.items.length <= range.limit)) {
       throw revision.changes ? executedButTooLong() : etcdError('requestTooLarge');

@@ -4,18 +4,7 @@ import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
 import { type Call, LongResponse, type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { checkWaiting, replyOf } from '../kv/long-reply.js';
-import {
-  LeaseGrantRequest,
-  LeaseGrantResponse,
-  LeaseKeepAliveRequest,
-  LeaseKeepAliveResponse,
-  LeaseLeasesRequest,
-  LeaseLeasesResponse,
-  LeaseRevokeRequest,
-  LeaseRevokeResponse,
-  LeaseTimeToLiveRequest,
-  LeaseTimeToLiveResponse,
-} from '../messages.js';
+import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Message } from '../protobuf/schema.js';
 
@@ -25,23 +14,25 @@ import type { Draft, Message } from '../protobuf/schema.js';
  */
 export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
-    '/etcdserverpb.Lease/LeaseGrant': unary(LeaseGrantRequest, LeaseGrantResponse, async ({ ID, TTL }, call) => {
+    '/etcdserverpb.Lease/LeaseGrant': unary(pb.LeaseGrantRequest, pb.LeaseGrantResponse, async ({ ID, TTL }, call) => {
       const seconds = Math.max(TTL, TTL_MIN);
       if (seconds > TTL_MAX) throw etcdError('leaseTtlTooLarge');
       const lease = await grantLease(context, ID, seconds * 1_000, call);
       return { header: context.header(), ID: lease, TTL: seconds };
     }),
-    '/etcdserverpb.Lease/LeaseRevoke': unary(LeaseRevokeRequest, LeaseRevokeResponse, async ({ ID }, call) => {
+    '/etcdserverpb.Lease/LeaseRevoke': unary(pb.LeaseRevokeRequest, pb.LeaseRevokeResponse, async ({ ID }, call) => {
       const { revision } = await context.execute({ type: 'revokeLease', lease: checkedLease(ID) }, call);
       return { header: context.header(revision) };
     }),
-    '/etcdserverpb.Lease/LeaseKeepAlive': streaming(LeaseKeepAliveRequest, LeaseKeepAliveResponse, (stream) =>
+    '/etcdserverpb.Lease/LeaseKeepAlive': streaming(pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse, (stream) =>
       keepAlive(context, stream),
     ),
-    '/etcdserverpb.Lease/LeaseTimeToLive': unary(LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, (request, call) =>
-      timeToLive(context, request, call),
+    '/etcdserverpb.Lease/LeaseTimeToLive': unary(
+      pb.LeaseTimeToLiveRequest,
+      pb.LeaseTimeToLiveResponse,
+      (request, call) => timeToLive(context, request, call),
     ),
-    '/etcdserverpb.Lease/LeaseLeases': unary(LeaseLeasesRequest, LeaseLeasesResponse, async (_request, call) => {
+    '/etcdserverpb.Lease/LeaseLeases': unary(pb.LeaseLeasesRequest, pb.LeaseLeasesResponse, async (_request, call) => {
       if (!call.user.may('read')) throw etcdError('permissionDenied');
       await context.barrier(call.timeoutMs);
       return await context.oneByOne(call, () => listLeases(context, call));
@@ -51,12 +42,12 @@ export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
 
 /** Lists all leases in parts, because there may be many. One that begins or ends meanwhile may be in the list or not. */
 async function listLeases(context: EtcdContext, call: Caller): Promise<LongResponse> {
-  const parts = [encodeMessage(LeaseLeasesResponse, { header: context.header() })];
+  const parts = [encodeMessage(pb.LeaseLeasesResponse, { header: context.header() })];
   for (let fromId: number | undefined = 0; fromId !== undefined; ) {
     const from = fromId;
     fromId = await context.inTurn(call, () => {
       const leases = context.host.store.machine.leases(from, LEASES_PER_TURN);
-      parts.push(encodeMessage(LeaseLeasesResponse, { leases: leases.map(({ id }) => ({ ID: id })) }));
+      parts.push(encodeMessage(pb.LeaseLeasesResponse, { leases: leases.map(({ id }) => ({ ID: id })) }));
       return leases.length < LEASES_PER_TURN ? undefined : (leases.at(-1)?.id ?? 0) + 1;
     });
   }
@@ -82,9 +73,9 @@ export async function grantLease(context: EtcdContext, chosen: number, ttlMs: nu
 
 async function timeToLive(
   context: EtcdContext,
-  { ID, keys: withKeys }: Message<typeof LeaseTimeToLiveRequest>,
+  { ID, keys: withKeys }: Message<typeof pb.LeaseTimeToLiveRequest>,
   call: Call<MetadataUser>,
-): Promise<Draft<typeof LeaseTimeToLiveResponse> | LongResponse> {
+): Promise<Draft<typeof pb.LeaseTimeToLiveResponse> | LongResponse> {
   checkWaiting(call);
   try {
     const command = { type: 'timeToLive', lease: checkedLease(ID), withKeys } as const;
@@ -93,7 +84,7 @@ async function timeToLive(
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);
     const reply = { header: context.header(), ID, TTL, grantedTTL, keys };
-    return await replyOf(context, call, bytes, LeaseTimeToLiveResponse, reply);
+    return await replyOf(context, call, bytes, pb.LeaseTimeToLiveResponse, reply);
   } catch (error) {
     if (!isEtcdError(error, 'leaseNotFound')) throw error;
     return { header: context.header(), ID, TTL: -1 };
@@ -103,7 +94,7 @@ async function timeToLive(
 /** Answers each request as soon as its lease is renewed. Many leases share the stream of one client. */
 async function keepAlive(
   context: EtcdContext,
-  stream: MessageStream<typeof LeaseKeepAliveRequest, typeof LeaseKeepAliveResponse, MetadataUser>,
+  stream: MessageStream<typeof pb.LeaseKeepAliveRequest, typeof pb.LeaseKeepAliveResponse, MetadataUser>,
 ): Promise<void> {
   const running = new Set<Promise<void>>();
   const call = { user: stream.user, timeoutMs: TIMEOUT_MS };

@@ -4,33 +4,20 @@ import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { type Call, type Methods, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import type { EtcdMember, MemberChange } from '../members.js';
-import { idOf } from '../members.js';
-import {
-  type Member,
-  MemberAddRequest,
-  MemberAddResponse,
-  MemberListRequest,
-  MemberListResponse,
-  MemberPromoteRequest,
-  MemberPromoteResponse,
-  MemberRemoveRequest,
-  MemberRemoveResponse,
-  MemberUpdateRequest,
-  MemberUpdateResponse,
-} from '../messages.js';
+import { type EtcdMember, idOf, type MemberChange } from '../members.js';
+import * as pb from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
 /** etcd's service Cluster. The members are the directors. */
 export function clusterMethods(context: EtcdContext): Methods<MetadataUser> {
   const { host } = context;
-  const members = (): Draft<typeof Member>[] => host.members().map(memberOf);
+  const members = (): Draft<typeof pb.Member>[] => host.members().map(memberOf);
   return {
-    '/etcdserverpb.Cluster/MemberList': unary(MemberListRequest, MemberListResponse, async (request, call) => {
+    '/etcdserverpb.Cluster/MemberList': unary(pb.MemberListRequest, pb.MemberListResponse, async (request, call) => {
       if (request.linearizable) await context.barrier(call.timeoutMs);
       return { header: context.header(), members: members() };
     }),
-    '/etcdserverpb.Cluster/MemberAdd': unary(MemberAddRequest, MemberAddResponse, async (request, call) => {
+    '/etcdserverpb.Cluster/MemberAdd': unary(pb.MemberAddRequest, pb.MemberAddResponse, async (request, call) => {
       const { node, address } = newMember(request.peerURLs);
       if (host.members().some((member) => member.node === node)) throw etcdError('memberExists');
       await change(context, { action: 'add', node, address }, call);
@@ -39,18 +26,26 @@ export function clusterMethods(context: EtcdContext): Methods<MetadataUser> {
       const member = { ID: idOf(node), peerURLs: request.peerURLs, isLearner: true };
       return { header: context.header(), member, members: members() };
     }),
-    '/etcdserverpb.Cluster/MemberRemove': unary(MemberRemoveRequest, MemberRemoveResponse, async ({ ID }, call) => {
-      await change(context, { action: 'remove', node: nodeOf(context, ID) }, call);
-      return { header: context.header(), members: members() };
-    }),
-    '/etcdserverpb.Cluster/MemberPromote': unary(MemberPromoteRequest, MemberPromoteResponse, async ({ ID }, call) => {
-      const node = nodeOf(context, ID);
-      if (host.members().some((member) => member.node === node && !member.isLearner))
-        throw etcdError('memberNotLearner');
-      await change(context, { action: 'promote', node }, call);
-      return { header: context.header(), members: members() };
-    }),
-    '/etcdserverpb.Cluster/MemberUpdate': unary(MemberUpdateRequest, MemberUpdateResponse, ({ ID }) => {
+    '/etcdserverpb.Cluster/MemberRemove': unary(
+      pb.MemberRemoveRequest,
+      pb.MemberRemoveResponse,
+      async ({ ID }, call) => {
+        await change(context, { action: 'remove', node: nodeOf(context, ID) }, call);
+        return { header: context.header(), members: members() };
+      },
+    ),
+    '/etcdserverpb.Cluster/MemberPromote': unary(
+      pb.MemberPromoteRequest,
+      pb.MemberPromoteResponse,
+      async ({ ID }, call) => {
+        const node = nodeOf(context, ID);
+        if (host.members().some((member) => member.node === node && !member.isLearner))
+          throw etcdError('memberNotLearner');
+        await change(context, { action: 'promote', node }, call);
+        return { header: context.header(), members: members() };
+      },
+    ),
+    '/etcdserverpb.Cluster/MemberUpdate': unary(pb.MemberUpdateRequest, pb.MemberUpdateResponse, ({ ID }) => {
       nodeOf(context, ID);
       const message = 'flotilla: directors publish their addresses themselves; start it with another --advertise';
       throw new GrpcError(STATUS.unimplemented, message);
@@ -88,7 +83,7 @@ const METHODS = {
   transfer: 'etcdserverpb.Maintenance/MoveLeader',
 } as const;
 
-function memberOf({ node, address, clientUrl, isLearner, hasStarted }: EtcdMember): Draft<typeof Member> {
+function memberOf({ node, address, clientUrl, isLearner, hasStarted }: EtcdMember): Draft<typeof pb.Member> {
   return {
     ID: idOf(node),
     // Clients take members without a name for such that have not started.

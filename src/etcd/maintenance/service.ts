@@ -6,24 +6,7 @@ import { type Call, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { readPages } from '../kv/read-pages.js';
 import { idOf } from '../members.js';
-import {
-  AlarmRequest,
-  AlarmResponse,
-  DefragmentRequest,
-  DefragmentResponse,
-  DowngradeRequest,
-  DowngradeResponse,
-  HashKVRequest,
-  HashKVResponse,
-  HashRequest,
-  HashResponse,
-  MoveLeaderRequest,
-  MoveLeaderResponse,
-  SnapshotRequest,
-  SnapshotResponse,
-  StatusRequest,
-  StatusResponse,
-} from '../messages.js';
+import * as pb from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { change, nodeOf } from './cluster-service.js';
 import { sendSnapshot } from './snapshot.js';
@@ -31,8 +14,8 @@ import { sendSnapshot } from './snapshot.js';
 /** etcd's service Maintenance. */
 export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
-    '/etcdserverpb.Maintenance/Status': unary(StatusRequest, StatusResponse, () => statusOf(context)),
-    '/etcdserverpb.Maintenance/Alarm': unary(AlarmRequest, AlarmResponse, () => {
+    '/etcdserverpb.Maintenance/Status': unary(pb.StatusRequest, pb.StatusResponse, () => statusOf(context)),
+    '/etcdserverpb.Maintenance/Alarm': unary(pb.AlarmRequest, pb.AlarmResponse, () => {
       const { machine } = context.host.store;
       const isFull = machine.fullness > 1;
       return {
@@ -41,34 +24,38 @@ export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> 
       };
     }),
     // The directors free memory all the time, so there is nothing to do.
-    '/etcdserverpb.Maintenance/Defragment': unary(DefragmentRequest, DefragmentResponse, () => ({
+    '/etcdserverpb.Maintenance/Defragment': unary(pb.DefragmentRequest, pb.DefragmentResponse, () => ({
       header: context.header(),
     })),
-    '/etcdserverpb.Maintenance/Hash': unary(HashRequest, HashResponse, async (_request, call) => {
+    '/etcdserverpb.Maintenance/Hash': unary(pb.HashRequest, pb.HashResponse, async (_request, call) => {
       return { header: context.header(), hash: (await hashKeys(context, 0, call)).hash };
     }),
-    '/etcdserverpb.Maintenance/HashKV': unary(HashKVRequest, HashKVResponse, async ({ revision }, call) => {
+    '/etcdserverpb.Maintenance/HashKV': unary(pb.HashKVRequest, pb.HashKVResponse, async ({ revision }, call) => {
       const { hash, hashRevision } = await hashKeys(context, revision, call);
       const { compactRevision } = context.host.store.machine;
       return { header: context.header(), hash, compact_revision: compactRevision, hash_revision: hashRevision };
     }),
-    '/etcdserverpb.Maintenance/Snapshot': streaming(SnapshotRequest, SnapshotResponse, async (stream) => {
+    '/etcdserverpb.Maintenance/Snapshot': streaming(pb.SnapshotRequest, pb.SnapshotResponse, async (stream) => {
       for await (const _ of stream.requests()) await sendSnapshot(context, stream, ETCD_VERSION);
     }),
-    '/etcdserverpb.Maintenance/MoveLeader': unary(MoveLeaderRequest, MoveLeaderResponse, async (request, call) => {
-      if (!context.host.store.group.leadership.isLeading) throw etcdError('notLeader');
-      const target = context.host.members().find(({ node }) => idOf(node) === request.targetID);
-      if (target === undefined || target.isLearner) throw etcdError('badLeaderTransferee');
-      await change(context, { action: 'transfer', node: nodeOf(context, request.targetID) }, call);
-      return { header: context.header() };
-    }),
-    '/etcdserverpb.Maintenance/Downgrade': unary(DowngradeRequest, DowngradeResponse, () => {
+    '/etcdserverpb.Maintenance/MoveLeader': unary(
+      pb.MoveLeaderRequest,
+      pb.MoveLeaderResponse,
+      async (request, call) => {
+        if (!context.host.store.group.leadership.isLeading) throw etcdError('notLeader');
+        const target = context.host.members().find(({ node }) => idOf(node) === request.targetID);
+        if (target === undefined || target.isLearner) throw etcdError('badLeaderTransferee');
+        await change(context, { action: 'transfer', node: nodeOf(context, request.targetID) }, call);
+        return { header: context.header() };
+      },
+    ),
+    '/etcdserverpb.Maintenance/Downgrade': unary(pb.DowngradeRequest, pb.DowngradeResponse, () => {
       throw new GrpcError(STATUS.unimplemented, 'flotilla: an earlier version reads the data of this one or says so');
     }),
   };
 }
 
-function statusOf(context: EtcdContext): Draft<typeof StatusResponse> {
+function statusOf(context: EtcdContext): Draft<typeof pb.StatusResponse> {
   const { store, node } = context.host;
   const { machine, group } = store;
   const { leader, term } = group.leadership;

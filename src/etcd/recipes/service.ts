@@ -4,32 +4,18 @@ import { etcdErrorOf } from '../errors.js';
 import { type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { keyValueOf } from '../kv/range-items.js';
-import {
-  CampaignRequest,
-  CampaignResponse,
-  type LeaderKeyMessage,
-  LeaderRequest,
-  LeaderResponse,
-  LockRequest,
-  LockResponse,
-  ProclaimRequest,
-  ProclaimResponse,
-  ResignRequest,
-  ResignResponse,
-  UnlockRequest,
-  UnlockResponse,
-} from '../messages.js';
+import * as pb from '../messages.js';
 import { changeAfter, createdAt, holderOf, leave, takePlace, waitForTurn } from './queue.js';
 
 /** etcd's services Lock and Election. */
 export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
-    '/v3lockpb.Lock/Lock': unary(LockRequest, LockResponse, async ({ name, lease }, call) => {
+    '/v3lockpb.Lock/Lock': unary(pb.LockRequest, pb.LockResponse, async ({ name, lease }, call) => {
       const place = await takePlace(context, name, { lease, value: NOTHING }, call);
       await waitForTurn(context, name, place, call);
       return { header: context.header(), key: place.key };
     }),
-    '/v3lockpb.Lock/Unlock': unary(UnlockRequest, UnlockResponse, async ({ key }, call) => {
+    '/v3lockpb.Lock/Unlock': unary(pb.UnlockRequest, pb.UnlockResponse, async ({ key }, call) => {
       const { revision } = await context.execute(
         { type: 'delete', range: singleKey(key), returnPrevious: false },
         call,
@@ -37,8 +23,8 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       return { header: context.header(revision) };
     }),
     '/v3electionpb.Election/Campaign': unary(
-      CampaignRequest,
-      CampaignResponse,
+      pb.CampaignRequest,
+      pb.CampaignResponse,
       async ({ name, lease, value }, call) => {
         const place = await takePlace(context, name, { lease, value: Buffer.from(value) }, call);
         await waitForTurn(context, name, place, call);
@@ -46,26 +32,30 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
         return { header: context.header(), leader };
       },
     ),
-    '/v3electionpb.Election/Proclaim': unary(ProclaimRequest, ProclaimResponse, async ({ leader, value }, call) => {
-      const { key, rev, lease } = checked(leader);
-      const put = { type: 'put', key, value, lease, returnPrevious: false } as const;
-      const command = { type: 'txn', compare: [createdAt(key, rev)], thenOps: [put], elseOps: [] } as const;
-      const { answer, revision } = await context.execute(command, call);
-      if (!answer.succeeded) throw new GrpcError(STATUS.unknown, 'election: not leader');
-      return { header: context.header(revision) };
-    }),
-    '/v3electionpb.Election/Resign': unary(ResignRequest, ResignResponse, async ({ leader }, call) => {
+    '/v3electionpb.Election/Proclaim': unary(
+      pb.ProclaimRequest,
+      pb.ProclaimResponse,
+      async ({ leader, value }, call) => {
+        const { key, rev, lease } = checked(leader);
+        const put = { type: 'put', key, value, lease, returnPrevious: false } as const;
+        const command = { type: 'txn', compare: [createdAt(key, rev)], thenOps: [put], elseOps: [] } as const;
+        const { answer, revision } = await context.execute(command, call);
+        if (!answer.succeeded) throw new GrpcError(STATUS.unknown, 'election: not leader');
+        return { header: context.header(revision) };
+      },
+    ),
+    '/v3electionpb.Election/Resign': unary(pb.ResignRequest, pb.ResignResponse, async ({ leader }, call) => {
       const { key, rev } = checked(leader);
       await leave(context, { key, revision: rev }, call);
       return { header: context.header() };
     }),
-    '/v3electionpb.Election/Leader': unary(LeaderRequest, LeaderResponse, async ({ name }, call) => {
+    '/v3electionpb.Election/Leader': unary(pb.LeaderRequest, pb.LeaderResponse, async ({ name }, call) => {
       await context.barrier(call.timeoutMs);
       const { holder } = await holderOf(context, name, call);
       if (holder === undefined) throw new GrpcError(STATUS.unknown, 'election: no leader');
       return { header: context.header(), kv: keyValueOf(holder) };
     }),
-    '/v3electionpb.Election/Observe': streaming(LeaderRequest, LeaderResponse, async (stream) => {
+    '/v3electionpb.Election/Observe': streaming(pb.LeaderRequest, pb.LeaderResponse, async (stream) => {
       stream.begin();
       for await (const { name } of stream.requests()) await observe(context, stream, name);
     }),
@@ -75,7 +65,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
 /** Sends the present leader of an election, and each later one. @throws GrpcError when the client has no right to it any more */
 async function observe(
   context: EtcdContext,
-  stream: MessageStream<typeof LeaderRequest, typeof LeaderResponse, MetadataUser>,
+  stream: MessageStream<typeof pb.LeaderRequest, typeof pb.LeaderResponse, MetadataUser>,
   name: string,
 ): Promise<void> {
   const caller = { user: stream.user, timeoutMs: Number.POSITIVE_INFINITY };
@@ -97,7 +87,7 @@ async function observe(
   }
 }
 
-function checked(leader: LeaderKeyMessage | undefined): LeaderKeyMessage {
+function checked(leader: pb.LeaderKeyMessage | undefined): pb.LeaderKeyMessage {
   if (leader !== undefined) return leader;
   throw new GrpcError(STATUS.unknown, '"leader" field must be provided');
 }
