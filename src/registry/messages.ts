@@ -147,14 +147,7 @@ const watchMessageSchema = v.variant('type', [
   }),
 ]);
 
-const WATCH_TYPES: ReadonlySet<string> = new Set([
-  'snapshot',
-  'resumed',
-  'changes',
-  'heartbeat',
-  'directors',
-  'liveness',
-]);
+const WATCH_TYPES = new Set<string>(watchMessageSchema.options.map(({ entries }) => entries.type.literal));
 
 export type RegisterRequest = v.InferOutput<typeof registerRequestSchema>;
 export type RenewRequest = v.InferOutput<typeof renewRequestSchema>;

@@ -1,5 +1,5 @@
-import { type Clock, deferred, RpcError, type SocketAddress } from '../../base/index.js';
-import { type ChannelPool, methodRef } from '../../rpc/index.js';
+import { type Clock, deferred, type Logger, type Random, RpcError, type SocketAddress } from '../../base/index.js';
+import { type BackoffOptions, type ChannelPool, methodRef } from '../../rpc/index.js';
 import { RegistryService } from '../service.js';
 import type { DirectorList } from './director-list.js';
 
@@ -9,14 +9,25 @@ import type { DirectorList } from './director-list.js';
  */
 export type AskOthers = (leaderless: readonly SocketAddress[]) => Promise<readonly string[]>;
 
-export interface ReachDirectorOptions {
-  readonly directors: DirectorList;
+/** What a node needs to stay connected to a director. */
+export interface DirectorAccess {
+  /** The directors to begin with. Any of them will do, because it names the others. */
+  readonly directors: readonly SocketAddress[];
+  /** The channels to the directors. Others may use them too, and their owner closes them. */
   readonly channels: ChannelPool;
-  readonly clock: Clock;
-  /** How many attempts in a row have failed. Each gives directors more time to answer. Default 0. */
-  readonly failures?: number | undefined;
   /** Called now and then while none of the known directors gives a good answer. */
   readonly askOthers?: AskOthers | undefined;
+  /** Pauses between rounds through the directors while none can be reached. */
+  readonly reconnect: BackoffOptions;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface ReachDirectorOptions extends Pick<DirectorAccess, 'channels' | 'clock' | 'askOthers'> {
+  readonly directors: DirectorList;
+  /** How many attempts in a row have failed. Each gives directors more time to answer. Default 0. */
+  readonly failures?: number | undefined;
   /** Ends the search. */
   readonly signal: AbortSignal;
 }

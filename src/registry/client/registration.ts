@@ -1,38 +1,16 @@
-import {
-  type Clock,
-  deferred,
-  formatAddress,
-  isRefusal,
-  type Logger,
-  pause,
-  type Random,
-  RpcError,
-  type SocketAddress,
-} from '../../base/index.js';
-import {
-  type BackoffOptions,
-  backoffMs,
-  type ChannelPool,
-  type MethodRef,
-  methodRef,
-  type NodeChannel,
-} from '../../rpc/index.js';
+import { deferred, formatAddress, isRefusal, pause, RpcError, type SocketAddress } from '../../base/index.js';
+import { backoffMs, type MethodRef, methodRef, type NodeChannel } from '../../rpc/index.js';
 import { decodeLeaseReply } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRegistration, WorkerState } from '../worker-record.js';
 import { DirectorList } from './director-list.js';
-import { type AskOthers, reachDirector } from './reach-director.js';
+import { type DirectorAccess, reachDirector } from './reach-director.js';
 
-export interface RegistrationDependencies {
-  /** The directors to begin with. Any of them will do, because it names the others. */
-  readonly directors: readonly SocketAddress[];
-  /** The channels to the directors. Others may use them too, and their owner closes them. */
-  readonly channels: ChannelPool;
+export interface RegistrationDependencies extends DirectorAccess {
   /** What the worker says about itself. Called for every registration. */
   readonly self: () => WorkerRegistration;
   /** Fraction of the lease after which it is renewed. */
   readonly renewRatio: number;
-  readonly reconnect: BackoffOptions;
   /**
    * Finds the directors when the node at a given address turned out not to be one. Resolves to an empty list when they
    * are not found in time.
@@ -40,16 +18,12 @@ export interface RegistrationDependencies {
   readonly findDirectors?: (() => Promise<readonly string[]>) | undefined;
   /** Returns where directors may be according to gossip, which also hears of those that have moved. */
   readonly gossipedDirectors?: (() => readonly string[]) | undefined;
-  readonly askOthers?: AskOthers | undefined;
   /** Called with the version of the gossip keys that a director has named. */
   readonly onGossipKeys?: ((version: number) => void) | undefined;
   /** Called when a director has sent a new key for session tickets. */
   readonly onTicketKey: (key: Uint8Array) => void;
   /** Resolves when the worker can take calls, which it gets as soon as it is registered. Default: always. */
   readonly prepare?: ((timeoutMs: number) => Promise<void>) | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export interface RegistrationCounters {
@@ -120,7 +94,7 @@ export class Registration {
     await Promise.race([this.registeredOnce.promise, late]).finally(() => waited.abort());
     if (this.counters.registrations > 0) return;
     const { lastError } = this;
-    if (lastError !== undefined && isOtherWorker(lastError)) throw lastError;
+    if (lastError?.reason === 'WORKER_ID_IN_USE') throw lastError;
     const names = String(this.directors);
     const why = lastError === undefined ? '' : `: ${lastError.message}`;
     const message = `no director accepted the registration within ${timeoutMs} ms (tried ${names})${why}`;
@@ -197,7 +171,7 @@ export class Registration {
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
     const pauseMs = backoffMs({ ...reconnect, maxMs }, Math.floor(attempt / this.directors.size), random.float());
     // The other worker may be the one before this, which is about to leave.
-    const isWaiting = this.lastError !== undefined && isOtherWorker(this.lastError);
+    const isWaiting = this.lastError?.reason === 'WORKER_ID_IN_USE';
     return isWaiting ? Math.min(pauseMs, ID_RETRY_MS) : pauseMs;
   }
 
@@ -338,10 +312,6 @@ export class Registration {
       );
     }
   }
-}
-
-function isOtherWorker({ reason }: RpcError): boolean {
-  return reason === 'WORKER_ID_IN_USE';
 }
 
 const REGISTER = methodRef(RegistryService, 'register');

@@ -1,45 +1,24 @@
 import {
-  type Clock,
   deferred,
   formatAddress,
   IdleTimer,
   isRefusal,
-  type Logger,
   pause,
-  type Random,
   RpcError,
   type SocketAddress,
   type Timer,
 } from '../../base/index.js';
-import {
-  type BackoffOptions,
-  backoffMs,
-  CallCarrier,
-  type ChannelPool,
-  methodRef,
-  type NodeChannel,
-  silenceLimitMs,
-} from '../../rpc/index.js';
+import { backoffMs, CallCarrier, methodRef, type NodeChannel, silenceLimitMs } from '../../rpc/index.js';
 import { decodeWatchMessage, type WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
 import { DirectorList } from './director-list.js';
-import { type AskOthers, reachDirector } from './reach-director.js';
+import { type DirectorAccess, reachDirector } from './reach-director.js';
 import type { WorkerTable } from './worker-table.js';
 
-export interface RegistryWatcherDependencies {
-  /** The directors to begin with. Any of them will do, because it names the others. */
-  readonly directors: readonly SocketAddress[];
-  /** The channels to the directors. Others may use them too, and their owner closes them. */
-  readonly channels: ChannelPool;
-  readonly askOthers?: AskOthers | undefined;
+export interface RegistryWatcherDependencies extends DirectorAccess {
   /** The table that the watcher keeps up to date. */
   readonly table: WorkerTable;
-  /** Pauses between rounds through the directors while none can be reached. */
-  readonly reconnect: BackoffOptions;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 /**

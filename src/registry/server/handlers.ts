@@ -1,12 +1,4 @@
-import {
-  type Clock,
-  certifies,
-  type Logger,
-  linkSignals,
-  type NodeId,
-  RpcError,
-  sameAddress,
-} from '../../base/index.js';
+import { certifies, type Logger, linkSignals, type NodeId, RpcError, sameAddress } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type {
   LeaseReply,
@@ -20,39 +12,22 @@ import { RegistryService } from '../service.js';
 import type { WorkerKey, WorkerRegistration } from '../worker-record.js';
 import { checkShare } from './certificate-share.js';
 import type { ClientReports } from './client-reports.js';
-import type { DirectorDirectory } from './director-directory.js';
-import type { LeaderContact } from './leader-contact.js';
 import type { WorkerCertificates } from './lost-workers.js';
-import type { RegistryStore } from './registry-store.js';
-import { changeBytes, checkContact, directorsField, watchRegistry } from './watch-stream.js';
+import { changeBytes, checkContact, directorsField, type WatchSource, watchRegistry } from './watch-stream.js';
 import { recordBytes } from './worker-codec.js';
-import type { WorkerLiveness } from './worker-liveness.js';
 
-export interface RegistryHandlersDependencies {
-  readonly store: RegistryStore;
+export interface RegistryHandlersDependencies extends WatchSource {
   readonly ticketKeys: WorkerTicketKeys;
-  /** The directors that workers and clients are told about. Default: none. */
-  readonly directors?: Pick<DirectorDirectory, 'addresses' | 'onChange'> | undefined;
-  /** The workers that gossip doubts. Default: none. */
-  readonly liveness?: Pick<WorkerLiveness, 'doubted' | 'onChange'> | undefined;
-  /** The version of the gossip keys. Default: none. */
-  readonly gossipKeys?: { readonly current: { readonly version: number } | undefined } | undefined;
-  /** Whether this director is in contact with the leader. Default: always. */
-  readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
-  /** Gets what clients report. Default: nothing does. */
-  readonly reports?: Pick<ClientReports, 'add'> | undefined;
-  /** Remembers when the certificates of workers end. Default: nothing does. */
-  readonly certificates?: Pick<WorkerCertificates, 'seen' | 'forget'> | undefined;
-  readonly clock: Clock;
+  /** The version of the gossip keys. */
+  readonly gossipKeys: { readonly current: { readonly version: number } | undefined };
+  readonly reports: Pick<ClientReports, 'add'>;
+  readonly certificates: Pick<WorkerCertificates, 'seen' | 'forget'>;
   readonly logger: Logger;
   readonly leaseMs: number;
-  /** The longest time in which the client of a watch hears nothing from this director, in milliseconds. */
-  readonly heartbeatMs: number;
   /** Clock time after which every live worker has had the time to register. */
   readonly settledAtMs: number;
-  readonly watchers: { count: number };
-  /** In which clients get the whole registry. A client can ask for it a thousand times at once. Default: none. */
-  readonly turns?: { take(user: string, ms: number): Promise<void> } | undefined;
+  /** In which clients get the whole registry. A client can ask for it a thousand times at once. */
+  readonly turns: { take(user: string, ms: number): Promise<void> };
   /** Aborted when the director stops serving. That ends the watches, so that clients go to another director. */
   readonly ending: AbortSignal;
 }
@@ -72,7 +47,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       // stays until its lease expires.
       const ownsAddress = sameAddress(context.remote, registration.address);
       const record = await store.register(registration, leaseMs, ownsAddress);
-      deps.certificates?.seen(record.id, context.peer.notAfterMs);
+      deps.certificates.seen(record.id, context.peer.notAfterMs);
       logger.info({ worker: record.id, address: record.address, instance: record.instance }, 'worker registered');
       return leaseReply(deps, record.leaseMs, request, context);
     },
@@ -81,7 +56,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       checkContact(deps.contact);
       const dueMs = leaseFor(deps.leaseMs, request.lateMs);
       const leaseMs = await store.renew(keyOf(request, context), dueMs, request.leaseMs);
-      deps.certificates?.seen(request.id, context.peer.notAfterMs);
+      deps.certificates.seen(request.id, context.peer.notAfterMs);
       return leaseReply(deps, leaseMs, request, context);
     },
     setState: async (request, context) => {
@@ -95,7 +70,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       authorize(request, context);
       checkContact(deps.contact);
       await store.deregister(keyOf(request, context));
-      deps.certificates?.forget(request.id);
+      deps.certificates.forget(request.id);
       logger.info({ worker: request.id }, 'worker deregistered');
       return {};
     },
@@ -104,7 +79,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       return {};
     },
     report: (request, context) => {
-      deps.reports?.add(request, context.peer.id);
+      deps.reports.add(request, context.peer.id);
       return {};
     },
     watch: (request, context) => watch(deps, request, context),
@@ -116,14 +91,14 @@ async function* watch(
   request: WatchRequest,
   context: CallContext,
 ): AsyncGenerator<WatchMessage, void, undefined> {
-  const { store, clock, heartbeatMs, watchers, ending, directors, contact, liveness } = deps;
+  const { clock, heartbeatMs, ending } = deps;
   const settledInMs = Math.max(0, deps.settledAtMs - clock.nowMs());
   const reportMs = context.heartbeat(heartbeatMs) ? Math.max(heartbeatMs, REPORT_MS) : heartbeatMs;
-  const options = { store, clock, heartbeatMs, reportMs, settledInMs, watchers, directors, contact, liveness };
   const { signal, unlink } = linkSignals(context.signal, ending);
-  const take = (ms: number) => deps.turns?.take(context.peer.fingerprint, ms);
+  const take = (ms: number) => deps.turns.take(context.peer.fingerprint, ms);
+  const options = { reportMs, settledInMs, request, signal, takeTurn: () => take(HISTORY_MS), ...deps };
   try {
-    for await (const message of watchRegistry({ ...options, request, signal, takeTurn: () => take(HISTORY_MS) })) {
+    for await (const message of watchRegistry(options)) {
       const bytes = bytesOf(message);
       if (message.type === 'snapshot' || bytes > SHORT_BYTES) await take(bytes / BYTES_PER_MS);
       yield message;
@@ -169,7 +144,7 @@ function leaseReply(
 ): LeaseReply {
   const { ticketKeys } = deps;
   const ticketKey = ticketKeys.currentId === ticketKeyId ? undefined : ticketKeys.forWorker(id, peer.id);
-  const gossipKeysVersion = deps.gossipKeys?.current?.version;
+  const gossipKeysVersion = deps.gossipKeys.current?.version;
   return {
     leaseMs,
     ...(ticketKey === undefined ? {} : { ticketKey }),

@@ -7,17 +7,12 @@ import type { RegistryStore, RegistryWatch } from './registry-store.js';
 import { recordBytes } from './worker-codec.js';
 import type { WorkerLiveness } from './worker-liveness.js';
 
-export interface WatchOptions {
+/** What all watches of a director share. */
+export interface WatchSource {
   readonly store: RegistryStore;
   readonly clock: Clock;
   /** The longest time, in milliseconds, in which the client hears nothing from this director. */
   readonly heartbeatMs: number;
-  /**
-   * After how many milliseconds without news the watch tells the client its revision. Default `heartbeatMs`. It may be longer
-   * when the connection shows that this director is alive.
-   */
-  readonly reportMs?: number | undefined;
-  readonly settledInMs: number;
   /** Number of watches in progress. */
   readonly watchers: { count: number };
   /** The directors that clients are told about. Default: none. */
@@ -26,6 +21,15 @@ export interface WatchOptions {
   readonly liveness?: Pick<WorkerLiveness, 'doubted' | 'onChange'> | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
   readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
+}
+
+export interface WatchOptions extends WatchSource {
+  /**
+   * After how many milliseconds without news the watch tells the client its revision. Default `heartbeatMs`. It may be longer
+   * when the connection shows that this director is alive.
+   */
+  readonly reportMs?: number | undefined;
+  readonly settledInMs: number;
   /** Resolves when the client may read the history. It can ask for that a thousand times at once. Default: at once. */
   readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
   readonly request: WatchRequest;
