@@ -10,19 +10,22 @@ import { type ConnectFlags, optionsOf } from './input/shared-options.js';
 import { createLogger } from './serving/logging.js';
 
 /**
- * Connects to the cluster of `--connect`, with the certificate of the client `--as` from the directory `--certs`.
+ * Runs `use` with a client of the cluster of `--connect`, and closes the client afterwards. It has the certificate of the
+ * client `--as` from the directory `--certs`.
  *
- * @throws everything that `ClusterClient.connect` and `ensureNodeCertificate` throw; `CONNECT_FAILED` says what to do
+ * @throws everything that `ClusterClient.connect`, `ensureNodeCertificate` and `use` throw; `CONNECT_FAILED` says what to do
  */
-export async function connectClient(
+export async function withClient<T>(
   flags: ConnectFlags,
-  options: Partial<ClusterClientOptions> = {},
-): Promise<ClusterClient> {
-  const common = await optionsFor(flags);
+  options: Partial<ClusterClientOptions>,
+  use: (client: ClusterClient) => Promise<T>,
+): Promise<T> {
+  const all = { ...(await optionsFor(flags)), connectTimeoutMs: CONNECT_TIMEOUT_MS, ...options };
+  const client = await ClusterClient.connect(all).catch((error: unknown) => Promise.reject(withHint(error)));
   try {
-    return await ClusterClient.connect({ ...common, ...connectWithin(CONNECT_TIMEOUT_MS), ...options });
-  } catch (error) {
-    throw withHint(error);
+    return await use(client);
+  } finally {
+    await client.close();
   }
 }
 
@@ -45,11 +48,6 @@ export async function withDirectors<T>(
   }
 }
 
-/** Limits the search for a director to the time that the whole command has. */
-export function connectWithin(timeoutMs: number): { readonly connectTimeoutMs: number } {
-  return { connectTimeoutMs: Math.min(timeoutMs, CONNECT_TIMEOUT_MS) };
-}
-
 /** The description of a method from the first worker that serves it; `undefined` when none does. */
 export function findMethod(
   workers: readonly WorkerRecord[],
@@ -60,19 +58,6 @@ export function findMethod(
     if (method !== undefined) return method;
   }
   return undefined;
-}
-
-/** Runs `use` with a client, and closes the client afterwards. */
-export async function withClient<T>(
-  connecting: Promise<ClusterClient>,
-  use: (client: ClusterClient) => Promise<T>,
-): Promise<T> {
-  const client = await connecting;
-  try {
-    return await use(client);
-  } finally {
-    await client.close();
-  }
 }
 
 async function optionsFor(flags: ConnectFlags) {
@@ -108,6 +93,13 @@ function withHint(error: unknown): unknown {
   return RpcError.of('CONNECT_FAILED', `${error.message}; ${hint}`, { cause: error });
 }
 
+/** Asks all directors about themselves, and all nodes what they do. Without an answer, the lists of nodes are empty. */
+export async function surveyCluster(directors: DirectorClient) {
+  const survey = await askDirectors(directors, GRACE_MS.all);
+  const members = await directors.members({ timeoutMs: MEMBERS_MS }).catch(() => []);
+  return { survey, members, reports: await directors.reports(members, { timeoutMs: MEMBERS_MS }) };
+}
+
 /** Runs `use` with the administration of the cluster, at any director that answers. */
 export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
   return await withDirectors(flags, async (client) => {
@@ -116,6 +108,7 @@ export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmi
   });
 }
 
-const CONNECT_TIMEOUT_MS = 5_000;
+export const CONNECT_TIMEOUT_MS = 5_000;
 /** The options of an administrative request whose command has no flag for a timeout. */
 export const ADMIN_TIMEOUT = { timeoutMs: 10_000 };
+const MEMBERS_MS = 2_000;

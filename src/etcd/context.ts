@@ -16,8 +16,7 @@ import {
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
 import type { Call } from './grpc/method.js';
 import { CANCELLED, type GrpcError } from './grpc/status.js';
-import type { EtcdMember, MemberChange } from './members.js';
-import { idOf } from './members.js';
+import { type EtcdMember, idOf, type MemberChange } from './members.js';
 import type { ClientMemory } from './memory.js';
 import type { ResponseHeader } from './messages.js';
 import type { Draft } from './protobuf/schema.js';

@@ -7,17 +7,15 @@ import { readCertificate } from '../../certs/index.js';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish, UsageError } from '../failure.js';
 import { sizeInBytes, wholeNumber } from '../input/flags.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatBytes, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
-type Flags = ConnectFlags & JsonFlags;
-
-interface SetFlags extends Flags {
+interface SetFlags extends ConnectFlags {
   readonly reset: boolean;
 }
 
-interface LimitFlags extends Flags {
+interface LimitFlags extends ConnectFlags {
   readonly bytes?: number;
   readonly keys?: number;
   readonly reset: boolean;
@@ -28,10 +26,10 @@ export function addAccess(program: Command, finish: Finish): void {
     .command('access')
     .description('Show and change what the holders of certificates may do.')
     .helpCommand(false);
-  addJson(addConnect(access.command('show')))
+  addConnect(access.command('show'))
     .description('Print the rules. Of several rules that match an id, only the most exact one applies.')
-    .action((flags: Flags) => finish(show(flags)));
-  addJson(addConnect(access.command('set')))
+    .action((flags: ConnectFlags) => finish(show(flags)));
+  addConnect(access.command('set'))
     .argument(
       '<WHO>',
       'role and id, such as client:web; a * at the end stands for all ids with this beginning; client:O=shop for all clients whose certificate has the organization shop',
@@ -43,15 +41,15 @@ export function addAccess(program: Command, finish: Finish): void {
     .description('Replace the rule for WHO on all nodes, within a second.')
     .option('--reset', 'remove the rule instead: a more general one applies again, or that of a new cluster', false)
     .action((who: string, rights: string[], flags: SetFlags) => finish(set(who, rights, flags)));
-  addJson(addConnect(access.command('test')))
+  addConnect(access.command('test'))
     .argument(
       '<WHO>',
       'role and id in a certificate, such as client:web, or role and organization, such as client:O=shop',
     )
     .argument('<RIGHT>', 'such as read:shop/prices or call:text.count')
     .description('Print whether WHO has a right, and the rule that decides. The exit code is 1 if not.')
-    .action((who: string, right: string, flags: Flags) => finish(test(who, right, flags)));
-  addJson(addConnect(access.command('limit')))
+    .action((who: string, right: string, flags: ConnectFlags) => finish(test(who, right, flags)));
+  addConnect(access.command('limit'))
     .argument('[PREFIX]', 'the beginning of the keys; without it, all limits are printed')
     .description('Limit what the keys of the metadata that begin with PREFIX may have together.')
     .option(
@@ -64,7 +62,7 @@ export function addAccess(program: Command, finish: Finish): void {
     .action((prefix: string | undefined, flags: LimitFlags) => finish(limit(prefix, flags)));
 }
 
-async function show(flags: Flags): Promise<number> {
+async function show(flags: ConnectFlags): Promise<number> {
   const { all } = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
   if (flags.json) printJson(all);
   else {
@@ -89,7 +87,7 @@ async function set(who: string, rights: readonly string[], flags: SetFlags): Pro
   return EXIT_OK;
 }
 
-async function test(who: string, right: string, flags: Flags): Promise<number> {
+async function test(who: string, right: string, flags: ConnectFlags): Promise<number> {
   const holder = holderOf(who, flags.certs);
   const rules = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
   const [allowed, rule] = [rules.may(holder, right), rules.ruleFor(holder)];
@@ -114,7 +112,7 @@ async function limit(prefix: string | undefined, flags: LimitFlags): Promise<num
   return EXIT_OK;
 }
 
-async function showLimits(flags: Flags): Promise<number> {
+async function showLimits(flags: ConnectFlags): Promise<number> {
   const limits = await withAdmin(flags, (admin) => admin.keyLimits(ADMIN_TIMEOUT));
   const columns: Column<KeyLimitUse>[] = [
     { title: 'PREFIX', value: ({ prefix }) => JSON.stringify(prefix) },

@@ -20,7 +20,7 @@ import { ProgressLine } from '../output/progress-line.js';
 import { writeAtomically } from '../output/write-file.js';
 import { makeDataDirectory } from '../serving/data-directory.js';
 
-interface BackupFlags extends ConnectFlags, JsonFlags {
+interface BackupFlags extends ConnectFlags {
   readonly timeout: number;
 }
 
@@ -30,7 +30,7 @@ export function addBackup(program: Command, finish: Finish): void {
     .description("Save the users' metadata to a file. The file is written only after the backup has been verified.")
     .argument('<FILE>', 'the file to write; an existing one is replaced')
     .option('--timeout <MS>', 'time for the whole backup in milliseconds', wholeNumber(1, 86_400_000), 600_000);
-  addJson(addConnect(command)).action((file: string, flags: BackupFlags) => finish(runBackup(file, flags)));
+  addConnect(command).action((file: string, flags: BackupFlags) => finish(runBackup(file, flags)));
 }
 
 async function runBackup(file: string, flags: BackupFlags): Promise<number> {

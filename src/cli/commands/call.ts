@@ -2,15 +2,14 @@ import type { Command } from 'commander';
 import { RpcError } from '../../base/index.js';
 import type { ClusterClient, WorkerResult } from '../../client/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
-import { connectClient, connectWithin, findMethod, withClient } from '../connect-client.js';
-import type { Finish } from '../failure.js';
-import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, UsageError } from '../failure.js';
+import { CONNECT_TIMEOUT_MS, findMethod, withClient } from '../connect-client.js';
+import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, type Finish, UsageError } from '../failure.js';
 import { filter, wholeNumber } from '../input/flags.js';
 import { readJson, readJsonLines } from '../input/read-input.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { print, printJson, toReadable } from '../output/print.js';
 
-interface CallFlags extends ConnectFlags, JsonFlags {
+interface CallFlags extends ConnectFlags {
   readonly filter?: string;
   readonly timeout: number;
   readonly stream: boolean;
@@ -39,7 +38,7 @@ export function addCall(program: Command, finish: Finish): void {
     .option('--timeout <MS>', 'time for the whole call in milliseconds', wholeNumber(1, 86_400_000), 30_000)
     .option('--stream', 'send each line of the input as one message, for methods that take a stream', false)
     .option('--all', 'call every worker that serves the method and matches the filter, and print each reply', false);
-  addJson(addConnect(command)).action((method: string, input: string, flags: CallFlags) =>
+  addConnect(command).action((method: string, input: string, flags: CallFlags) =>
     finish(runCall(method, input, flags)),
   );
 }
@@ -48,8 +47,8 @@ async function runCall(method: string, input: string, flags: CallFlags): Promise
   if (flags.all && flags.stream) throw new UsageError("option '--stream' cannot be used with option '--all'");
   // The input is read before connecting, so that a mistake in it is reported at once.
   const message = flags.stream ? undefined : await readJson(input);
-  const connecting = connectClient(flags, { warmConnections: false, ...connectWithin(flags.timeout) });
-  return await withClient(connecting, async (client) => {
+  const connectTimeoutMs = Math.min(flags.timeout, CONNECT_TIMEOUT_MS);
+  return await withClient(flags, { warmConnections: false, connectTimeoutMs }, async (client) => {
     const abort = new AbortController();
     const onSignal = (): void => abort.abort(RpcError.of('CANCELLED_BY_CALLER', 'interrupted'));
     process.once('SIGINT', onSignal);

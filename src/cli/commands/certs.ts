@@ -38,7 +38,7 @@ interface InitFlags extends JsonFlags {
   readonly force: boolean;
 }
 
-interface DenyFlags extends ConnectFlags, JsonFlags {
+interface DenyFlags extends ConnectFlags {
   readonly note?: string;
   readonly undo: boolean;
   readonly local: boolean;
@@ -53,15 +53,15 @@ export function addCertificates(program: Command, finish: Finish): void {
   addJson(addCerts(certs.command('show').argument('[FILE...]', 'certificate files (default: all in the directory)')))
     .description('List certificates with their holder, expiry date, state and fingerprint.')
     .action((files: string[], flags: CommonFlags & JsonFlags) => finish(show(files, flags)));
-  addJson(addConnect(certs.command('deny').argument('<WHO>', 'a node id, a certificate file or a SHA-256 fingerprint')))
+  addConnect(certs.command('deny').argument('<WHO>', 'a node id, a certificate file or a SHA-256 fingerprint'))
     .description('Revoke a certificate on all nodes of the cluster, and in the deny list of the --certs directory.')
     .option('--note <TEXT>', 'comment for the entry in the deny list (default: WHO)')
     .option('--undo', 'accept the certificate again', false)
     .option('--local', 'change only the file in the --certs directory, for nodes that use it; needs no cluster', false)
     .action((who: string, flags: DenyFlags) => finish(deny(who, flags)));
-  addJson(addConnect(certs.command('denied')))
+  addConnect(certs.command('denied'))
     .description('List the certificates that are revoked in the whole cluster.')
-    .action((flags: ConnectFlags & JsonFlags) => finish(denied(flags)));
+    .action((flags: ConnectFlags) => finish(denied(flags)));
 }
 
 function addInit(certs: Command, finish: Finish): void {
@@ -129,7 +129,7 @@ async function show(files: readonly string[], { certs, json }: CommonFlags & Jso
   return EXIT_OK;
 }
 
-async function denied(flags: ConnectFlags & JsonFlags): Promise<number> {
+async function denied(flags: ConnectFlags): Promise<number> {
   const certificates = await withAdmin(flags, (admin) => admin.deniedCertificates(ADMIN_TIMEOUT));
   if (flags.json) printJson(certificates);
   else {

@@ -20,14 +20,16 @@ import {
   wholeNumber,
 } from '../input/flags.js';
 import {
+  addServingNode,
   HTTP,
   HTTP_TOKEN,
   type HttpFlags,
   httpMetadata,
   httpOption,
   type MetadataAccess,
-} from '../input/http-flags.js';
-import { addServingNode, type NodeServingFlags, servingOptionsOf } from '../input/shared-options.js';
+  type NodeServingFlags,
+  servingOptionsOf,
+} from '../input/shared-options.js';
 import { makeDataDirectory } from '../serving/data-directory.js';
 import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
@@ -106,28 +108,27 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
   if (dataDir !== undefined) makeDataDirectory(dataDir);
   const tls = await ensureNodeCertificate({ dir: certs, role: 'director', id });
   const http = httpOption(flags, flags.httpMetadata);
+  const own = {
+    id,
+    listen,
+    bulkPort,
+    advertise,
+    dataDir,
+    peers,
+    join,
+    tls,
+    operators,
+    etcd,
+    etcdHttpWrites,
+    logger,
+    audit,
+    http,
+  };
   return await serveNode({
     role: 'director',
     flags,
     logger,
-    start: () =>
-      Director.start({
-        ...options,
-        id,
-        listen,
-        tls,
-        logger,
-        dataDir,
-        peers,
-        join,
-        advertise,
-        operators,
-        audit,
-        etcd,
-        etcdHttpWrites,
-        http,
-        bulkPort,
-      }),
+    start: () => Director.start({ ...options, ...own }),
     ready: ({ etcdAddress, dashboardUrl }) => ({
       ...(dashboardUrl === undefined ? {} : { dashboard: dashboardUrl }),
       ...(etcdAddress === undefined ? {} : { etcd: formatAddress(etcdAddress) }),

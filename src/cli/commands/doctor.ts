@@ -3,22 +3,20 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import {
   type AnsweringDirector,
-  askDirectors,
   type ClusterMember,
   type DirectorClient,
-  GRACE_MS,
   type NodeReport,
   problemsOf,
   type Reach,
   type Survey,
 } from '../../admin/index.js';
 import { formatDuration, messageOf } from '../../base/index.js';
-import { withDirectors } from '../connect-client.js';
+import { surveyCluster, withDirectors } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 
-interface DoctorFlags extends ConnectFlags, JsonFlags {
+interface DoctorFlags extends ConnectFlags {
   readonly data?: string;
 }
 
@@ -29,7 +27,7 @@ export function addDoctor(program: Command, finish: Finish): void {
       'Check this machine and the cluster: directors, links in each traffic class, certificates, clocks, versions, disk, socket buffers, open files. Says for each what to do.',
     )
     .option('--data <DIR>', 'also measure the disk of this data directory (default: no disk)');
-  addJson(addConnect(command)).action((flags: DoctorFlags) => finish(runDoctor(flags)));
+  addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
 }
 
 /** The exit code is 1 when a check has failed. Warnings do not count. */
@@ -48,9 +46,7 @@ async function runDoctor(flags: DoctorFlags): Promise<number> {
 async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
   try {
     return await withDirectors(flags, async (directors) => {
-      const survey = await askDirectors(directors, GRACE_MS.all);
-      const members = await directors.members({ timeoutMs: MEMBERS_MS }).catch(() => []);
-      const reports = await directors.reports(members, { timeoutMs: MEMBERS_MS });
+      const { survey, members, reports } = await surveyCluster(directors);
       const links = await checkLinks(directors, survey.answering, members);
       return [...checkCluster(survey, members, Date.now(), reports), ...links];
     });
@@ -237,7 +233,6 @@ function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
   return cut.length > 0 ? cut : [ok(`links from ${from}`, `${reaches.length} nodes answer to control, data and bulk`)];
 }
 
-const MEMBERS_MS = 2_000;
 const BUFFER_BYTES = 4_194_304;
 const FILES = 65_536;
 const WRITES = 200;

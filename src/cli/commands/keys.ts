@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 
-interface KeysFlags extends ConnectFlags, JsonFlags {
+interface KeysFlags extends ConnectFlags {
   readonly tickets: boolean;
 }
 
@@ -16,7 +16,7 @@ export function addKeys(program: Command, finish: Finish): void {
   const rotate = keys
     .command('rotate')
     .description('Replace the key that encrypts gossip, without downtime: nodes accept both keys for a while.');
-  addJson(addConnect(rotate))
+  addConnect(rotate)
     .option(
       '--tickets',
       'replace the keys of TLS session tickets instead, at once: every client makes a full handshake',

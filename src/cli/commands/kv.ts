@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Finish } from '../failure.js';
 import { wholeNumber } from '../input/flags.js';
-import { addConnect, addJson } from '../input/shared-options.js';
+import { addConnect } from '../input/shared-options.js';
 import type { DeleteFlags, PutFlags, RangeFlags, WatchFlags } from '../kv/keys.js';
 import { addKv, addRead, addSelection, type KvFlags, MAX_REVISION, type ReadFlags } from '../kv/options.js';
 import type { ExportFlags } from '../kv/transfer-keys.js';
@@ -79,7 +79,7 @@ function addWatch(kv: Command, finish: Finish): void {
       'begin with the changes of this revision (default: only changes from now on)',
       wholeNumber(1, MAX_REVISION),
     );
-  addJson(addConnect(watch)).action((prefix: string | undefined, flags: WatchFlags) =>
+  addConnect(watch).action((prefix: string | undefined, flags: WatchFlags) =>
     finish(import('../kv/keys.js').then(({ runWatch }) => runWatch(prefix, flags))),
   );
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { Finish } from '../failure.js';
 import { filter, positiveNumber, wholeNumber } from '../input/flags.js';
-import { addConnect, addJson } from '../input/shared-options.js';
+import { addConnect } from '../input/shared-options.js';
 import type { LoadFlags } from '../load/run-loadtest.js';
 
 export function addLoadtest(program: Command, finish: Finish): void {
@@ -38,11 +38,9 @@ export function addLoadtest(program: Command, finish: Finish): void {
       filter,
     )
     .option('--timeout <MS>', 'time for each call in milliseconds', wholeNumber(1, 86_400_000), 30_000);
-  addJson(addConnect(command)).action((method: string, flags: LoadFlags) => finish(importAndRun(method, flags)));
-}
-
-/** Imports the load test on demand, so that nodes and other commands do not load the histogram library. */
-async function importAndRun(method: string, flags: LoadFlags): Promise<number> {
-  const { runLoadtest } = await import('../load/run-loadtest.js');
-  return await runLoadtest(method, flags);
+  addConnect(command).action(async (method: string, flags: LoadFlags) => {
+    // Imported on demand, so that nodes and other commands do not load the histogram library.
+    const { runLoadtest } = await import('../load/run-loadtest.js');
+    await finish(runLoadtest(method, flags));
+  });
 }

@@ -15,12 +15,12 @@ import { formatDuration, REASONS, RpcError } from '../../base/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { identifier, reachableAddress, wholeNumber } from '../input/flags.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatCount } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { ProgressLine } from '../output/progress-line.js';
 
-interface MemberFlags extends ConnectFlags, JsonFlags {
+interface MemberFlags extends ConnectFlags {
   readonly group?: number;
   readonly timeout: number;
 }
@@ -59,7 +59,7 @@ function subcommand(member: Command, name: string, description: string): Command
     .argument('<ID>', 'node id of the director', identifier)
     .option('--group <N>', 'change only this group; 0 is the metadata (default: all groups)', wholeNumber(0, 65_535))
     .option('--timeout <MS>', 'time for the whole change in milliseconds', wholeNumber(1, 86_400_000), 60_000);
-  return addJson(addConnect(command));
+  return addConnect(command);
 }
 
 async function runMember(action: Action, id: string, flags: MemberFlags): Promise<number> {

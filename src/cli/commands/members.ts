@@ -1,22 +1,19 @@
 import type { Command } from 'commander';
 import { type ClusterMember, noDirectorAnswered } from '../../admin/index.js';
 import { withDirectors } from '../connect-client.js';
-import type { Finish } from '../failure.js';
-import { EXIT_OK } from '../failure.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { EXIT_OK, type Finish } from '../failure.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
-
-type MembersFlags = ConnectFlags & JsonFlags;
 
 export function addMembers(program: Command, finish: Finish): void {
   const command = program
     .command('members')
     .description('List the nodes of the cluster with their state, tags and methods.');
-  addJson(addConnect(command)).action((flags: MembersFlags) => finish(runMembers(flags)));
+  addConnect(command).action((flags: ConnectFlags) => finish(runMembers(flags)));
 }
 
-async function runMembers(flags: MembersFlags): Promise<number> {
+async function runMembers(flags: ConnectFlags): Promise<number> {
   const members = await withDirectors(flags, async (directors) => {
     try {
       return await directors.members({ timeoutMs: TIMEOUT_MS });

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { type RecoveryReport, recoverCluster } from '../../director/index.js';
-import type { Finish } from '../failure.js';
-import { EXIT_OK } from '../failure.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { addCerts, addJson, type CommonFlags, type JsonFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 

@@ -1,10 +1,8 @@
 import type { Command } from 'commander';
 import {
-  askDirectors,
   type BackupStatus,
   type ClusterStatus,
   formatVerdict,
-  GRACE_MS,
   type GroupMember,
   type GroupStatus,
   type GroupView,
@@ -15,13 +13,13 @@ import {
   type WaitingGroup,
 } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
-import { withDirectors } from '../connect-client.js';
+import { surveyCluster, withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatBytes, formatCount, formatPairs, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
-interface StatusFlags extends ConnectFlags, JsonFlags {
+interface StatusFlags extends ConnectFlags {
   readonly verbose: boolean;
 }
 
@@ -32,16 +30,11 @@ export function addStatus(program: Command, finish: Finish): void {
       'Say whether the cluster is well and, if not, what to do. Then show a director and all groups of directors. Works without a leader.',
     );
   command.option('--verbose', 'also print the counters of the director', false);
-  addJson(addConnect(command)).action((flags: StatusFlags) => finish(runStatus(flags)));
+  addConnect(command).action((flags: StatusFlags) => finish(runStatus(flags)));
 }
 
 async function runStatus(flags: StatusFlags): Promise<number> {
-  const { survey, members, reports } = await withDirectors(flags, async (directors) => {
-    const survey = await askDirectors(directors, GRACE_MS.all);
-    // Without an answer there is nothing to say about the workers.
-    const members = await directors.members({ timeoutMs: MEMBERS_MS }).catch(() => []);
-    return { survey, members, reports: await directors.reports(members, { timeoutMs: MEMBERS_MS }) };
-  });
+  const { survey, members, reports } = await withDirectors(flags, surveyCluster);
   const problems = problemsOf(survey, members, Date.now(), reports);
   // The first part of the output is about the first director of --connect that answered.
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
@@ -205,7 +198,6 @@ function stateAt(director: string, { hasBegun, missing, problem }: WaitingGroup)
   return [`waits until these directors are restarted with the group in their options: ${missing.join(', ')}`];
 }
 
-const MEMBERS_MS = 2_000;
 const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
   { title: 'DIRECTOR', value: ({ member }) => member.node },
   { title: 'MEMBER', value: ({ member }) => String(member.id), align: 'right' },

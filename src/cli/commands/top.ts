@@ -6,12 +6,12 @@ import type { NodeStats } from '../../node/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine, type Finish } from '../failure.js';
 import { positiveNumber } from '../input/flags.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatCount, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
 
-interface TopFlags extends ConnectFlags, JsonFlags {
+interface TopFlags extends ConnectFlags {
   readonly interval: number;
   readonly once: boolean;
 }
@@ -27,7 +27,7 @@ export function addTop(program: Command, finish: Finish): void {
       1,
     )
     .option('--once', 'measure over one interval, print the result and end', false);
-  addJson(addConnect(command)).action((flags: TopFlags) => finish(runTop(flags)));
+  addConnect(command).action((flags: TopFlags) => finish(runTop(flags)));
 }
 
 async function runTop(flags: TopFlags): Promise<number> {

@@ -1,14 +1,12 @@
 import type { Command } from 'commander';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_OK, type Finish, UsageError } from '../failure.js';
-import { addConnect, addJson, type ConnectFlags, type JsonFlags } from '../input/shared-options.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 
-type Flags = ConnectFlags & JsonFlags;
-
 export function addTune(program: Command, finish: Finish): void {
-  addJson(addConnect(program.command('tune')))
+  addConnect(program.command('tune'))
     .argument(
       '[OPTION=VALUE...]',
       'such as raft.batch.timeThresholdMs=5; OPTION= resets it to what each director was started with',
@@ -16,10 +14,10 @@ export function addTune(program: Command, finish: Finish): void {
     .description(
       'Change thresholds of batches, reads and flushes of all directors while they run, and print what is changed.',
     )
-    .action((changes: string[], flags: Flags) => finish(runTune(changes, flags)));
+    .action((changes: string[], flags: ConnectFlags) => finish(runTune(changes, flags)));
 }
 
-async function runTune(given: readonly string[], flags: Flags): Promise<number> {
+async function runTune(given: readonly string[], flags: ConnectFlags): Promise<number> {
   const changes = Object.fromEntries(given.map(changeOf));
   const tuned = await withAdmin(flags, async (admin) => {
     if (given.length > 0) await admin.tune(changes, ADMIN_TIMEOUT);

@@ -3,11 +3,16 @@ import { join } from 'node:path';
 import type { Command } from 'commander';
 import { formatAddress, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
-import type { Finish } from '../failure.js';
-import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, UsageError } from '../failure.js';
+import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
 import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from '../input/flags.js';
-import { HTTP_TOKEN, httpMetadata, readToken } from '../input/http-flags.js';
-import { addServing, optionsOf, type ServingFlags } from '../input/shared-options.js';
+import {
+  addServing,
+  HTTP_TOKEN,
+  httpMetadata,
+  optionsOf,
+  readToken,
+  type ServingFlags,
+} from '../input/shared-options.js';
 import { print, printError, serveWithoutReader } from '../output/print.js';
 import { loadServices } from '../serving/load-services.js';
 import { type Ready, readyLine } from '../serving/ready-line.js';

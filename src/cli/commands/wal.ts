@@ -11,8 +11,7 @@ import {
   type SegmentInspection,
   type SnapshotInspection,
 } from '../../storage/disk/index.js';
-import type { Finish } from '../failure.js';
-import { EXIT_FAILED, EXIT_OK } from '../failure.js';
+import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
 import { addCerts, addJson, type JsonFlags } from '../input/shared-options.js';
 import { type Column, formatBytes, formatPairs, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';

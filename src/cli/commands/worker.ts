@@ -3,11 +3,17 @@ import type { Command } from 'commander';
 import { parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
 import { Worker } from '../../worker/index.js';
-import type { Finish } from '../failure.js';
-import { EXIT_OK } from '../failure.js';
+import { EXIT_OK, type Finish } from '../failure.js';
 import { address, addressList, httpAddress, reachableAddress, tagList, workerIdentifier } from '../input/flags.js';
-import { HTTP, HTTP_TOKEN, type HttpFlags, httpOption } from '../input/http-flags.js';
-import { addServingNode, type NodeServingFlags, servingOptionsOf } from '../input/shared-options.js';
+import {
+  addServingNode,
+  HTTP,
+  HTTP_TOKEN,
+  type HttpFlags,
+  httpOption,
+  type NodeServingFlags,
+  servingOptionsOf,
+} from '../input/shared-options.js';
 import { loadServices } from '../serving/load-services.js';
 import { auditFile, createLogger } from '../serving/logging.js';
 import { serveNode } from '../serving/serve-node.js';
@@ -62,17 +68,9 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   if (typeof services === 'string') return EXIT_OK;
   const tls = await ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
   const tags = { role: 'worker', ...flags.tags };
-  return await serveNode({
-    role: 'worker',
-    flags,
-    logger,
-    parent,
-    start: async () => {
-      const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
-      const own = { id, listen, bulkPort, advertise, join, tls, tags, services, logger, audit, http };
-      return await Worker.start({ ...options, ...own });
-    },
-  });
+  const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
+  const own = { id, listen, bulkPort, advertise, join, tls, tags, services, logger, audit, http };
+  return await serveNode({ role: 'worker', flags, logger, parent, start: () => Worker.start({ ...options, ...own }) });
 }
 
 /**

@@ -1,5 +1,8 @@
+import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
+import { readDenyList } from '../../certs/index.js';
 import { loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
+import { UsageError } from '../failure.js';
 import { LOG_LEVELS } from '../serving/logging.js';
 import { addressList, identifier, oneOf, wholeNumber, zeroOrNumber } from './flags.js';
 
@@ -18,7 +21,7 @@ export interface NodeFlags extends CommonFlags {
   readonly logLevel: string;
 }
 
-export interface ConnectFlags extends NodeFlags {
+export interface ConnectFlags extends NodeFlags, JsonFlags {
   readonly connect: readonly string[];
   readonly as?: string;
 }
@@ -57,13 +60,14 @@ export function addConnect(command: Command): Command {
     .argParser(addressList);
   // An empty variable counts as unset.
   if (process.env.FLOTILLA_CONNECT) option.env('FLOTILLA_CONNECT');
-  return addNode(command, 'warn')
+  addNode(command, 'warn')
     .addOption(option)
     .option(
       '--as <ID>',
       'id of the client to connect as; its certificate is ID.crt in the --certs directory, issued by the ca.key there if it is missing (default: operator if it has a certificate, else client)',
       identifier,
     );
+  return addJson(command);
 }
 
 export interface NodeServingFlags extends ServingFlags {
@@ -114,4 +118,46 @@ export function optionsOf({ config }: NodeFlags): Options {
  */
 export function servingOptionsOf(flags: NodeFlags): Options {
   return mergeOptions(undefined, { transport: { collectAfterBytes: 6 * 1024 * 1024 } }, optionsOf(flags));
+}
+
+/** The description of the flag `--http-token`. */
+export const HTTP_TOKEN =
+  'file with the bearer token that --http wants for everything but /livez and /readyz (default: none on loopback; elsewhere HTTPS with a client certificate)';
+
+/** Reads a token, without the space around it. @throws UsageError when there is none, or it can be guessed */
+export function readToken(file: string): string {
+  let text: string;
+  try {
+    text = readFileSync(file, 'utf8').trim();
+  } catch (error) {
+    throw new UsageError(`option '--http-token' names ${file}, which cannot be read: ${(error as Error).message}`);
+  }
+  if (/^[\x21-\x7e]{16,}$/.test(text)) return text;
+  throw new UsageError(`the token in ${file} has to be 16 or more letters, digits and signs without spaces`);
+}
+
+export interface HttpFlags {
+  readonly certs: string;
+  readonly http?: string;
+  readonly httpToken?: string;
+}
+
+export const HTTP =
+  'serve /livez, /readyz, /metrics and /status at this address; a port alone means 127.0.0.1 (default: off)';
+
+export type MetadataAccess = 'none' | 'read' | 'write';
+
+/** What the dashboard may do with the keys of the metadata. */
+export function httpMetadata(): Option {
+  const what =
+    'what the dashboard may do with the keys of the metadata; the rights of a client certificate limit it further';
+  return new Option('--http-metadata <ACCESS>', what).choices(['none', 'read', 'write']).default('read');
+}
+
+/** The option `http` of a node. Certificates of the local deny list are refused, too. */
+export function httpOption({ certs, http, httpToken }: HttpFlags, metadata?: MetadataAccess) {
+  if (http === undefined) return undefined;
+  const token = httpToken === undefined ? undefined : readToken(httpToken);
+  const isDenied = (fingerprint: string): boolean => readDenyList(certs).includes(fingerprint);
+  return { listen: http, token, isDenied, ...(metadata === undefined ? {} : { metadata }) };
 }

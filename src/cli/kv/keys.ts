@@ -2,7 +2,7 @@ import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../
 import { withDirectors } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, UsageError } from '../failure.js';
 import { readBytes } from '../input/read-input.js';
-import type { ConnectFlags, JsonFlags } from '../input/shared-options.js';
+import type { ConnectFlags } from '../input/shared-options.js';
 import { print, printError, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
 import { entryJson, entryLine, eventJson, eventLine, oneLine } from './entry-format.js';
@@ -109,7 +109,7 @@ function keysToDelete(key: string | undefined, { prefix }: DeleteFlags): KeySele
   return { prefix };
 }
 
-export interface WatchFlags extends ConnectFlags, JsonFlags, SelectionFlags {
+export interface WatchFlags extends ConnectFlags, SelectionFlags {
   readonly fromRevision?: number;
 }
 

@@ -38,16 +38,8 @@ export interface ReportParts {
   readonly workers: WorkerCalls;
 }
 
-export function createReport({
-  method,
-  payloadBytes,
-  plan,
-  outcome,
-  record,
-  retries,
-  rescues,
-  workers,
-}: ReportParts): LoadReport {
+export function createReport(parts: ReportParts): LoadReport {
+  const { method, payloadBytes, plan, outcome, record, retries, rescues, workers } = parts;
   const { calls, failed } = record;
   return {
     method,

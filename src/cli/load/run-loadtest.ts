@@ -3,10 +3,10 @@ import { setMaxListeners } from 'node:events';
 import { RpcError } from '../../base/index.js';
 import type { ClusterClient } from '../../client/index.js';
 import type { MethodRef } from '../../rpc/index.js';
-import { connectClient, findMethod, withClient } from '../connect-client.js';
+import { findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK } from '../failure.js';
 import { readJson } from '../input/read-input.js';
-import type { ConnectFlags, JsonFlags } from '../input/shared-options.js';
+import type { ConnectFlags } from '../input/shared-options.js';
 import { print, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
 import { LoadRecord, WorkerCalls } from './record.js';
@@ -16,7 +16,7 @@ import { type LoadOutcome, type LoadPlan, runLoad, systemLoadClock } from './run
 /** Runs `flotilla loadtest`. Resolves to the exit code. */
 export async function runLoadtest(method: string, flags: LoadFlags): Promise<number> {
   const given = flags.input === undefined ? undefined : { input: await readJson(flags.input) };
-  const report = await withClient(connectClient(flags, { timeoutMs: flags.timeout }), async (client) => {
+  const report = await withClient(flags, { timeoutMs: flags.timeout }, async (client) => {
     if (METADATA_METHODS.includes(method)) return await measureMetadata(client, method, flags);
     const options = { filter: flags.filter, timeoutMs: flags.timeout };
     const input = given === undefined ? payloadFor(method, flags.payload) : given.input;
@@ -55,16 +55,9 @@ async function measure(
   const after = client.stats();
   workers.update(after.workers);
   const payloadBytes = flags.input === undefined ? flags.payload : undefined;
-  return createReport({
-    method,
-    payloadBytes,
-    plan,
-    outcome,
-    record,
-    retries: after.retries - before.retries,
-    rescues: after.rescues - before.rescues,
-    workers,
-  });
+  const retries = after.retries - before.retries;
+  const rescues = after.rescues - before.rescues;
+  return createReport({ method, payloadBytes, plan, outcome, record, retries, rescues, workers });
 }
 
 /** Runs the load test, shows its progress, and ends it early on Ctrl-C. */
@@ -106,7 +99,7 @@ function definitionOf(client: ClusterClient, method: string): MethodRef['definit
 }
 
 /** The flags of `flotilla loadtest`. */
-export interface LoadFlags extends ConnectFlags, JsonFlags {
+export interface LoadFlags extends ConnectFlags {
   readonly concurrency?: number;
   readonly duration: number;
   readonly rate?: number;

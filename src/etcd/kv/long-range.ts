@@ -1,8 +1,7 @@
 import type { KeyValue, MetadataUser, RangeOp, RangeReply } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
-import type { Call } from '../grpc/method.js';
-import { LongResponse } from '../grpc/method.js';
+import { type Call, LongResponse } from '../grpc/method.js';
 import { type RangeRequestMessage, RangeResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';

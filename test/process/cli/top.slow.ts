@@ -36,7 +36,7 @@ describe('flotilla top in a process of its own', () => {
     expect(rows.some(({ p99Ms }) => p99Ms !== undefined)).to.equal(true);
     const table = await sandbox.run(once);
     expect(table.stdout).to.match(/^1 director, 2 workers, 0 calls in progress, 0 calls\/s\n\nID +ROLE +STATE/);
-  }).timeout(60_000);
+  });
 
   it('goes on until it is told to stop, and notices a worker that is stopped', async () => {
     const top = sandbox.start(['top', '--connect', connect, '--interval', '0.2', '--json']);
@@ -49,11 +49,11 @@ describe('flotilla top in a process of its own', () => {
     }
     expect((await top.signal('SIGINT')).code).to.equal(0);
     await until(async () => (await sandbox.run(['members', '--connect', connect])).stdout.includes('w1'));
-  }).timeout(60_000);
+  });
 
   it('ends with one line and exit code 1 when there is no director', async () => {
     const { code, stderr } = await sandbox.run(['top', '--connect', '127.0.0.1:1', '--once']);
     expect(code).to.equal(1);
     expect(stderr).to.match(/^flotilla: UNAVAILABLE \(CONNECT_FAILED\): no director answered.*\n$/);
-  }).timeout(60_000);
+  });
 });
