@@ -15,7 +15,6 @@ import type {
   EventView,
   GroupMemberView,
   GroupView,
-  MetadataAccess,
   MethodView,
   NodeView,
   PathView,
@@ -49,11 +48,6 @@ export function buildSnapshot(
     groups: groupsOf(recent),
     events: eventsOf(source.events(), answers),
   };
-}
-
-export function accessOf(mayRead: boolean, mayWrite: boolean): MetadataAccess {
-  if (!mayRead) return 'none';
-  return mayWrite ? 'write' : 'read';
 }
 
 /** What directors saw, and what clients told any of them. */

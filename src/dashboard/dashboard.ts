@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { FlotillaError, messageOf, RpcError, type Timer } from '../base/index.js';
 import { certificateOf, type HttpPages, remoteOf } from '../observability/index.js';
 import { buildHistory } from './build-history.js';
-import { accessOf, buildSnapshot } from './build-snapshot.js';
+import { buildSnapshot } from './build-snapshot.js';
 import { changeKey, type KeyReader, listKeys, readKey } from './key-requests.js';
 import { NodeAnswers } from './node-answers.js';
 import type { MetadataAccess } from './snapshot.js';
@@ -17,7 +17,7 @@ export class Dashboard implements HttpPages {
   private readonly source: DashboardSource;
   private readonly metadataAccess: MetadataAccess;
   private readonly answers: NodeAnswers;
-  private readonly stream = new LiveStream();
+  private readonly followers = new Map<ServerResponse, Follower>();
   private timer: Timer | undefined;
   private isRunning = false;
   private isClosed = false;
@@ -55,19 +55,25 @@ export class Dashboard implements HttpPages {
 
   /** Ends the streams of those whose certificate has expired or was revoked. */
   endDenied(): void {
-    for (const response of this.stream.responses())
-      if (readers.get(response)?.isAccepted() === false) response.destroy();
+    for (const [response, { reader }] of this.followers) if (!reader.isAccepted()) response.destroy();
   }
 
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();
-    this.stream.close();
+    for (const response of this.followers.keys()) response.destroy();
+    this.followers.clear();
   }
 
+  /** @throws FlotillaError `OPTION_INVALID` when too many look already */
   private follow(request: IncomingMessage, response: ServerResponse): void {
-    this.stream.add(response);
-    readers.set(response, this.readerOf(request));
+    if (this.followers.size >= READERS_MAX) {
+      throw new FlotillaError('OPTION_INVALID', `${READERS_MAX} browsers look at this director already; close some`);
+    }
+    const type = 'text/event-stream; charset=utf-8';
+    response.writeHead(200, { ...HEADERS, 'content-type': type, 'cache-control': 'no-store' });
+    this.followers.set(response, { reader: this.readerOf(request), skipped: 0 });
+    response.on('close', () => this.followers.delete(response));
     this.historyMs = Number.NEGATIVE_INFINITY;
     if (this.isRunning) return;
     this.isRunning = true;
@@ -76,7 +82,7 @@ export class Dashboard implements HttpPages {
 
   /** One round: asks the nodes, and tells the browsers. */
   private async run(): Promise<void> {
-    const { source, stream } = this;
+    const { source, followers } = this;
     const { clock, logger } = source;
     const startedMs = clock.nowMs();
     try {
@@ -88,16 +94,16 @@ export class Dashboard implements HttpPages {
       const history = isHistoryDue ? buildHistory(answers, nowMs, clock.wallMs()) : undefined;
       if (isHistoryDue) this.historyMs = nowMs;
       this.endDenied();
-      for (const response of stream.responses()) {
+      for (const [response, follower] of followers) {
         if (response.destroyed) continue;
-        const metadata = this.accessOf(readers.get(response));
-        stream.send(response, 'snapshot', { ...snapshot, metadata });
-        if (history !== undefined) stream.send(response, 'history', history);
+        const metadata = accessOf(follower.reader);
+        sendEvent(response, follower, 'snapshot', { ...snapshot, metadata });
+        if (history !== undefined) sendEvent(response, follower, 'history', history);
       }
     } catch (error) {
       logger.warn({ error }, 'the dashboard could not be brought up to date');
     }
-    if (stream.count === 0 || this.isClosed) {
+    if (followers.size === 0 || this.isClosed) {
       this.isRunning = false;
       return;
     }
@@ -128,10 +134,6 @@ export class Dashboard implements HttpPages {
     sendJson(response, 200, {});
   }
 
-  private accessOf(reader: KeyReader | undefined): MetadataAccess {
-    return accessOf(reader?.mayRead('') ?? false, reader?.mayWrite('') ?? false);
-  }
-
   /** What the sender of a request may do. With a client certificate, its rights in the cluster count as well. */
   private readerOf(request: IncomingMessage): Reader {
     const certificate = certificateOf(request)?.raw;
@@ -152,6 +154,11 @@ export class Dashboard implements HttpPages {
 interface Reader extends KeyReader {
   /** Whether the reader's certificate is still good. Those without one have shown a token, or are on the same machine. */
   isAccepted(): boolean;
+}
+
+function accessOf(reader: KeyReader): MetadataAccess {
+  if (!reader.mayRead('')) return 'none';
+  return reader.mayWrite('') ? 'write' : 'read';
 }
 
 function sendAsset({ method }: IncomingMessage, response: ServerResponse, { type, body }: Asset): void {
@@ -197,58 +204,25 @@ function assetAt(path: string): Asset {
   return asset;
 }
 
-/** The browsers that look at the dashboard now. Each gets messages as server-sent events, as fast as it reads them. */
-class LiveStream {
-  private readonly readers = new Map<ServerResponse, Backlog>();
-
-  get count(): number {
-    return this.readers.size;
-  }
-
-  /** @throws FlotillaError `OPTION_INVALID` when too many look already */
-  add(response: ServerResponse): void {
-    if (this.readers.size >= READERS_MAX) {
-      throw new FlotillaError('OPTION_INVALID', `${READERS_MAX} browsers look at this director already; close some`);
-    }
-    response.writeHead(200, {
-      'content-type': 'text/event-stream; charset=utf-8',
-      'cache-control': 'no-store',
-      'x-content-type-options': 'nosniff',
-    });
-    this.readers.set(response, { skipped: 0 });
-    response.on('close', () => this.readers.delete(response));
-  }
-
-  /** Sends an event to one browser, or leaves it out while the browser has not read the last ones. */
-  send(response: ServerResponse, event: string, data: unknown): void {
-    const reader = this.readers.get(response);
-    if (reader === undefined) return;
-    if (response.writableNeedDrain) {
-      reader.skipped += 1;
-      if (reader.skipped > SKIPPED_MAX) response.destroy();
-      return;
-    }
-    reader.skipped = 0;
-    response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
-  }
-
-  responses(): readonly ServerResponse[] {
-    return [...this.readers.keys()];
-  }
-
-  close(): void {
-    for (const response of this.readers.keys()) response.destroy();
-    this.readers.clear();
-  }
-}
-
-interface Backlog {
+/** A browser that looks at the dashboard. It gets server-sent events as fast as it reads them. */
+interface Follower {
+  /** Its permissions are checked again for each event, because they may change. */
+  readonly reader: Reader;
   /** Events in a row that were left out. */
   skipped: number;
 }
 
-/** The rights of those who follow the stream, which are asked again for each message because they may change. */
-const readers = new WeakMap<ServerResponse, Reader>();
+/** Sends an event to one browser, or leaves it out while the browser has not read the last ones. */
+function sendEvent(response: ServerResponse, follower: Follower, event: string, data: unknown): void {
+  if (response.writableNeedDrain) {
+    follower.skipped += 1;
+    if (follower.skipped > SKIPPED_MAX) response.destroy();
+    return;
+  }
+  follower.skipped = 0;
+  response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
+}
+
 const HEADERS = { 'x-content-type-options': 'nosniff' };
 const STATUS_OF: Readonly<Record<string, number>> = {
   PERMISSION_DENIED: 403,
