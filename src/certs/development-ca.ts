@@ -171,13 +171,11 @@ export function caFiles(dir: string): { readonly certFile: string; readonly keyF
 
 /** @throws FlotillaError `CERT_INVALID` when `pem` is not a private key; the message names `file` */
 export function parseKey(pem: string, file: string): KeyObject {
-  let key: KeyObject;
   try {
-    key = createPrivateKey(pem);
+    return createPrivateKey(pem);
   } catch (error) {
     throw new FlotillaError('CERT_INVALID', `${file} is not a PEM private key`, { cause: error });
   }
-  return key;
 }
 
 export function newKeyPem(): string {

@@ -9,7 +9,7 @@ export interface SubjectName {
 
 /** The alternative names of a node: its identity URI, the TLS server name of its role, and its hosts. */
 export function nodeNames(role: NodeRole, id: NodeId, hosts: readonly string[]): SubjectName[] {
-  return [uriName(identityUri(role, id)), dnsName(serverNameOf(role)), ...hostNames(hosts)];
+  return [{ type: 'uri', value: identityUri(role, id) }, dnsName(serverNameOf(role)), ...hostNames(hosts)];
 }
 
 /**
@@ -44,10 +44,6 @@ function normalizeHost(host: string): string {
     'OPTION_INVALID',
     `hosts has ${JSON.stringify(host)}; allowed: DNS names and IP addresses, such as localhost,127.0.0.1`,
   );
-}
-
-function uriName(uri: string): SubjectName {
-  return { type: 'uri', value: uri };
 }
 
 export function dnsName(name: string): SubjectName {

@@ -5,7 +5,7 @@ import { askDirectors, type ClusterAdmin, type DirectorClient, directorFor, GRAC
 import { RpcError } from '../base/index.js';
 import { ensureNodeCertificate } from '../certs/index.js';
 import { ClusterClient, type ClusterClientOptions, connectDirectors } from '../client/index.js';
-import type { WorkerRecord } from '../registry/index.js';
+import type { WorkerMethod, WorkerRecord } from '../registry/index.js';
 import { type ConnectFlags, optionsOf } from './input/shared-options.js';
 import { createLogger } from './serving/logging.js';
 
@@ -49,15 +49,8 @@ export async function withDirectors<T>(
 }
 
 /** The description of a method from the first worker that serves it; `undefined` when none does. */
-export function findMethod(
-  workers: readonly WorkerRecord[],
-  name: string,
-): WorkerRecord['methods'][number] | undefined {
-  for (const { methods } of workers) {
-    const method = methods.find((candidate) => candidate.name === name);
-    if (method !== undefined) return method;
-  }
-  return undefined;
+export function findMethod(workers: readonly WorkerRecord[], name: string): WorkerMethod | undefined {
+  return workers.flatMap(({ methods }) => methods).find((method) => method.name === name);
 }
 
 async function optionsFor(flags: ConnectFlags) {

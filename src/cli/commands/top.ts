@@ -9,6 +9,7 @@ import { positiveNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatCount, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
+import type { ProgressOutput } from '../output/progress-line.js';
 import { StopRequest } from '../serving/stop-request.js';
 
 interface TopFlags extends ConnectFlags {
@@ -225,23 +226,15 @@ function sum(values: readonly number[]): number {
   return values.reduce((total, value) => total + value, 0);
 }
 
-/** A stream to draw on: a terminal, or a file or pipe. */
-export interface ScreenOutput {
-  readonly isTTY?: boolean;
-  readonly columns?: number;
-  readonly rows?: number;
-  write(text: string): unknown;
-}
-
 /**
  * Shows a text that is replaced by the next one. On a terminal it uses the alternate screen, so that the previous
  * content comes back at the end. Elsewhere the texts are written one after the other.
  */
 export class LiveScreen {
-  private readonly output: ScreenOutput;
+  private readonly output: ProgressOutput;
   private drawn = false;
 
-  constructor(output: ScreenOutput = process.stdout) {
+  constructor(output: ProgressOutput = process.stdout) {
     this.output = output;
   }
 

@@ -60,9 +60,9 @@ export function address(text: string): string {
 
 /** An address to connect to: its port must not be 0. */
 export function reachableAddress(text: string): string {
-  const parsed = guarded(() => parseAddress(text), 'HOST:PORT, such as 127.0.0.1:7401 or [::1]:7401');
-  if (parsed.port === 0) throw allowed('HOST:PORT with a port from 1 to 65535');
-  return formatAddress(parsed);
+  const formatted = address(text);
+  if (formatted.endsWith(':0')) throw allowed('HOST:PORT with a port from 1 to 65535');
+  return formatted;
 }
 
 export function addressList(text: string): string[] {
