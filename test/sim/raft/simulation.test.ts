@@ -12,7 +12,6 @@ describe('raft simulation', () => {
     this.timeout(180_000 + SEEDS * SEED_TIMEOUT_MS);
     const total: SimCounts = { ...NO_COUNTS };
     for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) addCounts(total, await replayable(seed));
-    if (SEEDS < 40) return;
     const { undecided, ...happened } = total;
     for (const [what, count] of Object.entries(happened)) expect(count, `${what} in all runs`).to.be.greaterThan(0);
     expect(undecided, 'histories that were too hard to check').to.be.lessThan(SEEDS / 20);
