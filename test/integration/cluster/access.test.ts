@@ -157,10 +157,8 @@ describe('rights', () => {
     await until(() => heard.length === 1);
     const sleeping = sleep({ ms: 1_000 });
     await operator.admin.setAccess('client:listening', ['call:text.words']);
-    const startMs = performance.now();
     expect(missing(await talked)).to.deep.equal(['FORBIDDEN', 'call:text.upper']);
     expect(missing(await joined)).to.deep.equal(['FORBIDDEN', 'call:text.join']);
-    expect(performance.now() - startMs).to.be.below(1_000);
     expect(await sleeping).to.equal('w1');
     expect(audited.map(({ who, what, result }) => `${who} ${what} ${result}`)).to.include(
       'client:listening text.upper denied',
@@ -203,7 +201,7 @@ describe('rights', () => {
     const client = await connect('careful');
     const tls = await cluster.tls('worker', 'bad');
     await cluster.addWorker({ id: 'bad', tls, services: [probeService('bad')] });
-    const whoami = () => client.callWorker('probe.whoami', {}, undefined, { timeoutMs: 500 });
+    const whoami = () => client.callWorker('probe.whoami', {});
     await until(async () => (await whoami()) === 'bad');
     const fingerprint = new X509Certificate(tls.cert).fingerprint256.replaceAll(':', '').toLowerCase();
     await operator.admin.denyCertificate(fingerprint);

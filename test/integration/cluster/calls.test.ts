@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { expect } from 'chai';
 import {
   type Cluster,
@@ -140,7 +141,9 @@ describe('a cluster over real QUIC sockets', () => {
     const worker = await cluster.addWorker({ id: 'w8', services: [outer] });
     const ask = (options: ClusterCallOptions) =>
       errorOf(client.service(Outer).ask({}, { waitForReady: true, ...options }));
-    expect((await ask({ timeoutMs: 300 })).reason).to.equal('DEADLINE');
+    // The call must reach its handler before the deadline, so the handshake comes first.
+    await until(() => client.stats().workers.some((one) => one.id === 'w8' && one.connection === 'ready'));
+    expect((await ask({ timeoutMs: 2_000 })).reason).to.equal('DEADLINE');
     await until(() => ended.length === 1);
     // The caller gives up at the same moment; its word may come first.
     expect(ended[0]?.reason).to.be.oneOf(['DEADLINE', 'CANCELLED_BY_CALLER']);
@@ -239,16 +242,22 @@ describe('a cluster over real QUIC sockets', () => {
   });
 
   it('bounds and times calls by traffic class, as the options of its nodes say', async () => {
-    const services = [probeService('bounded')];
-    const network = { bulk: { concurrentCallsMax: 1 }, control: { timeoutMs: 50 } };
+    let finish: (name: string) => void = () => undefined;
+    const finished = new Promise<string>((resolve) => {
+      finish = resolve;
+    });
+    const sleep = ({ ms }: { ms: number }) => setTimeout(ms, 'too late');
+    const services = [implement(Probe, { whoami: () => 'bounded', sleep, once: () => finished })];
+    const network = { bulk: { concurrentCallsMax: 1 }, control: { timeoutMs: 1_000 } };
     const worker = await cluster.addWorker({ id: 'w6', services, tags: { bounded: 'yes' }, network });
     await using caller = await cluster.client({ network, retry: { attemptsMax: 1 } });
     const probe = caller.service(Probe);
     const at = { filter: 'bounded=yes' } as const;
-    const running = probe.once({ ms: 500 }, { ...at, priority: 'bulk' });
+    const running = probe.once({ ms: 0 }, { ...at, priority: 'bulk' });
     await until(() => worker.stats().inFlight === 1);
     expect((await errorOf(probe.once({ ms: 0 }, { ...at, priority: 'bulk' }))).reason).to.equal('OVERLOADED');
-    expect((await errorOf(probe.once({ ms: 500 }, { ...at, priority: 'control' }))).reason).to.equal('DEADLINE');
+    expect((await errorOf(probe.sleep({ ms: 3_000 }, { ...at, priority: 'control' }))).reason).to.equal('DEADLINE');
+    finish('bounded');
     expect(await running).to.equal('bounded');
     expect(worker.stats().server).to.include({ bulkCallsStarted: 1 });
     await worker.close();

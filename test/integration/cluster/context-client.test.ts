@@ -97,7 +97,8 @@ describe('the client of a handler', () => {
       await until(() => ends.length === 1 && worker?.stats().inFlight === 0);
       expect(ends.splice(0)).to.deep.equal([reason]);
     }
-    expect((await errorOf(never(null, { timeoutMs: 50 }))).reason).to.equal('DEADLINE');
+    // Long enough for the call to reach both handlers on a busy machine.
+    expect((await errorOf(never(null, { timeoutMs: 2_000 }))).reason).to.equal('DEADLINE');
     await until(() => ends.length === 1);
     expect(ends).to.deep.equal(['DEADLINE']);
   });

@@ -120,7 +120,7 @@ describe('a worker that drains', () => {
     // Not repeatable: any call that is lost or refused after it has begun would show.
     const [worker] = cluster.workers;
     const long = probe.once({ ms: 500 }, { filter: 'name=w1' });
-    await until(() => worker?.stats().inFlight === 1);
+    await until(() => worker?.stats().server.dataCallsStarted === 1);
     await using load = new Load(32, () => probe.once({ ms: 5 }));
     await load.more(100);
     expect(await worker?.drain({ timeoutMs: 10_000 })).to.equal(true);

@@ -31,7 +31,7 @@ describe('gossip in a cluster', () => {
     const seen = membership?.members().find(({ id }) => id === newcomer.id);
     expect(seen).to.deep.include({ role: 'worker', state: 'alive', tags: { zone: 'b' } });
 
-    await newcomer.drain({ timeoutMs: 1_000 });
+    await newcomer.drain({ timeoutMs: 60_000 });
     await until(() => events.includes('left w9'));
     expect(events).to.not.include('failed w9');
   });

@@ -28,10 +28,10 @@ describe('workers that share a certificate', () => {
 
   it('are refused when two of them claim the same id, or one that the certificate is not good for', async () => {
     const tls = await cluster.tls('worker', 'thumbs');
-    const start = (id: string): Promise<Worker> =>
-      Worker.start({ id, tls, listen: '127.0.0.1:0', join: cluster.addresses, services: [], registerTimeoutMs: 1_500 });
+    const start = (id: string, registerTimeoutMs = 60_000): Promise<Worker> =>
+      Worker.start({ id, tls, listen: '127.0.0.1:0', join: cluster.addresses, services: [], registerTimeoutMs });
     const first = await start('thumbs-1');
-    expect((await errorOf(start('thumbs-1'))).reason).to.equal('WORKER_ID_IN_USE');
+    expect((await errorOf(start('thumbs-1', 3_000))).reason).to.equal('WORKER_ID_IN_USE');
     await first.close();
     for (const id of ['thumbs1', 'thumb-1', 'other']) {
       const error = await start(id).catch((thrown: FlotillaError) => thrown);

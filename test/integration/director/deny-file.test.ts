@@ -20,8 +20,7 @@ describe('the deny list in the file of a director', () => {
     expect(await isServed(stolen)).to.deep.equal([true, true]);
 
     writeFileSync(denyFile, new X509Certificate(stolen.pem.cert).fingerprint256);
-    const endMs = performance.now() + 10_000;
-    while ((await isServed(stolen)).includes(true) && performance.now() < endMs);
+    while ((await isServed(stolen)).includes(true));
     expect(await isServed(stolen)).to.deep.equal([false, false]);
     expect(await isServed(other)).to.deep.equal([true, true]);
   });

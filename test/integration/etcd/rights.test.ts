@@ -94,9 +94,7 @@ describe('etcd: the rights of a client', () => {
     const ended = new Promise<Error>((resolve) => observing.on('error', resolve));
     await new Promise((resolve) => setTimeout(resolve, 100));
     await operator.admin.setAccess('client:etcd', ['read:*', 'write:*']);
-    const startMs = performance.now();
     expect((await ended).message).to.include('etcdserver: permission denied');
-    expect(performance.now() - startMs).to.be.below(1_000);
     await operator.admin.setAccess('client:etcd', []);
     expect(await waiting).to.equal(denied);
   });

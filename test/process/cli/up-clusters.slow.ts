@@ -39,17 +39,17 @@ describe('flotilla up with a service', () => {
     expect([...(await pids()).keys()]).to.deep.equal(['w1', 'w2', 'w3']);
     const builtIn = await sandbox.run(['call', 'text.count', '{"text":""}'], { env });
     expect(builtIn.code).to.equal(1);
-  }).timeout(60_000);
+  });
 
   it('prints bytes and bigints', async () => {
     expect(await call(['probe.values', '{}', '--json'])).to.equal(
       '{"big":"1152921504606846976","bytes":"aGk=","text":"ä","nothing":null}\n',
     );
-  }).timeout(60_000);
+  });
 
   it('takes the input from standard input', async () => {
     expect(await call(['echo.echo', '-', '--json'], ' {"__proto__": 1,\n "b": [true]}\n')).to.include('"b":[true]');
-  }).timeout(60_000);
+  });
 
   it('calls streaming methods as their kind asks for', async () => {
     expect(await call(['probe.range', '{"to":3}', '--json'])).to.equal('{"n":1}\n{"n":2}\n{"n":3}\n');
@@ -58,7 +58,7 @@ describe('flotilla up with a service', () => {
     expect(await call(['probe.double', '-', '--stream', '--json'], '4\n5\n')).to.equal('8\n10\n');
     const unary = await sandbox.run(['call', 'probe.pid', '{}', '--stream'], { env });
     expect(unary.code).to.equal(2);
-  }).timeout(60_000);
+  });
 
   it('loses no idempotent call when a worker is killed under load, and starts it again', async () => {
     const before = await pids();
@@ -76,7 +76,7 @@ describe('flotilla up with a service', () => {
     const ready = up.stdout.match(/^flotilla: ready role=worker id=w2 .*$/gm) ?? [];
     expect(ready).to.have.length(2);
     expect(ready[1], 'it is at its old address').to.equal(ready[0]);
-  }).timeout(90_000);
+  });
 
   it('starts a worker again that the watchdog had to end', async () => {
     const before = await pids();
@@ -86,14 +86,14 @@ describe('flotilla up with a service', () => {
       const now = await pids();
       return now.size === 3 && [...now].filter(([id, pid]) => before.get(id) !== pid).length === 1;
     });
-  }).timeout(90_000);
+  });
 
   it('drains everything on SIGTERM, exits with 0 and leaves nothing running', async () => {
     const before = [...(await pids()).values()];
     expect(before).to.have.length(3);
     expect((await up.signal('SIGTERM')).code).to.equal(0);
     expect(before.filter(isRunning)).to.deep.equal([]);
-  }).timeout(60_000);
+  });
 });
 
 describe('flotilla up with three directors', () => {
@@ -131,7 +131,7 @@ describe('flotilla up with three directors', () => {
     expect(call).to.include({ code: 0, stdout: '{"counts":{"a":1},"total":1}\n' });
     await up.sees(new RegExp(`(?:^flotilla: ready role=director id=${id} .*$[^]*){2}`, 'm'));
     expect(await sandbox.run(get, { env })).to.include({ code: 0, stdout: 'yes\n' });
-  }).timeout(90_000);
+  });
 
   it('finds its data and addresses again when it is started with the same directory', async () => {
     expect((await up.signal('SIGTERM')).code).to.equal(0);
@@ -142,7 +142,7 @@ describe('flotilla up with three directors', () => {
     expect(other.code).to.equal(1);
     expect(other.stderr).to.match(/--data data holds a cluster of --directors 3 at --listen 127/);
     expect((await up.signal('SIGTERM')).code).to.equal(0);
-  }).timeout(90_000);
+  });
 });
 
 describe('flotilla up that ends in other ways', () => {
@@ -162,7 +162,7 @@ describe('flotilla up that ends in other ways', () => {
     // Its pipes close when the last process that holds them has ended: the director and the worker.
     await up.ended;
     await until(() => !isRunning(worker));
-  }).timeout(90_000);
+  });
 
   it('fails when a process cannot start, and takes the others down', async () => {
     const file = sandbox.file('late.mjs', 'export const x = 1;');
@@ -177,7 +177,7 @@ describe('flotilla up that ends in other ways', () => {
       /ADDRESS_IN_USE[^\n]*\nflotilla: director d1 ended before it was ready \(exit code 1\)\n$/,
     );
     expect((await first.signal('SIGINT')).code).to.equal(0);
-  }).timeout(90_000);
+  });
 
   it('stops in order when it is told to while it starts', async () => {
     const up = sandbox.start(['up', '--listen', '127.0.0.1:0', '--workers', '2']);
@@ -185,5 +185,5 @@ describe('flotilla up that ends in other ways', () => {
     const { code, stderr } = await up.signal('SIGTERM');
     expect(code).to.equal(0);
     expect(stderr).to.not.include('ended');
-  }).timeout(90_000);
+  });
 });

@@ -18,5 +18,5 @@ describe('a worker that is started before its directors', () => {
     sandbox.start(['director', '--id', 'd1', '--listen', address, '--data', 'data/d1']);
     await worker.sees(/^flotilla: ready role=worker id=w1 /m);
     expect((await worker.signal('SIGTERM')).code).to.equal(0);
-  }).timeout(120_000);
+  });
 });

@@ -27,11 +27,14 @@ async function failure(attempt: Promise<unknown>): Promise<FlotillaError> {
   throw new Error('no error was thrown');
 }
 
+/** For timeouts that must not end a handshake or a live connection when a busy machine pauses this process. */
+const TIMEOUT_MS = 2_000;
+
 describe('a connection’s lifetime', () => {
   afterEach(closeEndpoints);
 
   it('ends at the idle timeout, on both sides, when nothing is sent', async () => {
-    const transport = { idleTimeoutMs: 300, keepAliveMs: 0 };
+    const transport = { idleTimeoutMs: TIMEOUT_MS, keepAliveMs: 0 };
     const server = await endpoint('worker', 'w1', { transport });
     const accepted = listenEcho(server);
     const dialled = connect(await endpoint('client', 'c1', { transport }), server);
@@ -43,12 +46,12 @@ describe('a connection’s lifetime', () => {
   });
 
   it('goes on beyond the idle timeout when keep-alive is on', async () => {
-    const transport = { idleTimeoutMs: 500, keepAliveMs: 100 };
+    const transport = { idleTimeoutMs: TIMEOUT_MS, keepAliveMs: 100 };
     const server = await endpoint('worker', 'w1', { transport });
     listenEcho(server);
     const dialled = connect(await endpoint('client', 'c1', { transport }), server);
     const connection = await dialled.open();
-    await pause(1_500);
+    await pause(3 * TIMEOUT_MS);
     expect(dialled.closed).to.equal(undefined);
     expect(await echo(connection, 'still alive')).to.equal('still alive');
   });
@@ -140,7 +143,7 @@ describe('a connection’s lifetime', () => {
   it('is refused beyond connectionsMax, on either side', async () => {
     const server = await endpoint('worker', 'w1', { transport: { connectionsMax: 2 } });
     listenEcho(server);
-    const client = await endpoint('client', 'c1', { transport: { connectionsMax: 3, handshakeTimeoutMs: 400 } });
+    const client = await endpoint('client', 'c1', { transport: { connectionsMax: 3, handshakeTimeoutMs: TIMEOUT_MS } });
     await connect(client, server).open();
     await connect(client, server).open();
     const third = connect(client, server);
@@ -151,7 +154,7 @@ describe('a connection’s lifetime', () => {
   });
 
   it('reports a peer that has vanished as a timeout and not as its close', async () => {
-    const server = await endpoint('worker', 'w1', { transport: { idleTimeoutMs: 300 } });
+    const server = await endpoint('worker', 'w1', { transport: { idleTimeoutMs: TIMEOUT_MS } });
     const accepted = listenEcho(server);
     const raw = await RawClient.open(server.address, { ca: ca.certPem, tls: await pemFor('client', 'c1') });
     await raw.run('the handshake', () => raw.native.isEstablished());
