@@ -1,11 +1,12 @@
 export { AccessControl, type AccessState } from './access-control.js';
 export { AccessFollower, type AccessFollowerDependencies } from './follower.js';
-export { ADMINISTER, covers } from './rights.js';
 export {
   type AccessRule,
   AccessRules,
+  ADMINISTER,
   CLIENT_RIGHTS,
   checkRule,
+  covers,
   type Holder,
   installedRules,
   OPERATOR,

@@ -1,5 +1,4 @@
 import { type NodeRole, RpcError } from '../base/index.js';
-import { covers } from './rights.js';
 
 /** What some certificates may do. */
 export interface AccessRule {
@@ -88,6 +87,26 @@ export function checkRule({ who, rights }: AccessRule): void {
   }
 }
 
+/**
+ * A right is a text:
+ *
+ * ```
+ *   read:KEY · write:KEY · watch:KEY     keys of the metadata
+ *   call:SERVICE.METHOD                  methods of workers, and of services that you add to directors
+ *   administer                           members, keys, backups, rules, the deny list
+ *   anything else                        a right of your own, for which a handler asks with `context.peer.may`
+ * ```
+ *
+ * A `*` at the end stands for every target with this beginning: `read:shop/*`, `call:*`, `*`.
+ *
+ * @returns whether who has the right `granted` has the right `wanted`. A wanted right without a target, such as `write`,
+ * asks for any one
+ */
+export function covers(granted: string, wanted: string): boolean {
+  if (granted.endsWith('*') && wanted.startsWith(granted.slice(0, -1))) return true;
+  return granted === wanted || (!wanted.includes(':') && granted.startsWith(`${wanted}:`));
+}
+
 /** The id of the client certificate that administers a new cluster. */
 export const OPERATOR = 'operator';
 /** What every client of a new cluster may do. */
@@ -97,3 +116,4 @@ const WHO = /^(?:client|worker):(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63}\*?|\*|O=[^\p{
 const WITH_TARGET = ['read', 'write', 'watch', 'call'];
 const RIGHTS_MAX = 256;
 const RIGHT_LENGTH_MAX = 1_024;
+export const ADMINISTER = 'administer';

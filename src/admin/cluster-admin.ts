@@ -5,8 +5,7 @@ import {
   type DeniedCertificate,
   type KeyLimitUse,
 } from '../access/index.js';
-import { type CallOptions, type MethodRef, methodRef } from '../rpc/index.js';
-import type { DirectorCaller } from './director-caller.js';
+import { type Caller, type CallOptions, type MethodRef, methodRef } from '../rpc/index.js';
 import {
   DirectorService,
   decodeMembershipReply,
@@ -192,6 +191,15 @@ export class ClusterAdmin {
   private async change(request: MembershipRequest, options: AdminOptions = {}): Promise<MembershipChange> {
     return decodeMembershipReply(await this.ask(CHANGE, { ...request, group: options.group }, options)).groups;
   }
+}
+
+/** How requests of operators reach a director. */
+export interface DirectorCaller extends Pick<Caller, 'unary' | 'serverStream'> {
+  /**
+   * Makes a unary call that may be executed twice without harm. When the director is lost before it has answered, the call
+   * is made again if another director can be asked.
+   */
+  repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown>;
 }
 
 const TUNING = methodRef(DirectorService, 'tuning');

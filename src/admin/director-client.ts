@@ -8,13 +8,11 @@ import {
   type Timer,
 } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
-import { decodeNodeActivity, decodeNodeStats, NodeService, type NodeStats } from '../node/index.js';
+import { decodeNodeActivity, decodeNodeStats, type NodeActivity, NodeService, type NodeStats } from '../node/index.js';
 import { type CallOptions, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
 import { ClusterAdmin } from './cluster-admin.js';
 import { type ClusterMember, ClusterService, type ClusterStatus } from './cluster-service.js';
-import type { NodeReport } from './node-problems.js';
-import { type Reach, reachAll } from './reach.js';
-import { reasonForSilence } from './reason-for-silence.js';
+import { type Reach, reachAll, reasonForSilence } from './reach.js';
 import { SingleDirector } from './single-director.js';
 
 export interface DirectorClientDependencies {
@@ -37,6 +35,12 @@ export type NodeAnswer = { readonly member: ClusterMember } & (
   | { readonly ok: true; readonly stats: NodeStats }
   | { readonly ok: false; readonly error: RpcError }
 );
+
+/** What one node has told about itself. */
+export interface NodeReport {
+  readonly member: Pick<ClusterMember, 'id' | 'role' | 'liveness'>;
+  readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs'>;
+}
 
 type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;
 

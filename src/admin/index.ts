@@ -9,6 +9,7 @@ export {
   reportsByGroup,
   type Survey,
 } from './ask-directors.js';
+export type { DirectorCaller } from './cluster-admin.js';
 export { type AdminOptions, ClusterAdmin, type MembershipChange } from './cluster-admin.js';
 export {
   type BackupStatus,
@@ -20,8 +21,7 @@ export {
   type MetadataStatus,
   type WaitingGroup,
 } from './cluster-service.js';
-export type { DirectorCaller } from './director-caller.js';
-export { type DirectorAnswer, DirectorClient, type NodeAnswer } from './director-client.js';
+export { type DirectorAnswer, DirectorClient, type NodeAnswer, type NodeReport } from './director-client.js';
 export {
   type AdmissionReply,
   type AdmissionRequest,
@@ -35,7 +35,5 @@ export {
   type MembershipReply,
   type MembershipRequest,
 } from './director-service.js';
-export { cutPairs, isStarved, type NodeReport } from './node-problems.js';
-export { type Reach, type ReachProblem, reachAll } from './reach.js';
-export { reasonForSilence } from './reason-for-silence.js';
-export { formatVerdict, type Problem, problemsOf } from './verdict.js';
+export { type Reach, type ReachProblem, reachAll, reasonForSilence } from './reach.js';
+export { cutPairs, formatVerdict, isStarved, type Problem, problemsOf } from './verdict.js';

@@ -8,7 +8,7 @@ import {
   methodRef,
   type NodeChannel,
 } from '../rpc/index.js';
-import type { DirectorCaller } from './director-caller.js';
+import type { DirectorCaller } from './cluster-admin.js';
 
 /**
  * Calls one director. A request of an operator may take a minute, so the director is asked meanwhile whether it is alive. A

@@ -103,7 +103,7 @@ function metadataOf(cluster: ClusterRuntime | undefined): Pick<ClusterStatus, 'm
 }
 
 function backupsOf(cluster: ClusterRuntime | undefined): Pick<ClusterStatus, 'backups'> {
-  const backups = cluster?.housekeeping.backups.status;
+  const backups = cluster?.backups.status;
   return backups === undefined ? {} : { backups };
 }
 
@@ -160,8 +160,11 @@ export function membersOf({ identity, address, version, cluster }: ClusterHandle
   const workers = member?.registry.snapshot().workers ?? [];
   return [
     ...directors.map((director) => ({
-      ...{ ...director, role: 'director' as const, state: 'active' as const },
-      ...{ tags: {}, methods: [] },
+      ...director,
+      role: 'director' as const,
+      state: 'active' as const,
+      tags: {},
+      methods: [],
       ...gossipOf(member, director.id),
     })),
     ...workers

@@ -1,14 +1,32 @@
+import type { AccessControl } from '../access/index.js';
 import { DirectorService } from '../admin/index.js';
-import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
+import {
+  type FlotillaError,
+  formatAddress,
+  type NodeId,
+  pause,
+  REASONS,
+  RpcError,
+  type SocketAddress,
+} from '../base/index.js';
+import type {
+  BackoffSettings,
+  BackupSettings,
+  CompressionSettings,
+  GossipSettings,
+  RaftSettings,
+} from '../config/index.js';
 import {
   COMMAND_LEVEL,
   implementMetadata,
+  type KvMachine,
   LocalBackend,
   Metadata,
   MetadataStore,
   RequestGuard,
 } from '../metadata/index.js';
-import { type GroupInbox, PeerNetwork } from '../raft/index.js';
+import { type NodeRuntime, NodeService } from '../node/index.js';
+import { type ChunkDeflate, type GroupId, type GroupInbox, PeerNetwork } from '../raft/index.js';
 import {
   ClientReports,
   DirectorDirectory,
@@ -19,9 +37,11 @@ import {
   RegistryStore,
   WorkerCertificates,
   WorkerLiveness,
+  type WorkerRecord,
 } from '../registry/index.js';
 import {
   ALL_RIGHTS,
+  backoffMs,
   CallingPeer,
   type CallOptions,
   type ChannelPool,
@@ -32,9 +52,9 @@ import {
 import { implementAccess } from './access/handlers.js';
 import { AccessRecords } from './access/records.js';
 import { Backup } from './backup/backup.js';
-import { type ClusterRuntimeDependencies, foundsWith } from './cluster-dependencies.js';
+import { ScheduledBackups } from './backup/scheduled-backups.js';
+import { EventLog } from './dashboard/event-log.js';
 import { DirectorCalls } from './director-calls.js';
-import { dialUntilLed } from './founding/dial-until-led.js';
 import { DirectorGossip } from './gossip.js';
 import { askForGroup } from './groups/admission.js';
 import { DirectorGroups, METADATA_GROUP } from './groups/director-groups.js';
@@ -43,21 +63,67 @@ import { peerNetworkOptions } from './groups/options.js';
 import { GroupRecords } from './groups/records.js';
 import { GroupTuning } from './groups/tuning.js';
 import { groupViewer } from './groups/views.js';
-import type { ClusterParts } from './handlers.js';
-import { Housekeeping } from './housekeeping/housekeeping.js';
-import { GossipKeys } from './keys/gossip-keys.js';
+import { startHousekeeping } from './housekeeping.js';
+import { type GossipKeySet, GossipKeys } from './keys/gossip-keys.js';
 import { TicketKeys } from './keys/ticket-keys.js';
 import { Admission } from './members/admission.js';
-import { askForDirectors } from './members/ask-director.js';
 import { DirectorAddresses } from './members/director-addresses.js';
-import { DirectorSearch } from './members/director-search.js';
+import { askForDirectors, type DirectorPlace, DirectorSearch } from './members/director-search.js';
 import { Membership } from './members/membership.js';
-import { workerAnswers } from './worker-answers.js';
+import type { ClusterRecord, NodeMemory } from './node-record.js';
+import type { DirectorStorage, UserGroup } from './storage.js';
+
+export interface ClusterRuntimeDependencies {
+  readonly runtime: NodeRuntime;
+  readonly node: NodeId;
+  /** The address at which other nodes reach this director. */
+  readonly address: SocketAddress;
+  readonly version: string;
+  /** The newest commands that this director knows. Default: those of its version. The simulation of an upgrade needs earlier ones. */
+  readonly commandLevel?: number | undefined;
+  readonly cluster: ClusterRecord;
+  /** True when this start founded the cluster. */
+  readonly isNew: boolean;
+  readonly memory: NodeMemory;
+  /** The founders of the cluster with their addresses, as this start names them. */
+  readonly peers: ReadonlyMap<NodeId, SocketAddress> | undefined;
+  /** Addresses of directors of the cluster, as this start names them. */
+  readonly join: readonly SocketAddress[];
+  readonly storage: DirectorStorage;
+  /** Calls to other nodes. The owner of the pool closes it after this object. */
+  readonly channels: ChannelPool;
+  readonly raft: RaftSettings;
+  /** Compresses snapshots on their way. Default: in other threads. A simulation needs it done at once. */
+  readonly deflate?: ChunkDeflate | undefined;
+  readonly gossip: GossipSettings;
+  readonly compression: CompressionSettings;
+  readonly reconnect: BackoffSettings;
+  /** The schedule of backups. */
+  readonly backups: BackupSettings;
+  /** `undefined` when the data is in memory. */
+  readonly dataDir: string | undefined;
+  readonly machine: KvMachine;
+  /** What the director's connections may do. It gets its rules from the metadata. */
+  readonly access: AccessControl;
+  /** Ids of the clients that administer the cluster unless a rule says otherwise. `undefined` for `operator`. */
+  readonly operators: readonly string[] | undefined;
+  readonly userGroups: readonly UserGroup[];
+  readonly leaseMs: number;
+  /** How often a watch sends a heartbeat when nothing changes. */
+  readonly heartbeatMs: number;
+  readonly ticketRotationMs: number;
+  readonly watchers: { count: number };
+  /** Aborted when the director stops serving. */
+  readonly ending: AbortSignal;
+  /** Called when this director can acknowledge nothing more, or was removed from the cluster. */
+  readonly onFailed: (error: FlotillaError) => void;
+  readonly onRemoved: (group: GroupId) => void;
+}
 
 /**
  * The parts of a director that belongs to a cluster: its Raft groups, and everything that is based on their metadata.
  */
-export class ClusterRuntime implements ClusterParts {
+export class ClusterRuntime {
   readonly groups: DirectorGroups;
   readonly metadata: MetadataStore;
   /** The metadata for the user's code in this process. */
@@ -81,12 +147,14 @@ export class ClusterRuntime implements ClusterParts {
   readonly certificates: WorkerCertificates;
   readonly lostWorkers: LostWorkers;
   readonly clusterId: string;
-  readonly housekeeping: Housekeeping;
+  readonly backups: ScheduledBackups;
+  readonly events: EventLog;
   readonly channels: ChannelPool;
   private readonly deps: ClusterRuntimeDependencies;
   readonly guard: RequestGuard;
   private readonly contact: LeaderContact;
   private readonly calls: DirectorCalls;
+  private readonly housekeeping: readonly { close(): void }[];
   private record: DirectorRecord | undefined;
   private readonly search: DirectorSearch;
   /** The directory records whose addresses have been learned, by director. */
@@ -96,110 +164,74 @@ export class ClusterRuntime implements ClusterParts {
     deps: ClusterRuntimeDependencies,
     parts: Pick<ClusterRuntime, 'addresses' | 'network' | 'groups' | 'tuning'>,
   ) {
-    const { runtime, machine, cluster, raft } = deps;
+    const { runtime, node, machine, cluster, raft, channels, storage, operators, dataDir } = deps;
     const { clock, random, logger } = runtime;
+    const { addresses, groups, tuning } = parts;
+    const { id: clusterId } = cluster;
+    const { metadata: group } = groups;
     this.deps = deps;
     this.reports = new ClientReports(clock);
     this.certificates = new WorkerCertificates(clock);
-    this.clusterId = cluster.id;
-    this.channels = deps.channels;
-    this.addresses = parts.addresses;
+    this.clusterId = clusterId;
+    this.channels = channels;
+    this.addresses = addresses;
     this.network = parts.network;
-    this.groups = parts.groups;
-    const group = parts.groups.metadata;
-    const metadata = new MetadataStore({
-      ...{ group, machine, clock, logger },
-      history: raft.history,
-      readPolicy: raft.read,
-      isBatching: () => this.tuning.options.batch.enabled,
-    });
+    this.groups = groups;
+    this.tuning = tuning;
+    const { history, read: readPolicy } = raft;
+    const isBatching = (): boolean => tuning.options.batch.enabled;
+    const metadata = new MetadataStore({ group, machine, history, readPolicy, isBatching, clock, logger });
     this.metadata = metadata;
-    this.tuning = parts.tuning;
-    this.tuning.follow(metadata);
-    this.registry = new RegistryStore({
-      ...{ metadata, clusterId: cluster.id, clock, logger },
-      answers: (worker, timeoutMs) => workerAnswers(deps.channels, worker, timeoutMs),
-    });
+    tuning.follow(metadata);
+    const answers = (worker: WorkerRecord, timeoutMs: number) => workerAnswers(channels, worker, timeoutMs);
+    this.registry = new RegistryStore({ metadata, clusterId, answers, clock, logger });
     this.lostWorkers = new LostWorkers(this.registry, clock);
-    this.directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
-    this.access = new AccessRecords({
-      metadata,
-      directory: this.directory,
-      storage: deps.storage,
-      control: deps.access,
-      operators: deps.operators,
-      clock,
-      logger,
-    });
-    const allKnow = (level: number) => this.directory.allKnow(level) ?? foundsWith(deps, level);
+    const directory = new DirectorDirectory({ metadata, reconnect: deps.reconnect, clock, random, logger });
+    this.directory = directory;
+    this.access = new AccessRecords({ metadata, directory, storage, control: deps.access, operators, clock, logger });
+    const allKnow = (level: number): boolean => this.allKnow(level);
     this.guard = new RequestGuard({ machine, random, allKnow, limits: this.access.limits });
-    const backend = new LocalBackend({
-      store: metadata,
-      guard: this.guard,
-      user: new CallingPeer(runtime.identity, ALL_RIGHTS),
-      clock,
-    });
+    const user = new CallingPeer(runtime.identity, ALL_RIGHTS);
+    const backend = new LocalBackend({ store: metadata, guard: this.guard, user, clock });
     this.userMetadata = new Metadata({ backend, clock, random, logger });
     this.contact = new LeaderContact({ group, clock, graceMs: GRACE_ELECTIONS * raft.electionTimeoutMs });
-    this.ticketKeys = new TicketKeys({
-      ...{ node: deps.node, metadata, clock, random, logger },
-      rotationMs: deps.ticketRotationMs,
-      onKey: ({ key }) => {
-        runtime.endpoint.setTicketKey(key);
-        runtime.bulkEndpoint?.setTicketKey(key);
-      },
-    });
-    this.gossip = new DirectorGossip({
-      ...{ runtime, node: deps.node, address: deps.address, clusterId: cluster.id, liveness: this.liveness },
-      channels: deps.channels,
-      settings: deps.gossip,
-      knowsDenied: () => deps.access.state !== undefined,
-      others: () => this.otherDirectors(),
-      workers: () => this.registry.snapshot().workers,
-      // Members may pass on an address at which the director was before.
-      onDirector: (id, address) => this.addresses.suggest(id, address),
-    });
-    this.gossipKeys = new GossipKeys({
-      ...{ metadata, clock, random, logger },
-      stepMs: KEY_STEP_LEASES * deps.leaseMs,
-      onKeys: (keys) => this.gossip.useKeys(keys),
-    });
-    this.calls = new DirectorCalls({ channels: deps.channels, addressOf: (node) => this.addressOf(node) });
-    this.search = new DirectorSearch({
-      ...{ node: deps.node, addresses: this.addresses, seeds: deps.join, clock },
-      ask: (place) => askForDirectors(deps.channels, place),
-      onFound: (node) => this.network.connect(node),
-    });
+    const onKey = ({ key }: { readonly key: Uint8Array }): void => {
+      runtime.endpoint.setTicketKey(key);
+      runtime.bulkEndpoint?.setTicketKey(key);
+    };
+    const { ticketRotationMs: rotationMs } = deps;
+    this.ticketKeys = new TicketKeys({ node, metadata, rotationMs, onKey, clock, random, logger });
+    this.gossip = this.makeGossip();
+    const onKeys = (keys: GossipKeySet): void => this.gossip.useKeys(keys);
+    const stepMs = KEY_STEP_LEASES * deps.leaseMs;
+    this.gossipKeys = new GossipKeys({ metadata, stepMs, onKeys, clock, random, logger });
+    this.calls = new DirectorCalls({ channels, addressOf: (other) => this.addressOf(other) });
+    const ask = (place: DirectorPlace) => askForDirectors(channels, place);
+    const onFound = (other: NodeId): void => this.network.connect(other);
+    this.search = new DirectorSearch({ node, addresses, seeds: deps.join, ask, onFound, clock });
     this.groupRecords = new GroupRecords(metadata);
-    this.joiningGroups = this.makeJoiningGroups(deps);
-    this.groups.whyAbsent = (id) => this.joiningGroups.whyAbsent(id);
-    this.membership = new Membership({
-      node: deps.node,
-      groups: this.groups,
-      coming: () => this.joiningGroups.coming(),
-      stuck: () => this.joiningGroups.stuck(),
-      forward: (to, request, timeoutMs, signal) =>
-        this.calls.unary(to, CHANGE, request, { priority: 'control', timeoutMs, signal, waitForReady: true }),
-      clock,
-      logger,
-    });
-    this.admission = new Admission({
-      ...{ groups: this.groups, metadata, records: this.groupRecords, cluster, addresses: this.addresses },
-    });
-    this.backup = new Backup(metadata, cluster.id, clock);
-    this.housekeeping = new Housekeeping(this, deps);
+    this.joiningGroups = this.makeJoiningGroups();
+    groups.whyAbsent = (id) => this.joiningGroups.whyAbsent(id);
+    this.membership = this.makeMembership();
+    this.admission = new Admission({ groups, metadata, records: this.groupRecords, cluster, addresses });
+    const backup = new Backup(metadata, clusterId, clock);
+    this.backup = backup;
+    const { backups: settings } = deps;
+    this.backups = new ScheduledBackups({ node, clusterId, settings, dataDir, backup, metadata, clock, logger });
+    this.events = new EventLog({ cluster: this, clock, logger });
+    this.housekeeping = startHousekeeping(this, deps);
     this.liveness.followRegistry(this.registry);
     this.directory.onChange(() => {
       this.learnDirectors();
       this.calls.refresh();
       this.gossip.join();
     });
-    this.contact.onLost(() => this.findLeader());
+    this.contact.onLost(() => void this.findLeader());
   }
 
   /** Opens the groups' stores and starts the groups. When one group cannot start, none of them runs. */
   static async open(deps: ClusterRuntimeDependencies): Promise<ClusterRuntime> {
-    const { runtime, node, cluster, memory, raft, compression, machine } = deps;
+    const { runtime, node, cluster, memory, raft, compression } = deps;
     const { clock, random, logger } = runtime;
     const write = (addresses: Record<string, string>): void => {
       memory.write({ addresses }).catch((error: unknown) => logger.warn({ error }, 'addresses are not written down'));
@@ -214,20 +246,14 @@ export class ClusterRuntime implements ClusterParts {
       onPeerAddress: (peer, address) => known.learn(peer, address),
       selfAddress: deps.address,
       clusterId: cluster.id,
-      ...{ clock, random, logger },
+      clock,
+      random,
+      logger,
       options: peerNetworkOptions(raft, compression),
       deflate: deps.deflate,
     });
     const tuning = new GroupTuning(raft, logger);
-    const groups = await DirectorGroups.open({
-      ...{ runtime, node, network, machine },
-      storage: deps.storage,
-      options: tuning.options,
-      userGroups: deps.userGroups,
-      members: cluster.members,
-      onFailed: deps.onFailed,
-      onRemoved: deps.onRemoved,
-    });
+    const groups = await DirectorGroups.open({ ...deps, network, options: tuning.options, members: cluster.members });
     const self = new ClusterRuntime(deps, { addresses: known, network, groups, tuning });
     try {
       await groups.start((group) => network.attach(self.inboxOf(group)));
@@ -237,7 +263,7 @@ export class ClusterRuntime implements ClusterParts {
       throw error;
     }
     self.learnDirectors();
-    self.findLeader();
+    void self.findLeader();
     // The other directors learn at once that this is a new process, and need not wait for a timeout.
     for (const peer of known.nodes()) network.connect(peer);
     groups.campaign(deps.isNew && cluster.members['0'] === 1);
@@ -284,11 +310,20 @@ export class ClusterRuntime implements ClusterParts {
         reports: this.reports,
         certificates: this.certificates,
         turns: this.metadata.reads,
-        ...{ clock, logger, leaseMs, heartbeatMs, settledAtMs, watchers, ending },
+        clock,
+        logger,
+        leaseMs,
+        heartbeatMs,
+        settledAtMs,
+        watchers,
+        ending,
       }),
       access: implementAccess({ records: this.access, contact: this.contact, ticketKeys, clock, ending }),
       metadata: implementMetadata({
-        ...{ store: this.metadata, guard: this.guard, access: this.deps.access, clock },
+        store: this.metadata,
+        guard: this.guard,
+        access: this.deps.access,
+        clock,
         addressOf: (director) => this.addressText(director),
         directors: () => this.directory.addresses,
         ending,
@@ -314,7 +349,7 @@ export class ClusterRuntime implements ClusterParts {
     this.liveness.close();
     await this.userMetadata.close();
     this.ticketKeys.close();
-    this.housekeeping.close();
+    for (const task of [this.backups, this.events, ...this.housekeeping]) task.close();
     await this.joiningGroups.close();
     this.groupRecords.close();
     this.tuning.close();
@@ -355,8 +390,45 @@ export class ClusterRuntime implements ClusterParts {
     };
   }
 
-  private makeJoiningGroups(deps: ClusterRuntimeDependencies): JoiningGroups {
-    const { runtime, node, memory, storage, userGroups, address, onFailed, onRemoved } = deps;
+  /** Whether all directors know a command level. Before any has a record, a director that bootstraps speaks for all. */
+  private allKnow(level: number): boolean {
+    const { isNew, join, commandLevel = COMMAND_LEVEL } = this.deps;
+    return this.directory.allKnow(level) ?? (isNew && join.length === 0 && commandLevel >= level);
+  }
+
+  private makeGossip(): DirectorGossip {
+    const { runtime, address, channels, gossip, access } = this.deps;
+    return new DirectorGossip({
+      runtime,
+      address,
+      clusterId: this.clusterId,
+      liveness: this.liveness,
+      channels,
+      settings: gossip,
+      knowsDenied: () => access.state !== undefined,
+      others: () => this.otherNodes().flatMap((other) => this.addresses.get(other) ?? []),
+      workers: () => this.registry.snapshot().workers,
+      // Members may pass on an address at which the director was before.
+      onDirector: (id, at) => this.addresses.suggest(id, at),
+    });
+  }
+
+  private makeMembership(): Membership {
+    const { node, runtime } = this.deps;
+    return new Membership({
+      node,
+      groups: this.groups,
+      coming: () => this.joiningGroups.coming(),
+      stuck: () => this.joiningGroups.stuck(),
+      forward: (to, request, timeoutMs, signal) =>
+        this.calls.unary(to, CHANGE, request, { priority: 'control', timeoutMs, signal, waitForReady: true }),
+      clock: runtime.clock,
+      logger: runtime.logger,
+    });
+  }
+
+  private makeJoiningGroups(): JoiningGroups {
+    const { runtime, node, memory, address } = this.deps;
     const { clock, random, logger } = runtime;
     const self = { node, dataId: memory.record.dataId, address: formatAddress(address) };
     const admission = {
@@ -365,24 +437,20 @@ export class ClusterRuntime implements ClusterParts {
         this.calls.unary(to, method, request, options),
     };
     return new JoiningGroups({
-      ...{ node, memory, storage, userGroups, clock, random, logger, onFailed, onRemoved },
+      ...this.deps,
+      clock,
+      random,
+      logger,
       groups: this.groups,
       records: this.groupRecords,
       config: () => this.groups.metadata.status().config,
       askForGroup: (id, signal) => askForGroup(admission, id, self, signal),
-      viewsOf: groupViewer(admission, deps.cluster.id),
+      viewsOf: groupViewer(admission, this.clusterId),
     });
   }
 
   private otherNodes(): NodeId[] {
     return this.addresses.nodes().filter((other) => other !== this.deps.node);
-  }
-
-  private otherDirectors(): SocketAddress[] {
-    return this.otherNodes().flatMap((other) => {
-      const address = this.addresses.get(other);
-      return address === undefined ? [] : [address];
-    });
   }
 
   /**
@@ -397,22 +465,42 @@ export class ClusterRuntime implements ClusterParts {
     }
   }
 
-  /** Contacts the other directors in the background. It ends at once when this director is the only one and leads. */
-  private findLeader(): void {
+  /**
+   * Connects to the other directors for as long as this one has no leader. The leader dials its followers, but cannot
+   * find one that was just added or has moved, and a learner does not ask for votes that would reveal it. If the
+   * connections do not help soon, the others are asked for the addresses of all directors.
+   */
+  private async findLeader(): Promise<void> {
     const { runtime, reconnect, ending } = this.deps;
     const { clock, random } = runtime;
-    void dialUntilLed({
-      group: this.groups.metadata,
-      others: () => this.otherNodes(),
-      connect: (to) => this.network.connect(to),
-      search: () => void this.search.run(),
-      ...{ reconnect, clock, random },
-      signal: ending,
-    });
+    for (let attempt = 0; !ending.aborted && this.groups.metadata.leadership.leader === undefined; attempt += 1) {
+      for (const node of this.otherNodes()) this.network.connect(node);
+      if (attempt >= SEARCH_AFTER) void this.search.run();
+      await pause(clock, backoffMs(reconnect, Math.min(attempt, BACKOFF_STEPS), random.float()), ending);
+    }
   }
 
   private addressOf(node: NodeId): SocketAddress | undefined {
     return this.addresses.get(node) ?? this.directory.addressOf(node);
+  }
+}
+
+/**
+ * Calls a worker at its registered address. Resolves to the instance that answers, to an empty text when it does not tell
+ * its instance, and to `undefined` when no answer comes within `timeoutMs` or another node is there.
+ */
+async function workerAnswers(
+  channels: ChannelPool,
+  { id, address }: WorkerRecord,
+  timeoutMs: number,
+): Promise<string | undefined> {
+  try {
+    const reply = await channels.ask({ address, role: 'worker', id }, PING, {}, { priority: 'control', timeoutMs });
+    const { instance } = reply as { readonly instance?: unknown };
+    return typeof instance === 'string' ? instance : '';
+  } catch (thrown) {
+    const { arrived } = REASONS[RpcError.from(thrown).reason];
+    return arrived === 'atNode' || arrived === 'atHandler' ? '' : undefined;
   }
 }
 
@@ -422,3 +510,8 @@ const KEY_STEP_LEASES = 2;
 /** The number of election timeouts without a leader after which clients are sent to another director. */
 const GRACE_ELECTIONS = 3;
 const INHERIT_RETRY_MS = 100;
+const PING = methodRef(NodeService, 'ping');
+/** The pauses between attempts to find the leader grow this many times. */
+const BACKOFF_STEPS = 6;
+/** After this many attempts the directors have probably moved, or there is no majority. */
+const SEARCH_AFTER = 3;

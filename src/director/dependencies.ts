@@ -4,18 +4,17 @@ import {
   type BackoffSettings,
   bufferBytesMax,
   directorCompression,
+  type MetadataSettings,
   mistakesIn,
   serverLimits,
 } from '../config/index.js';
 import type { EtcdGatewayOptions } from '../etcd/index.js';
-import { KvMachine } from '../metadata/index.js';
-import type { AuditEntry } from '../node/index.js';
-import { channelPool, type NodeRuntime, VERSION } from '../node/index.js';
+import { KvMachine, type MemoryBudget } from '../metadata/index.js';
+import { type AuditEntry, channelPool, type NodeRuntime, VERSION } from '../node/index.js';
 import type { Implementation, ServerInterceptor, ServerLimits, ServerOptions } from '../rpc/index.js';
 import { heapBytesMax, systemCrc32, systemMemoryBytes } from '../system/index.js';
-import type { ClusterRuntimeDependencies } from './cluster-dependencies.js';
+import type { ClusterRuntimeDependencies } from './cluster-runtime.js';
 import { parsePeers } from './founding/peers.js';
-import { memoryBudget } from './memory-budget.js';
 import { type CheckedOptions, type DirectorOptions, ETCD_BUFFER_SHARE } from './options.js';
 import type { DirectorStorage } from './storage.js';
 
@@ -55,7 +54,14 @@ export async function directorDependencies(
   for (const mistake of mistakesIn(settings)) runtime.logger.warn({}, mistake);
   const address = advertised(given.advertise, peers?.get(runtime.identity.id), runtime.endpoint.address);
   return {
-    ...{ runtime, storage, peers, join, userGroups, heartbeatMs, ticketRotationMs, compression },
+    runtime,
+    storage,
+    peers,
+    join,
+    userGroups,
+    heartbeatMs,
+    ticketRotationMs,
+    compression,
     node: runtime.identity.id,
     address,
     version: VERSION,
@@ -65,7 +71,6 @@ export async function directorDependencies(
     gossip: settings.gossip,
     backups: settings.backup,
     dataDir: given.dataDir,
-    checksum: systemCrc32,
     machine: new KvMachine(systemCrc32, memoryBudget(settings.metadata, systemMemoryBytes(), heapBytesMax())),
     leaseMs: settings.lease.ttlMs,
     operators: given.operators,
@@ -118,3 +123,17 @@ function advertised(given: string | undefined, asPeer: SocketAddress | undefined
 function peerReconnect({ baseMs, maxMs }: BackoffSettings): BackoffSettings {
   return { baseMs: Math.min(baseMs, 20), maxMs: Math.min(maxMs, 1_000) };
 }
+
+/**
+ * How much memory the metadata of a director may take.
+ *
+ * @param memoryBytes memory of the machine or its container
+ * @param heapBytes limit of the JavaScript heap, which has the names of the keys. The process ends at it, whatever the machine has
+ */
+function memoryBudget({ memoryBytesMax }: MetadataSettings, memoryBytes: number, heapBytes: number): MemoryBudget {
+  const bytesMax = memoryBytesMax === 'auto' ? memoryBytes * AUTO_SHARE : memoryBytesMax;
+  return { bytesMax, heapBytesMax: heapBytes * HEAP_SHARE };
+}
+
+const AUTO_SHARE = 0.5;
+const HEAP_SHARE = 0.6;

@@ -1,27 +1,33 @@
-import { AccessControl } from '../access/index.js';
+import { AccessControl, AccessService } from '../access/index.js';
 import type { ClusterStatus } from '../admin/index.js';
 import { FlotillaError, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import type { EtcdGateway } from '../etcd/index.js';
-import type { GossipNode } from '../gossip/index.js';
-import type { Metadata } from '../metadata/index.js';
-import { AuditLog, closeSockets, type NodeReporter, type NodeStats, openNode } from '../node/index.js';
+import { type GossipNode, GossipService } from '../gossip/index.js';
+import { type Metadata, MetadataService } from '../metadata/index.js';
+import {
+  AuditLog,
+  closeSockets,
+  implementNodeService,
+  type NodeReporter,
+  type NodeStats,
+  openNode,
+} from '../node/index.js';
 import type { Metric } from '../observability/index.js';
-import type { ReplicatedGroup } from '../raft/index.js';
-import type { WorkerRecord } from '../registry/index.js';
-import { type Implementation, RpcServer } from '../rpc/index.js';
-import { closeCluster } from './close-cluster.js';
-import { type ClusterHandlersDependencies, statusOf } from './cluster-handlers.js';
+import { RaftService, type ReplicatedGroup } from '../raft/index.js';
+import { RegistryService, type WorkerRecord } from '../registry/index.js';
+import { type Implementation, lateImplementation, RpcServer } from '../rpc/index.js';
+import { type ClusterHandlersDependencies, implementCluster, membersOf, statusOf } from './cluster-handlers.js';
 import { ClusterRuntime } from './cluster-runtime.js';
-import { DirectorHttp } from './dashboard/endpoint.js';
+import { type DirectorHttp, openDirectorHttp } from './dashboard/endpoint.js';
 import { type DirectorDependencies, directorDependencies } from './dependencies.js';
 import { startEtcd } from './etcd.js';
 import { ClusterEntry } from './founding/cluster-entry.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
+import { implementDirector } from './handlers.js';
 import { directorProblem, measureDirector, reporterOf } from './metrics.js';
 import { NodeMemory } from './node-record.js';
 import { openStorage } from './open-storage.js';
 import { checkOptions, type DirectorOptions } from './options.js';
-import { directorServices } from './services.js';
 import type { DirectorStorage } from './storage.js';
 
 /**
@@ -70,11 +76,12 @@ export class Director implements AsyncDisposable {
     const { runtime } = deps;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
     this.startedAtMs = clock.nowMs();
-    const audit = new AuditLog({ node: `director:${identity.id}`, write: deps.audit, clock, logger });
-    this.audit = audit;
+    this.audit = new AuditLog({ node: `director:${identity.id}`, write: deps.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
     this.status_ = {
-      ...{ identity, address: deps.address, version: deps.version },
+      identity,
+      address: deps.address,
+      version: deps.version,
       certificateNotAfterMs: () => endpoint.identity?.notAfterMs,
       clock,
       leaseMs: deps.leaseMs,
@@ -93,15 +100,10 @@ export class Director implements AsyncDisposable {
     );
     this.server = new RpcServer({
       identity,
-      services: directorServices({
-        ...{ audit, clock, logger, status: this.status_, own: deps.services },
-        reporter: this.reporter,
-        introduction: () => this.entry?.introduction(),
-        cluster: () => this.cluster,
-        implementations: () => this.implementations,
-        raft: () => this.raftService,
-      }),
-      ...{ clock, random, logger },
+      services: this.services(),
+      clock,
+      random,
+      logger,
       limits: deps.limits,
       ...runtime.forCalls,
       access: this.access,
@@ -132,7 +134,7 @@ export class Director implements AsyncDisposable {
       storage = await openStorage(options.dataDir, runtime, checked.settings.raft.persistence);
       director = new Director(await directorDependencies(checked, runtime, storage));
       const { deps, access, status_, reporter } = director;
-      director.http = await DirectorHttp.open(options, { director, deps, access, status: status_, reporter });
+      director.http = await openDirectorHttp(options, { director, deps, access, status: status_, reporter });
       await director.begin();
       return director;
     } catch (error) {
@@ -305,17 +307,13 @@ export class Director implements AsyncDisposable {
   }
 
   private async enterCluster(): Promise<void> {
-    const { runtime, node, storage, raft, machine, userGroups } = this.deps;
+    const { runtime, node, storage, raft } = this.deps;
     const newDataId = () => Buffer.from(runtime.random.bytes(16)).toString('hex');
     const memory = await NodeMemory.open(storage.record, node, newDataId);
     const isNew = memory.record.cluster === undefined;
     this.entry = new ClusterEntry({
-      ...{ runtime, node, memory },
-      address: this.deps.address,
-      peers: this.deps.peers,
-      join: this.deps.join,
-      channels: this.deps.channels,
-      founding: { storage, machine, userGroups },
+      ...this.deps,
+      memory,
       timeoutMs: raft.foundingTimeoutMs,
       signal: this.ending.signal,
     });
@@ -323,7 +321,11 @@ export class Director implements AsyncDisposable {
     this.assertGoesOn();
     this.opening = ClusterRuntime.open({
       ...this.deps,
-      ...{ cluster, isNew, memory, watchers: this.watchers, access: this.access },
+      cluster,
+      isNew,
+      memory,
+      watchers: this.watchers,
+      access: this.access,
       ending: this.ending.signal,
       onFailed: (error) => this.end(error),
       onRemoved: (group) => {
@@ -334,7 +336,6 @@ export class Director implements AsyncDisposable {
     this.cluster = await memory.usedBy(this.deps.version, this.opening);
     this.assertGoesOn();
     this.raftService = this.cluster.network.service();
-    this.http?.follow(this.cluster);
     await this.cluster.settle(SETTLE_ELECTIONS * raft.electionTimeoutMs);
     this.assertGoesOn();
     // The registry of a new cluster may lack workers that are alive, because they were registered in an earlier
@@ -342,6 +343,32 @@ export class Director implements AsyncDisposable {
     const graceMs = isNew && this.deps.join.length === 0 ? this.deps.leaseMs + RETURN_MS : 0;
     this.implementations = this.cluster.implementations(this.startedAtMs + graceMs);
     this.etcd = await startEtcd(this.deps, this.cluster, this.access, this.audit);
+  }
+
+  /** Returns everything that a director serves. Some services answer with an error until it belongs to a cluster. */
+  private services(): Implementation[] {
+    const { clock, logger } = this.deps.runtime;
+    const members = () => membersOf(this.status_);
+    const director = implementDirector({
+      introduction: () => this.entry?.introduction(),
+      others: () => members().filter(({ id, address }) => id !== this.id && address !== 'unknown'),
+      cluster: () => (this.implementations === undefined ? undefined : this.cluster),
+      clock,
+      logger,
+    });
+    const access = lateImplementation(AccessService, () => this.implementations?.access);
+    const directors = () => members().flatMap(({ role, address }) => (role === 'director' ? [address] : []));
+    return [
+      lateImplementation(RegistryService, () => this.implementations?.registry),
+      lateImplementation(MetadataService, () => this.implementations?.metadata),
+      lateImplementation(RaftService, () => this.raftService),
+      lateImplementation(GossipService, () => this.cluster?.gossip.node?.service, 'the node does not gossip yet'),
+      implementCluster(this.status_),
+      this.audit.watch(director, ['changeMembers', 'rotateGossipKeys', 'rotateTicketKeys', 'tune', 'backup']),
+      this.audit.watch(access, ['setRule', 'deny', 'readmit', 'setLimit']),
+      implementNodeService({ reporter: this.reporter, directors }),
+      ...this.deps.services,
+    ];
   }
 
   private get member(): ClusterRuntime {
@@ -381,14 +408,23 @@ export class Director implements AsyncDisposable {
    * acknowledged. But the data directory stays locked, because the hanging writes may still happen.
    */
   private async shutDown(): Promise<void> {
-    const { logger } = this.deps.runtime;
+    const { clock, logger } = this.deps.runtime;
     this.ending.abort();
     this.server.close();
     this.etcd?.close();
     await this.deps.client.close();
     this.audit.close();
     this.reporter.close();
-    const { isLate, closed } = await closeCluster(this.opening, this.deps.runtime);
+    // A cluster that did not open has closed what it had.
+    const closed = Promise.resolve(this.opening).then(
+      (cluster) => cluster?.close(),
+      () => undefined,
+    );
+    const waited = new AbortController();
+    const late = pause(clock, CLOSE_TIMEOUT_MS, waited.signal).then(() => true);
+    const isLate = await Promise.race([Promise.allSettled([closed]).then(() => false), late]);
+    waited.abort();
+    if (isLate) logger.error({ waitedMs: CLOSE_TIMEOUT_MS }, 'the disk does not answer: closed without it');
     await Promise.all([this.deps.channels.close(), this.http?.close()]);
     await closeSockets(this.deps.runtime, 'the director is shutting down');
     const released = closed.finally(() => this.deps.storage.close());
@@ -403,3 +439,5 @@ const LINGER_MS = 100;
 const RETURN_MS = 8_000;
 /** The number of election timeouts for which a starting director waits for a leader. */
 const SETTLE_ELECTIONS = 20;
+/** A working disk finishes all its writes in less time. */
+const CLOSE_TIMEOUT_MS = 15_000;

@@ -4,7 +4,7 @@ import type { EtcdGateway, EtcdMember } from '../etcd/index.js';
 import type { AuditLog } from '../node/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import type { DirectorDependencies } from './dependencies.js';
-import { changeMembers } from './members/change-members.js';
+import { changeMembers } from './handlers.js';
 
 /**
  * Starts the gateway for clients of etcd, if the options ask for it. Its code is loaded only now, so that other directors do not need it.
@@ -27,8 +27,13 @@ export async function startEtcd(
     acted: (call, input, result) => audit.acted(call, input, result),
     isDenied: (fingerprint) => deps.runtime.endpoint.trust.denied.has(fingerprint),
     host: {
-      ...{ store: cluster.metadata, guard: cluster.guard, node: deps.node, clusterId: cluster.clusterId },
-      ...{ clock, random, logger },
+      store: cluster.metadata,
+      guard: cluster.guard,
+      node: deps.node,
+      clusterId: cluster.clusterId,
+      clock,
+      random,
+      logger,
       members: () => membersOf(cluster),
       accessRules: () => access.state?.rules ?? [],
       onAccessChange: (listener) => access.onChange(listener),

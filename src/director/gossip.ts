@@ -8,7 +8,6 @@ import type { GossipKeySet } from './keys/gossip-keys.js';
 
 export interface DirectorGossipDependencies {
   readonly runtime: NodeRuntime;
-  readonly node: NodeId;
   readonly address: SocketAddress;
   readonly clusterId: string;
   readonly channels: ChannelPool;
@@ -85,10 +84,18 @@ export class DirectorGossip {
   }
 
   private start(keys: readonly Uint8Array[]): void {
-    const { runtime, node, address, clusterId, channels, settings, liveness, onDirector } = this.deps;
+    const { runtime, address, clusterId, channels, settings, liveness, onDirector } = this.deps;
     const { endpoint, clock, random, logger } = runtime;
     this.gossip = new GossipNode({
-      ...{ id: node, role: 'director', address, clusterId, endpoint, channels, clock, random, logger },
+      id: runtime.identity.id,
+      role: 'director',
+      address,
+      clusterId,
+      endpoint,
+      channels,
+      clock,
+      random,
+      logger,
       knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),

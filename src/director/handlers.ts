@@ -1,17 +1,25 @@
-import { type ClusterMember, DirectorService, type IntroductionReply, reachAll } from '../admin/index.js';
-import { type Clock, type Logger, RpcError } from '../base/index.js';
+import {
+  type ClusterMember,
+  DirectorService,
+  type IntroductionReply,
+  type MembershipReply,
+  type MembershipRequest,
+  reachAll,
+} from '../admin/index.js';
+import { type Clock, type Logger, parseAddress, RpcError } from '../base/index.js';
 import type { DirectorDirectory } from '../registry/index.js';
 import { type CallContext, type ChannelPool, type Implementation, implement } from '../rpc/index.js';
 import type { AccessRecords } from './access/records.js';
 import type { Backup } from './backup/backup.js';
+import { METADATA_GROUP } from './groups/director-groups.js';
 import type { GroupRecords } from './groups/records.js';
 import type { GroupTuning } from './groups/tuning.js';
 import type { GossipKeys } from './keys/gossip-keys.js';
 import type { TicketKeys } from './keys/ticket-keys.js';
 import type { Admission } from './members/admission.js';
-import { changeMembers } from './members/change-members.js';
 import type { DirectorAddresses } from './members/director-addresses.js';
 import type { Membership } from './members/membership.js';
+import { retryTransient } from './members/retry-transient.js';
 
 /** The parts that exist when the director belongs to a cluster. */
 export interface ClusterParts {
@@ -99,6 +107,44 @@ function authorizeDirector({ peer }: CallContext, node: string): void {
     'FORBIDDEN',
     `the certificate is that of ${peer.role} ${peer.id}: it cannot speak for director ${node}`,
   );
+}
+
+/**
+ * Changes the directors of the cluster, with everything that belongs to it: claims of the founders before a director is
+ * added, and the announcements and the address of one that is removed.
+ *
+ * @throws RpcError as `Membership.change`
+ */
+export async function changeMembers(
+  { membership, admission, addresses, directory, groupRecords }: ClusterParts,
+  request: MembershipRequest,
+  timeoutMs: number,
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+): Promise<MembershipReply> {
+  const deadlineMs = clock.nowMs() + timeoutMs;
+  // These steps before the change can be repeated, because existing claims and withdrawn announcements are left
+  // as they are.
+  if (request.action === 'add') await retryTransient(clock, deadlineMs, () => admission.claimForFounders());
+  // No group may begin with a director that is about to leave, because it would be a voter that never answers.
+  if (isLeaving(request)) {
+    await retryTransient(clock, deadlineMs, () => groupRecords.withdraw(request.node, () => true));
+  }
+  if (request.address !== undefined) addresses.learn(request.node, parseAddress(request.address));
+  const reply = await membership.change(request, deadlineMs - clock.nowMs());
+  if (isLeaving(request)) {
+    await directory.remove(request.node).catch((error: unknown) => {
+      logger.warn({ error, director: request.node }, 'clients are still told of a removed director');
+    });
+  }
+  return reply;
+}
+
+/**
+ * Whether the request removes a director from the whole cluster, not only from a user's group. Only the director that
+ * received the request from the client cleans up afterwards.
+ */
+function isLeaving({ action, group = METADATA_GROUP, isForwarded }: MembershipRequest): boolean {
+  return action === 'remove' && group === METADATA_GROUP && isForwarded !== true;
 }
 
 const CHANGE_TIMEOUT_MS = 60_000;

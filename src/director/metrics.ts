@@ -12,8 +12,7 @@ import {
 import { countersOf, type Metric, single } from '../observability/index.js';
 import type { RpcServer } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
-import { measuredGroups } from './groups/measured-groups.js';
-import { workMetrics } from './groups/work-metrics.js';
+import { measuredGroups, workMetrics } from './groups/work-metrics.js';
 import type { DirectorStorage } from './storage.js';
 
 /** Turns the status of a director into metrics. Those about its Raft groups have the label `group`. */

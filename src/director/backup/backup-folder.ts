@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { type Clock, FlotillaError, messageOf } from '../../base/index.js';
 import { syncNameOf, systemCrc32 } from '../../system/index.js';
 import type { DiskSpace } from '../storage.js';
-import { checkBackup } from './backup.js';
-import { fileSource } from './file-source.js';
+import { type BackupSource, checkBackup } from './backup.js';
+import { inBackground } from './in-background.js';
 
 export interface BackupFolderOptions {
   /** It is created when it does not exist. */
@@ -134,6 +134,26 @@ async function systemSpace(path: string): Promise<DiskSpace> {
   return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
 }
 
+/** A backup in a file, of which one part at a time is in memory. Reading it leaves most of the event loop to other work. */
+function fileSource(path: string, sizeBytes: number, clock: Clock): BackupSource {
+  return { sizeBytes, read: (from, to) => inBackground(clock, partsOf(path, from, to), 'using') };
+}
+
+async function* partsOf(path: string, from: number, to: number): AsyncGenerator<Uint8Array> {
+  const file = await open(path);
+  try {
+    const memory = Buffer.allocUnsafe(PART_BYTES);
+    for (let at = from; at < to; ) {
+      const { bytesRead } = await file.read(memory, 0, Math.min(PART_BYTES, to - at), at);
+      if (bytesRead === 0) throw new FlotillaError('BACKUP_CORRUPT', `${path} became shorter while it was read`);
+      at += bytesRead;
+      yield memory.subarray(0, bytesRead);
+    }
+  } finally {
+    await file.close();
+  }
+}
+
 const MiB = 1_048_576;
 /** How much is written between two syncs. The log of the director often has the same disk, and its syncs wait for these. */
 const SYNC_BYTES = 1 * MiB;
@@ -142,3 +162,4 @@ const CHECK_BYTES = 16 * MiB;
 /** The part of the disk that backups leave free, and the most that this can be. */
 const RESERVE_SHARE = 0.05;
 const RESERVE_BYTES = 1_024 * MiB;
+const PART_BYTES = 65_536;

@@ -1,9 +1,10 @@
+import { type ChildProcess, spawn } from 'node:child_process';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import type { BackupStatus } from '../../admin/index.js';
-import { type Clock, type Logger, messageOf, type NodeId } from '../../base/index.js';
+import { type Clock, FlotillaError, type Logger, messageOf, type NodeId } from '../../base/index.js';
 import type { BackupSettings } from '../../config/index.js';
 import {
   type Comparison,
@@ -14,10 +15,9 @@ import {
   type TxnOp,
   WatchedRecords,
 } from '../../metadata/index.js';
-import { RecurringTask } from '../housekeeping/recurring-task.js';
 import { retryTransient } from '../members/retry-transient.js';
+import { RecurringTask } from '../recurring-task.js';
 import type { Backup } from './backup.js';
-import { passToCommand } from './backup-command.js';
 import { BackupFolder, type StoredBackup } from './backup-folder.js';
 
 export interface ScheduledBackupsDependencies {
@@ -59,7 +59,8 @@ export class ScheduledBackups {
       isMine: () => folder !== '' || command !== '',
       work: () => this.makeWhenDue(),
       whenFailed: 'no backup yet',
-      ...{ clock, logger },
+      clock,
+      logger,
     });
     this.watched = new WatchedRecords(metadata, BACKUP_PREFIX, decodeRecord, () => {
       this.changedMs = clock.nowMs();
@@ -128,7 +129,8 @@ export class ScheduledBackups {
       isMine: () => !this.ending.signal.aborted,
       work: async () => ((await this.takeTurn([])) ? RENEWAL_MS : undefined),
       whenFailed: 'the turn for a backup could not be renewed',
-      ...{ clock, logger },
+      clock,
+      logger,
     });
     renewal.look(RENEWAL_MS);
     let outcome: BackupStatus;
@@ -217,3 +219,45 @@ const RENEWAL_MS = 15_000;
 const PATIENCE_MS = 300_000;
 const LOOK_AGAIN_MS = 1_000;
 const MESSAGE_MAX = 500;
+
+/**
+ * Runs the command of the options for a backup that was verified, in a shell, with its path as `FLOTILLA_BACKUP`.
+ *
+ * @throws FlotillaError `FILE_UNUSABLE` when the command fails, takes more than an hour, or `signal` is aborted
+ */
+async function passToCommand(command: string, file: string, signal: AbortSignal): Promise<void> {
+  const ending = AbortSignal.any([signal, AbortSignal.timeout(COMMAND_TIMEOUT_MS)]);
+  const env = { ...process.env, FLOTILLA_BACKUP: file };
+  // It leads a process group, so that what the shell has started ends with it.
+  const child = spawn(command, { shell: true, env, detached: true, stdio: ['ignore', 'ignore', 'pipe'] });
+  const stop = (): void => endGroup(child);
+  ending.addEventListener('abort', stop);
+  if (ending.aborted) stop();
+  let said = '';
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    said = (said + text).slice(-TEXT_MAX);
+  });
+  const why = await new Promise<string | undefined>((resolve) => {
+    child.once('error', (error) => resolve(error.message));
+    child.once('close', (code, killedBy) => {
+      if (code === 0) resolve(undefined);
+      else resolve(killedBy === null ? `it exited with ${code}` : `it was ended by ${killedBy}`);
+    });
+  });
+  ending.removeEventListener('abort', stop);
+  if (why === undefined) return;
+  const last = said.trim().split('\n').at(-1) ?? '';
+  throw new FlotillaError('FILE_UNUSABLE', `the command for backups failed: ${why}${last === '' ? '' : `: ${last}`}`);
+}
+
+function endGroup({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  try {
+    process.kill(process.platform === 'win32' ? pid : -pid, 'SIGKILL');
+  } catch {
+    // It has just ended.
+  }
+}
+
+const COMMAND_TIMEOUT_MS = 3_600_000;
+const TEXT_MAX = 1_000;

@@ -7,7 +7,6 @@ import type { HttpEndpoint } from '../../observability/index.js';
 import { CallingPeer, type ChannelPool } from '../../rpc/index.js';
 import { readPeerCertificate, type TlsOptions } from '../../transport/index.js';
 import { type ClusterHandlersDependencies, membersOf } from '../cluster-handlers.js';
-import type { ClusterRuntime } from '../cluster-runtime.js';
 
 /** The option `http` of a director. */
 export type DirectorHttpOption =
@@ -29,72 +28,50 @@ export interface DirectorHttpParts {
   readonly reporter: NodeReporter;
 }
 
-/** The HTTP endpoint of a director, with the dashboard. */
-export class DirectorHttp {
-  private readonly endpoint: HttpEndpoint;
-  private readonly dashboard: Dashboard;
-  private cluster: ClusterRuntime | undefined;
+export type DirectorHttp = Pick<HttpEndpoint, 'address' | 'url' | 'close'>;
 
-  private constructor(endpoint: HttpEndpoint, dashboard: Dashboard) {
-    this.endpoint = endpoint;
-    this.dashboard = dashboard;
-  }
-
-  /** @throws FlotillaError as `startHttpEndpoint` */
-  static async open(
-    { http: option, tls }: { readonly http?: DirectorHttpOption | undefined; readonly tls: TlsOptions },
-    { director, deps, access, status, reporter }: DirectorHttpParts,
-  ): Promise<DirectorHttp | undefined> {
-    if (option === undefined) return undefined;
-    const { runtime, channels } = deps;
-    const { clock, logger, identity } = runtime;
-    let self: DirectorHttp | undefined;
-    const source: DashboardSource = {
-      ...{ id: identity.id, clock, logger, channels },
-      events: () => self?.cluster?.housekeeping.events.latest() ?? [],
-      status: () => director.status(),
-      members: () => membersOf(status),
-      activity: () => reporter.activity(),
-      metadata: () => self?.cluster?.userMetadata,
-      holderOf: (certificate) => {
-        const facts = readPeerCertificate(certificate);
-        return typeof facts === 'string' ? undefined : new CallingPeer(facts.identity, access);
-      },
-      accepts: (certificate) => {
-        const facts = readPeerCertificate(certificate);
-        if (typeof facts === 'string') return false;
-        const { notAfterMs, fingerprint } = facts.identity;
-        return clock.wallMs() <= notAfterMs && !director.isDenied(fingerprint);
-      },
-      onForbidden: (certificate, call) => {
-        const facts = certificate === undefined ? undefined : readPeerCertificate(certificate);
-        access.onForbidden({ ...call, peer: typeof facts === 'object' ? facts.identity : ANONYMOUS });
-      },
-    };
-    const dashboard = new Dashboard(source, typeof option === 'string' ? 'read' : (option.metadata ?? 'read'));
-    const endpoint = await serveHttp(option, director, tls, logger, dashboard);
-    access.onChange(() => dashboard.endDenied());
-    self = endpoint === undefined ? undefined : new DirectorHttp(endpoint, dashboard);
-    return self;
-  }
-
-  get address(): string {
-    return this.endpoint.address;
-  }
-
-  get url(): string {
-    return this.endpoint.url;
-  }
-
-  /** Shows the cluster that the director belongs to. */
-  follow(cluster: ClusterRuntime): void {
-    this.cluster = cluster;
-  }
-
-  async close(): Promise<void> {
-    this.dashboard.close();
-    await this.endpoint.close();
-  }
+/** Opens the HTTP endpoint of a director, with the dashboard. @throws FlotillaError as `startHttpEndpoint` */
+export async function openDirectorHttp(
+  { http: option, tls }: { readonly http?: DirectorHttpOption | undefined; readonly tls: TlsOptions },
+  { director, deps, access, status, reporter }: DirectorHttpParts,
+): Promise<DirectorHttp | undefined> {
+  if (option === undefined) return undefined;
+  const { runtime, channels } = deps;
+  const { clock, logger, identity } = runtime;
+  const source: DashboardSource = {
+    id: identity.id,
+    clock,
+    logger,
+    channels,
+    events: () => status.cluster()?.events.latest() ?? [],
+    status: () => director.status(),
+    members: () => membersOf(status),
+    activity: () => reporter.activity(),
+    metadata: () => status.cluster()?.userMetadata,
+    holderOf: (certificate) => {
+      const facts = readPeerCertificate(certificate);
+      return typeof facts === 'string' ? undefined : new CallingPeer(facts.identity, access);
+    },
+    accepts: (certificate) => {
+      const facts = readPeerCertificate(certificate);
+      if (typeof facts === 'string') return false;
+      const { notAfterMs, fingerprint } = facts.identity;
+      return clock.wallMs() <= notAfterMs && !director.isDenied(fingerprint);
+    },
+    onForbidden: (certificate, call) => {
+      const facts = certificate === undefined ? undefined : readPeerCertificate(certificate);
+      access.onForbidden({ ...call, peer: typeof facts === 'object' ? facts.identity : ANONYMOUS });
+    },
+  };
+  const dashboard = new Dashboard(source, typeof option === 'string' ? 'read' : (option.metadata ?? 'read'));
+  const endpoint = await serveHttp(option, director, tls, logger, dashboard);
+  access.onChange(() => dashboard.endDenied());
+  if (endpoint === undefined) return undefined;
+  const close = async (): Promise<void> => {
+    dashboard.close();
+    await endpoint.close();
+  };
+  return { address: endpoint.address, url: endpoint.url, close };
 }
 
 /** Who has no certificate of the cluster: a program on the same machine, or the holder of the token. */

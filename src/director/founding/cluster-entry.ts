@@ -1,20 +1,27 @@
 import {
+  type AdmissionReply,
   DirectorService,
   decodeAdmissionReply,
   decodeIntroductionReply,
   type IntroductionReply,
 } from '../../admin/index.js';
-import { FlotillaError, formatAddress, type NodeId, type SocketAddress } from '../../base/index.js';
+import {
+  FlotillaError,
+  formatAddress,
+  isRefusal,
+  type NodeId,
+  pause,
+  RpcError,
+  type SocketAddress,
+} from '../../base/index.js';
 import type { NodeRuntime } from '../../node/index.js';
-import { type ChannelPool, type MethodRef, methodRef } from '../../rpc/index.js';
+import { backoffMs, type ChannelPool, type MethodRef, methodRef } from '../../rpc/index.js';
 import { foundGroups, type GroupsDependencies, METADATA_GROUP, prepareGroups } from '../groups/director-groups.js';
-import { askDirector } from '../members/ask-director.js';
-import type { DirectorPlace } from '../members/director-search.js';
+import { askDirector, type DirectorPlace } from '../members/director-search.js';
 import type { ClusterRecord, NodeMemory } from '../node-record.js';
 import { clusterIdOf, Founding } from './founding.js';
-import { askForAdmission } from './joining.js';
 
-export interface ClusterEntryDependencies {
+export interface ClusterEntryDependencies extends Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'> {
   readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger'>;
   readonly node: NodeId;
   /** The address at which other nodes reach this director. */
@@ -25,7 +32,7 @@ export interface ClusterEntryDependencies {
   /** Directors of the cluster to which this one was added. */
   readonly join: readonly SocketAddress[];
   readonly channels: ChannelPool;
-  readonly founding: Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'>;
+  /** The longest wait for the other directors. 0 means no limit. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
@@ -61,12 +68,12 @@ export class ClusterEntry {
   }
 
   private async found(): Promise<ClusterRecord> {
-    const { node, address, memory, runtime, timeoutMs, signal, founding } = this.deps;
+    const { node, address, memory, runtime, timeoutMs, signal, storage, machine } = this.deps;
     const peers = this.deps.peers ?? new Map([[node, address]]);
     if (!peers.has(node)) {
       throw new FlotillaError('OPTION_INVALID', `option peers does not name this director, ${node}`);
     }
-    const initial = await founding.storage.initialState();
+    const initial = await storage.initialState();
     this.founding = new Founding({
       self: { node, dataId: memory.record.dataId },
       peers,
@@ -79,8 +86,8 @@ export class ClusterEntry {
     });
     const founders = await this.founding.run();
     const nodes = Object.keys(founders).sort() as NodeId[];
-    if (initial !== undefined) await founding.machine.restore(initial.chunks());
-    await foundGroups({ ...founding, runtime }, nodes);
+    if (initial !== undefined) await machine.restore(initial.chunks());
+    await foundGroups(this.deps, nodes);
     const member = nodes.indexOf(node) + 1;
     const cluster: ClusterRecord = {
       id: clusterIdOf(founders),
@@ -94,27 +101,49 @@ export class ClusterEntry {
   }
 
   private async join(): Promise<ClusterRecord> {
-    const { node, address, memory, runtime, timeoutMs, signal, join, founding } = this.deps;
+    const { memory, runtime, storage } = this.deps;
     // This refuses logs of another cluster before the cluster assigns a member id to this directory.
-    await prepareGroups(founding.storage, this.groupIds(), runtime);
-    const { clusterId, members, addresses } = await askForAdmission({
-      directors: join,
-      request: { node, dataId: memory.record.dataId, address: formatAddress(address) },
-      ask: (at, request) => this.ask({ address: at, id: undefined }, ADMIT, request, decodeAdmissionReply),
-      ...runtime,
-      timeoutMs,
-      signal,
-    });
+    await prepareGroups(storage, this.groupIds(), runtime);
+    const { clusterId, members, addresses } = await this.askForAdmission();
     // The director may be a member of groups that its options do not contain yet.
-    await prepareGroups(founding.storage, Object.keys(members).map(Number), runtime);
+    await prepareGroups(storage, Object.keys(members).map(Number), runtime);
     const cluster: ClusterRecord = { id: clusterId, founders: {}, members };
     await memory.write({ cluster, addresses });
     runtime.logger.info({ cluster: cluster.id, member: members['0'] }, 'joined the cluster');
     return cluster;
   }
 
+  /** Asks the cluster for this director's member ids. */
+  private async askForAdmission(): Promise<AdmissionReply> {
+    const { node, memory, join: directors, timeoutMs, signal } = this.deps;
+    const { clock, random, logger } = this.deps.runtime;
+    const request = { node, dataId: memory.record.dataId, address: formatAddress(this.deps.address) };
+    const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.nowMs() + timeoutMs;
+    for (let attempt = 0; ; attempt += 1) {
+      const address = directors[attempt % directors.length] as SocketAddress;
+      try {
+        return await this.ask({ address, id: undefined }, ADMIT, request, decodeAdmissionReply);
+      } catch (thrown) {
+        const error = RpcError.from(thrown);
+        const final = refusal(error);
+        if (final !== undefined) throw final;
+        if (signal.aborted) throw new FlotillaError('CLOSED', 'the director was closed before it had joined');
+        if (clock.nowMs() >= deadlineMs) {
+          const names = directors.map(formatAddress).join(', ');
+          const message = `no director of the cluster answered within ${timeoutMs} ms (tried ${names}): ${error.message}`;
+          throw new FlotillaError('PEERS_UNREACHABLE', message, { cause: error });
+        }
+        const level = attempt % ATTEMPTS_PER_WARNING === ATTEMPTS_UNTIL_WARNING ? 'warn' : 'debug';
+        const fields = { director: formatAddress(address), error: error.message };
+        logger[level](fields, 'waiting for a director of the cluster');
+      }
+      const round = Math.floor(attempt / directors.length);
+      await pause(clock, backoffMs(ASK_BACKOFF, round, random.float()), signal);
+    }
+  }
+
   private groupIds(): number[] {
-    return [METADATA_GROUP, ...this.deps.founding.userGroups.map((group) => group.id)];
+    return [METADATA_GROUP, ...this.deps.userGroups.map((group) => group.id)];
   }
 
   private async ask<Reply>(
@@ -127,5 +156,17 @@ export class ClusterEntry {
   }
 }
 
+/** Returns the error to throw when a director refuses for good, or `undefined` when another attempt may succeed. */
+function refusal(error: RpcError): FlotillaError | undefined {
+  const { message } = error;
+  if (error.reason === 'MEMBER_UNKNOWN') return new FlotillaError('NOT_ADMITTED', message, { cause: error });
+  if (error.reason === 'MEMBER_CLAIMED') return new FlotillaError('MEMBER_DATA_LOST', message, { cause: error });
+  return isRefusal(error) ? new FlotillaError(error.reason, message, { cause: error }) : undefined;
+}
+
 const INTRODUCE = methodRef(DirectorService, 'introduce');
 const ADMIT = methodRef(DirectorService, 'admit');
+const ATTEMPTS_UNTIL_WARNING = 5;
+/** An attempt takes a second or more. */
+const ATTEMPTS_PER_WARNING = 20;
+const ASK_BACKOFF = { baseMs: 50, maxMs: 1_000 };

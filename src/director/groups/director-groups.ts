@@ -1,4 +1,4 @@
-import { type FlotillaError, type NodeId, RpcError } from '../../base/index.js';
+import { type FlotillaError, forEachConcurrently, type NodeId, RpcError } from '../../base/index.js';
 import type { NodeRuntime } from '../../node/index.js';
 import {
   bootstrapGroup,
@@ -15,7 +15,6 @@ import {
   type StateMachine,
 } from '../../raft/index.js';
 import type { DirectorStorage, UserGroup } from '../storage.js';
-import { forEachGroup } from './for-each-group.js';
 
 /** The id of the group that replicates the cluster's metadata. */
 export const METADATA_GROUP = 0 as GroupId;
@@ -205,4 +204,30 @@ async function openGroup(
   });
 }
 
+/**
+ * Does something with all groups, several at a time, because most of it is waiting for the disk. Logs the progress every
+ * two seconds. After an error it begins with no other group.
+ *
+ * @param done what is true of a group afterwards, for the log
+ */
+async function forEachGroup<Group>(
+  groups: readonly Group[],
+  done: string,
+  { clock, logger }: Pick<NodeRuntime, 'clock' | 'logger'>,
+  work: (group: Group) => Promise<void>,
+): Promise<void> {
+  let count = 0;
+  let reportedMs = clock.nowMs();
+  await forEachConcurrently(groups, CONCURRENCY, async (group) => {
+    await work(group);
+    count += 1;
+    if (clock.nowMs() - reportedMs < REPORT_MS) return;
+    reportedMs = clock.nowMs();
+    logger.info({}, `${done} ${count} of ${groups.length} Raft groups`);
+  });
+}
+
 const FIRST_FOUNDER = 1;
+/** The disk makes the writes of several groups durable at once. With more, there is no gain, and each needs memory. */
+const CONCURRENCY = 16;
+const REPORT_MS = 2_000;

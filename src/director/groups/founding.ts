@@ -1,6 +1,6 @@
 import type { Clock, Logger, NodeId } from '../../base/index.js';
 import type { RaftGroupStatus, ReplicatedGroup } from '../../raft/index.js';
-import { RecurringTask } from '../housekeeping/recurring-task.js';
+import { RecurringTask } from '../recurring-task.js';
 import type { GroupAnnouncement, GroupRecords } from './records.js';
 
 export interface GroupFoundingDependencies {
@@ -19,7 +19,6 @@ export interface GroupFoundingDependencies {
 export class GroupFounder {
   private readonly deps: GroupFoundingDependencies;
   private readonly task: RecurringTask;
-  private readonly stopListening: readonly (() => void)[];
 
   constructor(deps: GroupFoundingDependencies) {
     const { group, records, clock, logger } = deps;
@@ -28,15 +27,15 @@ export class GroupFounder {
       isMine: () => group.leadership.isLeading && records.announced().length > 0,
       work: () => this.foundAll(),
       whenFailed: 'a group does not begin yet',
-      ...{ clock, logger },
+      triggers: (look) => [group.onLeadership(look), records.onChange(look)],
+      clock,
+      logger,
     });
-    this.stopListening = [group.onLeadership(() => this.task.look()), records.onChange(() => this.task.look())];
     this.task.look();
   }
 
   close(): void {
     this.task.close();
-    for (const stop of this.stopListening) stop();
   }
 
   private async foundAll(): Promise<number> {

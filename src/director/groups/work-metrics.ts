@@ -1,8 +1,7 @@
-import { LatencyHistogram } from '../../base/index.js';
+import { LatencyHistogram, LIMITS } from '../../base/index.js';
 import { durations, type LabelledLatency, type Metric, sizes } from '../../observability/index.js';
 import type { GroupDurations } from '../../raft/index.js';
 import type { NamedGroup } from './director-groups.js';
-import { measuredGroups } from './measured-groups.js';
 
 /** What the members of Raft groups at this director do: how long it takes, what waits, and why leaders change. */
 export function workMetrics(groups: readonly NamedGroup[]): Metric[] {
@@ -53,4 +52,24 @@ function byReason(groups: readonly NamedGroup[], what: 'won' | 'lost', help: str
     });
   });
   return { name: `raft_leaderships_${what}_total`, type: 'counter', help, samples };
+}
+
+/** Groups whose counters and histograms are added up under one value of the label `group`. */
+export interface MeasuredGroups<Group> {
+  readonly label: string;
+  readonly groups: readonly Group[];
+}
+
+/**
+ * Gives the first groups a label each, and all others one together. Counters and histograms make 160 samples for each label: with one
+ * for each of 1,000 groups, a scrape had 13 MB and stopped the director for a second, which is longer than an election timeout.
+ *
+ * @param all in the order in which they were started, so that no group changes its label while the process runs
+ */
+export function measuredGroups<Group extends { readonly name: string }>(
+  all: readonly Group[],
+): MeasuredGroups<Group>[] {
+  const own = all.slice(0, LIMITS.measuredGroupsMax).map((group) => ({ label: group.name, groups: [group] }));
+  const others = all.slice(LIMITS.measuredGroupsMax);
+  return others.length === 0 ? own : [...own, { label: '(others)', groups: others }];
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { RpcError, silentLogger } from '../../../src/base/index.js';
-import { askDirector } from '../../../src/director/members/ask-director.js';
+import { askDirector } from '../../../src/director/members/director-search.js';
 import { RpcChannel, RpcServer } from '../../../src/node/standalone.js';
 import { ChannelPool, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
 import { testIdentity } from '../../../src/testing/index.js';

@@ -1,6 +1,6 @@
 import { nodeId, type Prng, silentLogger } from '../../../src/base/index.js';
 import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
-import { changeMembers } from '../../../src/director/members/change-members.js';
+import { changeMembers } from '../../../src/director/handlers.js';
 import type { RaftGroup } from '../../../src/raft/index.js';
 import { checkKvHistory } from '../../../src/testing/index.js';
 import { Violation } from './checks.js';

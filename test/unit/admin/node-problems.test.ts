@@ -1,5 +1,6 @@
 import { expect } from 'chai';
-import { cutPairs, type NodeReport, problemsOfNodes } from '../../../src/admin/node-problems.js';
+import type { NodeReport } from '../../../src/admin/index.js';
+import { cutPairs, problemsOfNodes } from '../../../src/admin/verdict.js';
 
 const WALL_MS = 1_000_000_000;
 type Paths = Readonly<Record<string, number>>;

@@ -76,7 +76,6 @@ class World {
       join: [],
       node: nodeId('d1'),
       channels: channelPool(runtime, settings),
-      checksum: crc32,
       machine: new KvMachine(crc32),
       leaseMs: lease.ttlMs,
       ticketRotationMs: 0,

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { Listeners, silentLogger } from '../../../../src/base/index.js';
-import type { FollowedCluster } from '../../../../src/director/dashboard/cluster-events.js';
-import { EventLog } from '../../../../src/director/dashboard/event-log.js';
+import { EventLog, type FollowedCluster } from '../../../../src/director/dashboard/event-log.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js';
 
@@ -20,7 +19,8 @@ class World {
         watch: () => ({ type: 'watching', stop: () => undefined }),
       },
       gossip: { started: async () => undefined },
-      ...{ gossipKeys: keys, ticketKeys: keys },
+      gossipKeys: keys,
+      ticketKeys: keys,
     } as unknown as FollowedCluster;
     const cluster = { ...followed, metadata: member.store };
     return new EventLog({ cluster, clock: this.clock, logger: silentLogger });

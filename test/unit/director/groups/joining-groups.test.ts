@@ -151,13 +151,18 @@ class Life {
     this.member = known ?? world.metadata.join(node);
     this.records = new GroupRecords(this.member.store);
     this.duty = new GroupFounder({
-      ...{ group: this.member, records: this.records, clock, logger: silentLogger },
+      group: this.member,
+      records: this.records,
+      clock,
+      logger: silentLogger,
       status: () => ({ config: world.config, configIndex: 1 as LogIndex, commit: 1 as LogIndex }),
     });
     const { all } = this;
     this.late = new JoiningGroups({
       node: this.node,
-      ...{ memory, records: this.records, clock },
+      memory,
+      records: this.records,
+      clock,
       storage: disk.storage,
       userGroups: groups.map((id) => ({ id, name: 'stock', machine: new ListMachine() })),
       groups: {

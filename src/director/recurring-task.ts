@@ -1,4 +1,4 @@
-import { type Clock, type Logger, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, type Logger, RpcError, type Timer } from '../base/index.js';
 
 export interface RecurringTaskOptions {
   /** Whether this director has to look at all. Most tasks are for the leader. */
@@ -10,6 +10,8 @@ export interface RecurringTaskOptions {
   readonly work: () => Promise<number | undefined>;
   /** What the log says when the work has failed. It is repeated after a second. */
   readonly whenFailed: string;
+  /** Subscribes `look` to the changes that can bring work. Returns the functions that end the subscriptions. */
+  readonly triggers?: (look: () => void) => readonly (() => void)[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -20,6 +22,7 @@ export interface RecurringTaskOptions {
  */
 export class RecurringTask {
   private readonly options: RecurringTaskOptions;
+  private readonly stops: readonly (() => void)[];
   private timer: Timer | undefined;
   private isWorking = false;
   /** `look` was called while the work was in progress, which may not have seen the change. */
@@ -28,6 +31,7 @@ export class RecurringTask {
 
   constructor(options: RecurringTaskOptions) {
     this.options = options;
+    this.stops = options.triggers?.(() => this.look()) ?? [];
   }
 
   /** Looks for work after `delayMs`, and not in this turn, because listeners are called while an entry is being applied. */
@@ -46,6 +50,7 @@ export class RecurringTask {
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();
+    for (const stop of this.stops) stop();
   }
 
   private async run(): Promise<void> {

@@ -1,0 +1,89 @@
+import type { Clock, Logger, NodeId } from '../base/index.js';
+import type { RaftSettings } from '../config/index.js';
+import { levelPut, type MetadataStore } from '../metadata/index.js';
+import type { DirectorDirectory } from '../registry/index.js';
+import type { DirectorGroups } from './groups/director-groups.js';
+import { GroupFounder } from './groups/founding.js';
+import type { GroupRecords } from './groups/records.js';
+import { MemberKeeper } from './members/member-keeper.js';
+import { RecurringTask } from './recurring-task.js';
+
+export interface KeptCluster {
+  readonly groups: DirectorGroups;
+  readonly metadata: MetadataStore;
+  readonly directory: DirectorDirectory;
+  readonly groupRecords: GroupRecords;
+}
+
+export interface HousekeepingDependencies {
+  readonly runtime: { readonly clock: Clock; readonly logger: Logger };
+  readonly node: NodeId;
+  /** The version of Flotilla that runs here. */
+  readonly version: string;
+  readonly raft: RaftSettings;
+}
+
+/** Starts the tasks that a director runs while it is the leader. The caller closes them. */
+export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDependencies): { close(): void }[] {
+  const { groups, directory, groupRecords: records } = cluster;
+  const { node, raft } = deps;
+  const { clock, logger } = deps.runtime;
+  const { metadata: group } = groups;
+  const isMine = (): boolean => group.leadership.isLeading;
+  const levelRaiser = new RecurringTask({
+    isMine,
+    work: () => raiseLevel(cluster, deps),
+    whenFailed: 'the feature level could not be raised yet',
+    triggers: (look) => [group.onLeadership(look), directory.onChange(look)],
+    clock,
+    logger,
+  });
+  levelRaiser.look();
+  const directoryCleaner = new RecurringTask({
+    isMine,
+    work: () => cleanDirectory(cluster),
+    whenFailed: 'the record of a removed director could not be deleted yet',
+    triggers: (look) => [group.onLeadership(look)],
+    clock,
+    logger,
+  });
+  return [
+    levelRaiser,
+    directoryCleaner,
+    new GroupFounder({ group, status: () => group.status(), records, clock, logger }),
+    new MemberKeeper({ node, groups: () => groups.all.values(), directory, raft, clock, logger }),
+  ];
+}
+
+/**
+ * Raises the feature level of the cluster as soon as all directors know a newer one; see `ClusterLevel`. Until then,
+ * every director can return to the version that it ran before.
+ */
+async function raiseLevel(cluster: KeptCluster, { version, runtime }: HousekeepingDependencies): Promise<undefined> {
+  const { groups, metadata, directory } = cluster;
+  const directors = groups.metadata.status().config.members.map(({ node }) => node);
+  const { level, unchanged } = directory.commandLevelOf(directors);
+  const before = metadata.machine.level;
+  if (level <= before) return;
+  // A director that has returned to an older version meanwhile has written another record.
+  const thenOps = [levelPut({ level, version })];
+  const { answer } = await metadata.execute({ type: 'txn', compare: unchanged, thenOps, elseOps: [] });
+  if (answer.type === 'txn' && answer.succeeded)
+    runtime.logger.info({ featureLevel: level, before }, 'the feature level was raised');
+}
+
+/**
+ * Deletes the records of directors that are no members any more, so that clients are not sent to them. Usually the director
+ * that was asked for the removal does that. But it cannot write when it has removed itself, and it may end in between.
+ */
+async function cleanDirectory({ groups, directory }: KeptCluster): Promise<number> {
+  const { config, configIndex, commit } = groups.metadata.status();
+  if (config.outgoing.length > 0 || configIndex > commit) return CHANGING_MS;
+  const gone = directory.list().filter(({ id }) => !config.members.some(({ node }) => node === id));
+  await Promise.all(gone.map(({ id }) => directory.remove(id)));
+  return LOOK_MS;
+}
+
+/** The pause while a change of the members is under way. */
+const CHANGING_MS = 100;
+const LOOK_MS = 10_000;
