@@ -1,19 +1,17 @@
-import {
-  type Clock,
-  formatAddress,
-  nodeId,
-  parseAddress,
-  RpcError,
-  type SocketAddress,
-  type Timer,
-} from '../base/index.js';
+import { type Clock, formatAddress, parseAddress, RpcError, type SocketAddress, type Timer } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { decodeNodeActivity, decodeNodeStats, type NodeActivity, NodeService, type NodeStats } from '../node/index.js';
-import { type CallOptions, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
-import { ClusterAdmin } from './cluster-admin.js';
+import {
+  type CallOptions,
+  type ChannelPool,
+  type ChannelTarget,
+  type MethodRef,
+  methodRef,
+  type NodeChannel,
+} from '../rpc/index.js';
+import { ClusterAdmin, type DirectorCaller } from './cluster-admin.js';
 import { type ClusterMember, ClusterService, type ClusterStatus } from './cluster-service.js';
-import { type Reach, reachAll, reasonForSilence } from './reach.js';
-import { SingleDirector } from './single-director.js';
+import { type Reach, reachAll, reasonForSilence, targetOf } from './reach.js';
 
 export interface DirectorClientDependencies {
   /** At least one. They name the others. */
@@ -149,9 +147,12 @@ export class DirectorClient implements AsyncDisposable {
   async reports(members: readonly ClusterMember[], options: AskOptions): Promise<NodeReport[]> {
     const asked = members.map(async (member): Promise<NodeReport[]> => {
       try {
-        const { id, role, address } = member;
-        const target: ChannelTarget = { address: parseAddress(address), role, id: nodeId(id) };
-        const reply = await this.deps.channels.ask(target, NODE_ACTIVITY, {}, { ...options, priority: 'control' });
+        const reply = await this.deps.channels.ask(
+          targetOf(member),
+          NODE_ACTIVITY,
+          {},
+          { ...options, priority: 'control' },
+        );
         return [{ member, activity: decodeNodeActivity(reply) }];
       } catch {
         return [];
@@ -187,9 +188,7 @@ export class DirectorClient implements AsyncDisposable {
 
   private async statsOf(member: ClusterMember, options: AskOptions): Promise<NodeAnswer> {
     try {
-      const { id, role, address } = member;
-      const target: ChannelTarget = { address: parseAddress(address), role, id: nodeId(id) };
-      const reply = await this.deps.channels.ask(target, NODE_STATS, {}, { ...options, priority: 'control' });
+      const reply = await this.deps.channels.ask(targetOf(member), NODE_STATS, {}, { ...options, priority: 'control' });
       return { member, ok: true, stats: decodeNodeStats(reply) };
     } catch (thrown) {
       return { member, ok: false, error: RpcError.from(thrown) };
@@ -228,8 +227,69 @@ function byAnswerAndName([a, first]: [string, DirectorAnswer], [b, second]: [str
   return a < b ? -1 : 1;
 }
 
+/**
+ * Calls one director. A request of an operator may take a minute, so the director is asked meanwhile whether it is alive. A
+ * call to one that has died fails with `CONNECTION_LOST` after `rpc.silenceMs`, and not only at its deadline.
+ */
+export class SingleDirector implements DirectorCaller {
+  private readonly channels: ChannelPool;
+  private readonly target: ChannelTarget;
+  private readonly clock: Clock;
+  private readonly channel: NodeChannel;
+
+  constructor(channels: ChannelPool, target: ChannelTarget, clock: Clock) {
+    this.channels = channels;
+    this.target = target;
+    this.clock = clock;
+    this.channel = channels.acquire(target).channel;
+  }
+
+  async unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
+    const stop = this.keepAsking();
+    try {
+      return await this.channel.unary(method, input, options);
+    } finally {
+      stop();
+    }
+  }
+
+  repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
+    return this.unary(method, input, options);
+  }
+
+  async *serverStream(method: MethodRef, input: unknown, options?: CallOptions): AsyncGenerator<unknown, void> {
+    const stop = this.keepAsking();
+    try {
+      yield* this.channel.serverStream(method, input, options);
+    } finally {
+      stop();
+    }
+  }
+
+  /** Asks the director again and again whether it is alive. The pool notices when there is no answer. */
+  private keepAsking(): () => void {
+    let timer: Timer | undefined;
+    let isStopped = false;
+    const ask = async (): Promise<void> => {
+      await this.channels.ask(this.target, PING, {}, PING_OPTIONS).catch(() => undefined);
+      if (!isStopped) askLater();
+    };
+    const askLater = (): void => {
+      timer = this.clock.setTimer(PAUSE_MS, () => void ask(), { unref: true });
+    };
+    askLater();
+    return () => {
+      isStopped = true;
+      timer?.cancel();
+    };
+  }
+}
+
 const NODE_STATS = methodRef(NodeService, 'stats');
 const NODE_ACTIVITY = methodRef(NodeService, 'activity');
 const METADATA_GROUP = 0;
 const STATUS = methodRef(ClusterService, 'status');
 const MEMBERS = methodRef(ClusterService, 'members');
+const PING = methodRef(NodeService, 'ping');
+const PAUSE_MS = 1_000;
+const PING_OPTIONS = { timeoutMs: 1_000, priority: 'control' } as const;

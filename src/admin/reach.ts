@@ -26,11 +26,16 @@ export async function reachAll(
   timeoutMs: number,
 ): Promise<Reach[]> {
   return await Promise.all(
-    members.map(async ({ id, role, address }) => {
-      const target: ChannelTarget = { address: parseAddress(address), role, id: nodeId(id) };
-      return { to: id, problems: await problemsTo(channels, target, timeoutMs) };
-    }),
+    members.map(async (member) => ({
+      to: member.id,
+      problems: await problemsTo(channels, targetOf(member), timeoutMs),
+    })),
   );
+}
+
+/** @throws FlotillaError `ADDRESS_INVALID`, `ID_INVALID` */
+export function targetOf({ id, role, address }: Pick<ClusterMember, 'id' | 'role' | 'address'>): ChannelTarget {
+  return { address: parseAddress(address), role, id: nodeId(id) };
 }
 
 async function problemsTo(channels: ChannelPool, target: ChannelTarget, timeoutMs: number): Promise<ReachProblem[]> {

@@ -5,28 +5,23 @@ import {
   type GroupMember,
   type GroupStatus,
 } from '../admin/index.js';
-import { type Clock, formatAddress, type NodeId, type PeerIdentity, type SocketAddress } from '../base/index.js';
-import { datagramStatus } from '../node/index.js';
+import { formatAddress, type NodeId, type SocketAddress } from '../base/index.js';
+import { datagramStatus, type NodeRuntime } from '../node/index.js';
 import type { ClusterConfig, Member, RaftGroup } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
-import { type Implementation, implement } from '../rpc/index.js';
+import { type Implementation, implement, type RpcServer } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
-import type { DiskSpace } from './storage.js';
+import type { DirectorStorage } from './storage.js';
 
 export interface ClusterHandlersDependencies {
-  readonly identity: PeerIdentity;
+  readonly runtime: NodeRuntime;
   readonly address: SocketAddress;
   readonly version: string;
-  readonly clock: Clock;
-  /** When the director's certificate ends; it may be renewed. */
-  readonly certificateNotAfterMs: () => number | undefined;
   readonly leaseMs: number;
+  readonly storage: Pick<DirectorStorage, 'room'>;
   readonly startedAtMs: number;
   readonly watchers: { readonly count: number };
-  readonly inFlight: () => number;
-  readonly counters: () => Readonly<Record<string, number>>;
-  readonly sockets: Parameters<typeof datagramStatus>[0];
-  readonly disk: () => DiskSpace | undefined;
+  readonly server: () => RpcServer;
   /** The cluster, or `undefined` while the director founds or joins it. */
   readonly cluster: () => ClusterRuntime | undefined;
 }
@@ -40,9 +35,10 @@ export function implementCluster(deps: ClusterHandlersDependencies): Implementat
 }
 
 export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
-  const { identity, address, version, clock, leaseMs, startedAtMs, watchers } = deps;
+  const { runtime, address, version, leaseMs, startedAtMs, watchers } = deps;
+  const { identity, clock, endpoint } = runtime;
   const cluster = deps.cluster();
-  const disk = deps.disk();
+  const disk = deps.storage.room?.();
   const workers = cluster?.registry.snapshot().workers ?? [];
   const draining = workers.filter((worker) => worker.state === 'draining').length;
   return {
@@ -51,7 +47,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     address: formatAddress(address),
     uptimeMs: clock.nowMs() - startedAtMs,
     wallMs: clock.wallMs(),
-    certificateNotAfterMs: deps.certificateNotAfterMs(),
+    certificateNotAfterMs: endpoint.identity?.notAfterMs,
     leaseMs,
     workers: { active: workers.length - draining, draining },
     registry: {
@@ -66,9 +62,9 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     ...(disk === undefined ? {} : { disk }),
     ...metadataOf(cluster),
     ...backupsOf(cluster),
-    inFlight: deps.inFlight(),
-    ...datagramStatus(deps.sockets),
-    counters: { ...deps.counters(), ...cluster?.network.counters },
+    inFlight: deps.server().inFlight,
+    ...datagramStatus(runtime),
+    counters: { ...deps.server().counters, ...endpoint.counters, ...cluster?.network.counters },
   };
 }
 
@@ -146,7 +142,8 @@ function roleOf({ voters, outgoing }: ClusterConfig, { id }: Member): GroupMembe
 }
 
 /** All nodes that this director knows. */
-export function membersOf({ identity, address, version, cluster }: ClusterHandlersDependencies): ClusterMember[] {
+export function membersOf({ runtime, address, version, cluster }: ClusterHandlersDependencies): ClusterMember[] {
+  const { identity } = runtime;
   const member = cluster();
   const self = { id: identity.id, address: formatAddress(address), version };
   const nodes = member?.groups.metadata.status().config.members.map(({ node }) => node) ?? [];

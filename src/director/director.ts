@@ -78,26 +78,9 @@ export class Director implements AsyncDisposable {
     this.startedAtMs = clock.nowMs();
     this.audit = new AuditLog({ node: `director:${identity.id}`, write: deps.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
-    this.status_ = {
-      identity,
-      address: deps.address,
-      version: deps.version,
-      certificateNotAfterMs: () => endpoint.identity?.notAfterMs,
-      clock,
-      leaseMs: deps.leaseMs,
-      startedAtMs: this.startedAtMs,
-      watchers: this.watchers,
-      inFlight: () => this.server.inFlight,
-      counters: () => ({ ...this.server.counters, ...endpoint.counters }),
-      sockets: runtime,
-      disk: () => deps.storage.room?.(),
-      cluster: () => this.cluster,
-    };
-    this.reporter = reporterOf(
-      runtime,
-      () => this.server,
-      () => this.cluster,
-    );
+    const { startedAtMs, watchers } = this;
+    this.status_ = { ...deps, startedAtMs, watchers, server: () => this.server, cluster: () => this.cluster };
+    this.reporter = reporterOf(this.status_);
     this.server = new RpcServer({
       identity,
       services: this.services(),
@@ -252,7 +235,7 @@ export class Director implements AsyncDisposable {
 
   /** Returns what the director measures; `formatMetrics` makes text of it. */
   metrics(): readonly Metric[] {
-    return measureDirector({ ...this.deps, server: this.server, status: this.status(), cluster: this.cluster });
+    return measureDirector(this.status_);
   }
 
   /** Why the director cannot serve at the moment, as `/readyz` says; `undefined` while it can. */

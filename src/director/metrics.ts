@@ -10,10 +10,9 @@ import {
   serverMetrics,
 } from '../node/index.js';
 import { countersOf, type Metric, single } from '../observability/index.js';
-import type { RpcServer } from '../rpc/index.js';
+import { type ClusterHandlersDependencies, statusOf } from './cluster-handlers.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import { measuredGroups, workMetrics } from './groups/work-metrics.js';
-import type { DirectorStorage } from './storage.js';
 
 /** Turns the status of a director into metrics. Those about its Raft groups have the label `group`. */
 export function directorMetrics(status: ClusterStatus): Metric[] {
@@ -113,11 +112,7 @@ function lagOf(groups: readonly GroupStatus[]): Metric {
 }
 
 /** Makes the reports that `flotilla top` and the dashboard show. */
-export function reporterOf(
-  runtime: NodeRuntime,
-  server: () => RpcServer,
-  cluster: () => ClusterRuntime | undefined,
-): NodeReporter {
+export function reporterOf({ runtime, server, cluster }: ClusterHandlersDependencies): NodeReporter {
   return new NodeReporter({
     ...runtime,
     identity: { id: runtime.identity.id, role: 'director' },
@@ -202,21 +197,16 @@ function backupMetrics(backups: BackupStatus | undefined, wallMs: number): Metri
   ];
 }
 
-export interface MeasuredDirector {
-  readonly runtime: NodeRuntime;
-  readonly storage: Pick<DirectorStorage, 'room'>;
-  readonly server: RpcServer;
-  readonly status: ClusterStatus;
-  readonly cluster: ClusterRuntime | undefined;
-}
-
 /** Returns everything that a director measures. */
-export function measureDirector({ runtime, storage, server, status, cluster }: MeasuredDirector): Metric[] {
-  const room = storage.room?.();
+export function measureDirector(deps: ClusterHandlersDependencies): Metric[] {
+  const { runtime } = deps;
+  const cluster = deps.cluster();
+  const status = statusOf(deps);
+  const { disk: room } = status;
   const groups = [...(cluster?.groups.all.values() ?? [])];
   return [
     ...commonMetrics(runtime, 'director'),
-    ...serverMetrics(server),
+    ...serverMetrics(deps.server()),
     ...directorMetrics(status),
     ...metadataMetrics(status.metadata),
     ...backupMetrics(status.backups, runtime.clock.wallMs()),

@@ -8,7 +8,7 @@ import {
   installedRules,
   OPERATOR,
 } from '../../access/index.js';
-import { type Clock, isRecord, type Logger, RpcError } from '../../base/index.js';
+import { type Clock, type Logger, RpcError } from '../../base/index.js';
 import {
   KeyLimits,
   type KeyValue,
@@ -17,11 +17,15 @@ import {
   WatchedRecords,
   writeRecord,
 } from '../../metadata/index.js';
+import type { DirectorDirectory } from '../../registry/index.js';
 import type { CallPeer } from '../../rpc/index.js';
-import { INHERITED_RULE, type InheritanceDependencies, inheritRule } from './inherited-rule.js';
+import { jsonPut, readJson } from '../json-records.js';
+import type { DirectorStorage } from '../storage.js';
 
-export interface AccessRecordsDependencies extends InheritanceDependencies {
+export interface AccessRecordsDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
+  readonly directory: Pick<DirectorDirectory, 'list'>;
+  readonly storage: Pick<DirectorStorage, 'initialState'>;
   /** What this director's connections ask. It gets the rules and the deny list after each change. */
   readonly control: AccessControl;
   /** Ids of the clients that administer the cluster unless a rule says otherwise. `undefined` for the usual one. */
@@ -62,17 +66,16 @@ export class AccessRecords {
   }
 
   /**
-   * Lets the administrators of a 0.1.0 cluster keep their permissions. Idempotent.
+   * Lets the administrators of a 0.1.0 cluster keep their permissions. Idempotent. Call it before this director publishes its
+   * record, which may overwrite the last record of 0.1.0 and lets the feature level rise.
    *
-   * @throws RpcError as `inheritRule`
+   * @throws RpcError as `MetadataStore.execute` and `ReplicatedGroup.readBarrier`
    */
   async inherit(): Promise<void> {
     if (!this.mayStillInherit) return;
-    this.inheriting ??= inheritRule(this.deps, RULES_PREFIX + INHERITED_RULE.who, this.rules.records.size > 0).finally(
-      () => {
-        this.inheriting = undefined;
-      },
-    );
+    this.inheriting ??= this.storeInheritedRule().finally(() => {
+      this.inheriting = undefined;
+    });
     await this.inheriting;
     this.hasInherited = true;
   }
@@ -120,6 +123,32 @@ export class AccessRecords {
     this.limits.close();
   }
 
+  /**
+   * Stores {@link INHERITED_RULE} if the data comes from 0.1.0: a director of that release is in the directory, or the
+   * cluster was bootstrapped from one of its backups. This happens once per cluster, so a rule that was removed stays removed, and it
+   * never replaces a rule. The transaction uses only commands of level 1, which directors of 0.1.0 apply too.
+   */
+  private async storeInheritedRule(): Promise<void> {
+    const { metadata, directory, storage } = this.deps;
+    const key = RULES_PREFIX + INHERITED_RULE.who;
+    await metadata.group.readBarrier('linearizable');
+    // All directors of such a cluster have enforced access rules.
+    if (metadata.machine.level > 1) return;
+    if (!directory.list().some(({ commandLevel }) => commandLevel === 1)) {
+      // A backup with rules is not from 0.1.0, even if it names no release.
+      const backup = this.rules.records.size > 0 ? undefined : await storage.initialState();
+      if (backup === undefined || backup.release !== undefined) return;
+    }
+    const done = jsonPut(INHERITED_KEY, true);
+    await metadata.execute({
+      type: 'txn',
+      compare: [INHERITED_KEY, key].map((absent) => ({ target: 'version', key: absent, operator: '=', operand: 0 })),
+      thenOps: [jsonPut(key, INHERITED_RULE.rights), done],
+      elseOps: [done],
+    });
+    await metadata.group.readBarrier('linearizable');
+  }
+
   /** With `operators`, 0.1.0 has the same administrators as the installed rules. */
   private get mayStillInherit(): boolean {
     return !this.hasInherited && this.deps.operators === undefined && this.deps.metadata.machine.level === 1;
@@ -143,23 +172,14 @@ function isInherited(rule: AccessRule | undefined): boolean {
 
 /** A rule that cannot be read gives no rights, because ignoring it could give more than it did. */
 function decodeRule({ key, value }: KeyValue): AccessRule {
-  const rights = parsed(value);
+  const rights = readJson(value, (json): unknown => json);
   const isReadable = Array.isArray(rights) && rights.every((right) => typeof right === 'string');
   return { who: key.slice(RULES_PREFIX.length), rights: isReadable ? rights : [] };
 }
 
 function decodeDenied({ key, value }: KeyValue): DeniedCertificate {
-  const content = parsed(value);
-  const note = isRecord(content) && typeof content.note === 'string' ? content.note : '';
-  return { fingerprint: key.slice(DENIED_PREFIX.length), note };
-}
-
-function parsed(value: Uint8Array): unknown {
-  try {
-    return JSON.parse(Buffer.from(value).toString());
-  } catch {
-    return undefined;
-  }
+  const note = readJson(value, (json) => json.note);
+  return { fingerprint: key.slice(DENIED_PREFIX.length), note: typeof note === 'string' ? note : '' };
 }
 
 /** Where these records are, in the order of the keys. Backups contain them. */
@@ -169,6 +189,10 @@ export const ACCESS_KEYS = {
 } as const;
 const RULES_PREFIX = ACCESS_KEYS.rules.from;
 const DENIED_PREFIX = ACCESS_KEYS.denied.from;
+/** Exists once the cluster has inherited its rule. Backups lack it, because those that name a release inherit nothing. */
+const INHERITED_KEY = `${RESERVED_PREFIX}inherited/access`;
+/** The permissions that Flotilla 0.1.0, which has no access rules, gives to every client unless `operators` is set. */
+const INHERITED_RULE: AccessRule = { who: 'client:*', rights: [...CLIENT_RIGHTS, ADMINISTER] };
 const ANONYMOUS_RULE: AccessRule = { who: 'client:etcd', rights: CLIENT_RIGHTS };
 const OPEN_TO_ALL =
   'every client certificate administers this cluster, as in Flotilla 0.1.0; to leave that to the operator certificate, run ' +

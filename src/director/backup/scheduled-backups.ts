@@ -12,9 +12,9 @@ import {
   type MetadataStore,
   RESERVED_PREFIX,
   singleKey,
-  type TxnOp,
   WatchedRecords,
 } from '../../metadata/index.js';
+import { jsonPut, readJson } from '../json-records.js';
 import { retryTransient } from '../members/retry-transient.js';
 import { RecurringTask } from '../recurring-task.js';
 import type { Backup } from './backup.js';
@@ -115,7 +115,7 @@ export class ScheduledBackups {
 
   /** Returns false when another director was faster. */
   private async takeTurn(compare: readonly Comparison[]): Promise<boolean> {
-    const thenOps = [put(TURN, { by: this.deps.node })];
+    const thenOps = [jsonPut(BACKUP_PREFIX + TURN, { by: this.deps.node })];
     const { answer } = await this.deps.metadata.execute({ type: 'txn', compare, thenOps, elseOps: [] });
     return answer.type === 'txn' && answer.succeeded;
   }
@@ -151,7 +151,7 @@ export class ScheduledBackups {
       renewal.close();
     }
     const free = { type: 'delete', range: singleKey(BACKUP_PREFIX + TURN), returnPrevious: false } as const;
-    const thenOps = [put(OUTCOME, outcome), free];
+    const thenOps = [jsonPut(BACKUP_PREFIX + OUTCOME, outcome), free];
     // Without this record the next attempt would follow at once.
     await retryTransient(clock, clock.nowMs() + intervalMs, async () => {
       if (!this.ending.signal.aborted) await metadata.execute({ type: 'txn', compare: [], thenOps, elseOps: [] });
@@ -188,19 +188,11 @@ interface BackupRecord {
   readonly outcome?: BackupStatus | undefined;
 }
 
-function put(name: string, content: object): TxnOp {
-  const value = Buffer.from(JSON.stringify(content));
-  return { type: 'put', key: BACKUP_PREFIX + name, value, lease: 0, returnPrevious: false };
-}
-
 function decodeRecord({ key, value }: KeyValue): BackupRecord | undefined {
-  try {
-    const content: unknown = JSON.parse(Buffer.from(value).toString());
+  return readJson(value, (content) => {
     if (key === BACKUP_PREFIX + TURN) return v.parse(v.object({ by: v.string() }), content);
     return { outcome: v.parse(outcomeSchema, content) };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 const attemptEntries = { director: v.string(), atMs: v.number() };

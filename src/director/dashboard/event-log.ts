@@ -1,6 +1,6 @@
 import * as v from 'valibot';
 import type { Clock, Logger } from '../../base/index.js';
-import { EventFeed, type EventType, type EventView } from '../../dashboard/index.js';
+import { EventFeed, type EventView } from '../../dashboard/index.js';
 import type { MembershipEvent } from '../../gossip/index.js';
 import {
   type KeyValue,
@@ -12,6 +12,7 @@ import {
 import type { RegistryStore } from '../../registry/index.js';
 import type { DirectorGossip } from '../gossip.js';
 import type { DirectorGroups } from '../groups/director-groups.js';
+import { jsonPut, readJson } from '../json-records.js';
 import type { GossipKeys } from '../keys/gossip-keys.js';
 import type { TicketKeys } from '../keys/ticket-keys.js';
 import { RecurringTask } from '../recurring-task.js';
@@ -89,8 +90,7 @@ export class EventLog {
     const last = Math.max(-1, ...stored.map(({ number }) => number));
     const thenOps = notes.reverse().map(({ atMs, type, text }, at): TxnOp => {
       const number = last + 1 + at;
-      const value = Buffer.from(JSON.stringify({ number, atMs, type, text }));
-      return { type: 'put', key: `${EVENTS_PREFIX}${number % EVENTS_MAX}`, value, lease: 0, returnPrevious: false };
+      return jsonPut(`${EVENTS_PREFIX}${number % EVENTS_MAX}`, { number, atMs, type, text });
     });
     await this.deps.cluster.metadata.execute({ type: 'txn', compare: [], thenOps, elseOps: [] });
   }
@@ -110,12 +110,7 @@ interface StoredEvent extends Omit<EventView, 'id'> {
 }
 
 function decodeEvent({ value }: KeyValue): StoredEvent | undefined {
-  try {
-    const event = v.parse(eventSchema, JSON.parse(Buffer.from(value).toString()));
-    return { ...event, type: event.type as EventType };
-  } catch {
-    return undefined;
-  }
+  return readJson(value, (json) => v.parse(eventSchema, json) as StoredEvent);
 }
 
 const eventSchema = v.object({ number: v.number(), atMs: v.number(), type: v.string(), text: v.string() });

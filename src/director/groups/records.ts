@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { LIMITS, Listeners, type NodeId } from '../../base/index.js';
 import {
+  type Comparison,
   type KeyValue,
   type MetadataStore,
   prefixRange,
@@ -9,6 +10,7 @@ import {
   type TxnOp,
   WatchedRecords,
 } from '../../metadata/index.js';
+import { jsonPut, readJson } from '../json-records.js';
 import { founderClaims } from '../members/member-id-claims.js';
 
 /** The announcement of a director that was started with a group that has not begun. */
@@ -73,9 +75,9 @@ export class GroupRecords {
   async announce(group: number, own: GroupAnnouncement): Promise<void> {
     await this.metadata.group.readBarrier('linearizable');
     const known = this.announcements(group).find(({ node }) => node === own.node);
-    const value = encodeAnnouncement(own);
-    if (known !== undefined && encodeAnnouncement(known) === value) return;
-    await this.writeOnce([group], [put(announcementKey(group, own.node), value)]);
+    const { member, dataId, name } = own;
+    if (known?.member === member && known.dataId === dataId && known.name === name) return;
+    await this.writeOnce([group], [jsonPut(announcementKey(group, own.node), { member, dataId, name })]);
   }
 
   /**
@@ -138,7 +140,7 @@ export class GroupRecords {
   private async writeOnce(
     groups: readonly number[],
     thenOps: readonly TxnOp[],
-    also: readonly Revision[] = [],
+    also: readonly Comparison[] = [],
   ): Promise<boolean> {
     const haveNotBegun = groups.map(
       (group) => ({ target: 'exists', key: GROUPS_PREFIX + group, operand: false }) as const,
@@ -150,13 +152,6 @@ export class GroupRecords {
 }
 
 export type GroupRecordsDependencies = Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
-
-interface Revision {
-  readonly target: 'modRevision';
-  readonly key: string;
-  readonly operator: '=';
-  readonly operand: number;
-}
 
 type StoredAnnouncement = GroupAnnouncement & {
   readonly type: 'announcement';
@@ -174,32 +169,20 @@ function isAnnouncement(record: Stored, group: number): record is StoredAnnounce
  * them.
  */
 function foundingOps(groups: readonly number[], founders: Readonly<Record<string, string>>): TxnOp[] {
-  const value = JSON.stringify({ founders });
-  return groups.flatMap((group) => [put(GROUPS_PREFIX + group, value), ...founderClaims(group, founders)]);
-}
-
-function put(key: string, value: string): TxnOp {
-  return { type: 'put', key, value: Buffer.from(value), lease: 0, returnPrevious: false };
+  return groups.flatMap((group) => [jsonPut(GROUPS_PREFIX + group, { founders }), ...founderClaims(group, founders)]);
 }
 
 function announcementKey(group: number, node: NodeId): string {
   return `${GROUPS_PREFIX}${group}/${node}`;
 }
 
-function encodeAnnouncement({ member, dataId, name }: GroupAnnouncement): string {
-  return JSON.stringify({ member, dataId, name });
-}
-
 function decodeRecord({ key, value, modRevision }: KeyValue): Stored | undefined {
   const [id = '', node] = key.slice(GROUPS_PREFIX.length).split('/');
-  try {
-    const json: unknown = JSON.parse(Buffer.from(value).toString());
+  return readJson(value, (json): Stored => {
     if (node === undefined) return { type: 'founding', ...v.parse(foundingSchema, json) };
     const said = v.parse(announcementSchema, json);
     return { type: 'announcement', group: Number(id), node: node as NodeId, ...said, revision: modRevision };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 const foundingSchema = v.object({ founders: v.record(v.string(), v.string()) });

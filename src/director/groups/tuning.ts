@@ -1,7 +1,14 @@
 import { FlotillaError, type Logger, RpcError } from '../../base/index.js';
 import { parseOptions, type RaftSettings } from '../../config/index.js';
-import { type MetadataStore, RESERVED_PREFIX, WatchedRecords, writeRecord } from '../../metadata/index.js';
+import {
+  type KeyValue,
+  type MetadataStore,
+  RESERVED_PREFIX,
+  WatchedRecords,
+  writeRecord,
+} from '../../metadata/index.js';
 import type { RaftGroupOptions } from '../../raft/index.js';
+import { readJson } from '../json-records.js';
 import { groupOptions } from './options.js';
 
 /** The options that can change while the cluster runs. */
@@ -40,6 +47,7 @@ export class GroupTuning {
   /** Follows the records in the metadata from now on. */
   follow(store: Store): void {
     this.store = store;
+    const decode = ({ value }: KeyValue): unknown => readJson(value, (json) => json);
     this.records = new WatchedRecords(store, TUNING_PREFIX, decode, () => this.apply());
     this.apply();
   }
@@ -110,14 +118,6 @@ function withOption(settings: RaftSettings, option: string, value: unknown): Raf
 
 function nested(option: string, value: unknown): object {
   return option.split('.').reduceRight<unknown>((inner, key) => ({ [key]: inner }), value) as object;
-}
-
-function decode({ value }: { readonly value: Uint8Array }): unknown {
-  try {
-    return JSON.parse(Buffer.from(value).toString());
-  } catch {
-    return undefined;
-  }
 }
 
 const TUNING_PREFIX = `${RESERVED_PREFIX}tuning/`;

@@ -1,5 +1,6 @@
 import { type Clock, Listeners, type Logger, type Random, RpcError, type Timer } from '../../base/index.js';
 import { type KeyValue, type MetadataStore, RESERVED_PREFIX, WatchedRecords } from '../../metadata/index.js';
+import { jsonPut, readJson } from '../json-records.js';
 
 export interface GossipKeysDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
@@ -112,10 +113,9 @@ export class GossipKeys {
   ): Promise<void> {
     const version = (before?.version ?? 0) + 1;
     const encoded = keys.map((key) => Buffer.from(key).toString('base64'));
-    const value = Buffer.from(JSON.stringify({ version, step, keys: encoded }));
     const key = GOSSIP_PREFIX + KEYS;
     const compare = [{ target: 'modRevision', key, operator: '=', operand: before?.revision ?? 0 }] as const;
-    const put = { type: 'put', key, value, lease: 0, returnPrevious: false } as const;
+    const put = jsonPut(key, { version, step, keys: encoded });
     await this.deps.metadata.execute({ type: 'txn', compare, thenOps: [put], elseOps: [] });
   }
 
@@ -130,15 +130,12 @@ interface StoredKeys extends GossipKeySet {
 }
 
 function decodeKeys(item: KeyValue): StoredKeys | undefined {
-  try {
-    const { version, step, keys } = JSON.parse(Buffer.from(item.value).toString()) as Record<string, unknown>;
+  return readJson(item.value, ({ version, step, keys }) => {
     if (!Array.isArray(keys) || keys.length === 0 || !STEPS.has(String(step))) return undefined;
     const decoded = keys.map((key) => Buffer.from(String(key), 'base64'));
     if (decoded.some((key) => key.length !== KEY_BYTES)) return undefined;
     return { version: Number(version), step: step as StoredKeys['step'], keys: decoded, revision: item.modRevision };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 const STEPS: ReadonlySet<string> = new Set(['stable', 'installed', 'used']);

@@ -18,6 +18,7 @@ import {
   WatchedRecords,
 } from '../../metadata/index.js';
 import type { TicketKey, WorkerTicketKeys } from '../../registry/index.js';
+import { jsonPut, readJson } from '../json-records.js';
 
 export interface TicketKeysDependencies {
   /** This director. */
@@ -157,8 +158,7 @@ export class TicketKeys implements WorkerTicketKeys {
     const { metadata, clock, random } = this.deps;
     const id = Buffer.from(random.bytes(8)).toString('hex');
     const key = Buffer.from(random.bytes(TICKET_KEY_BYTES)).toString('base64');
-    const value = Buffer.from(JSON.stringify({ id, key, madeAtMs: time.at(clock.nowMs()) }));
-    const put = { type: 'put', key: MASTER_KEY, value, lease: 0, returnPrevious: false } as const;
+    const put = jsonPut(MASTER_KEY, { id, key, madeAtMs: time.at(clock.nowMs()) });
     await metadata.execute({ type: 'txn', compare, thenOps: [put], elseOps: [] });
   }
 }
@@ -170,14 +170,11 @@ interface MasterKey extends TicketKey {
 }
 
 function decodeKey(item: KeyValue): MasterKey | undefined {
-  try {
-    const { id, key, madeAtMs } = JSON.parse(Buffer.from(item.value).toString()) as Record<string, unknown>;
+  return readJson(item.value, ({ id, key, madeAtMs }) => {
     const bytes = Buffer.from(String(key), 'base64');
     if (bytes.length !== TICKET_KEY_BYTES) return undefined;
     return { id: String(id), key: bytes, madeAtMs: Number(madeAtMs), revision: item.modRevision };
-  } catch {
-    return undefined;
-  }
+  });
 }
 
 const TICKET_KEYS_PREFIX = `${RESERVED_PREFIX}ticketKeys/`;

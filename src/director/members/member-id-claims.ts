@@ -2,6 +2,7 @@ import * as v from 'valibot';
 import type { NodeId } from '../../base/index.js';
 import type { PutOp } from '../../metadata/index.js';
 import { METADATA_GROUP } from '../groups/director-groups.js';
+import { jsonPut, readJson } from '../json-records.js';
 
 /** The data directory that owns a member id. */
 export interface Claim {
@@ -15,8 +16,7 @@ export function claimKey(group: number, member: number): string {
 }
 
 export function claimPut(group: number, member: number, { node, dataId }: Claim): PutOp {
-  const value = Buffer.from(JSON.stringify({ node, dataId }));
-  return { type: 'put', key: claimKey(group, member), value, lease: 0, returnPrevious: false };
+  return jsonPut(claimKey(group, member), { node, dataId });
 }
 
 /** Returns the claims of the founders of a group. Their member ids are 1 to n, in the order of their names. */
@@ -27,12 +27,7 @@ export function founderClaims(group: number, founders: Readonly<Record<string, s
 
 /** Returns `undefined` when the value is not a claim. */
 export function decodeClaim(value: Uint8Array): Claim | undefined {
-  try {
-    const parsed = v.safeParse(claimSchema, JSON.parse(Buffer.from(value).toString('utf8')));
-    return parsed.success ? (parsed.output as Claim) : undefined;
-  } catch {
-    return undefined;
-  }
+  return readJson(value, (json) => v.parse(claimSchema, json) as Claim);
 }
 
 const claimSchema = v.object({ node: v.string(), dataId: v.string() });

@@ -15,21 +15,24 @@ const LEVELS: Readonly<Record<string, number>> = { '0.1.0': 1, '0.2.0': 4 };
 for (const [release, commit] of Object.entries(RELEASES)) {
   describe(`a rolling upgrade from ${release}, back, and forward again`, function () {
     this.timeout(1_200_000);
-    const sandbox = new Sandbox();
     let site: Site | undefined;
 
-    after(async () => {
+    afterEach(async () => {
       await site?.directors.close();
-      await sandbox.clean();
+      await site?.directors.sandbox.clean();
     });
 
     it('keeps the certificates, programs, scripts and metric names of that release working', async function () {
       if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
       const old = buildOf(commit);
+      const sandbox = new Sandbox();
       sandbox.main = old.main;
-      site = new Site(await Directors.prepare(DIRECTORS, sandbox), old);
+      // Workers of 0.1.0 have no HTTP endpoint.
+      const scraped = release === '0.1.0' ? [DIRECTORS] : [DIRECTORS, WORKERS];
+      site = new Site(await Directors.prepare(DIRECTORS, sandbox), old, scraped.flat());
       await site.start();
-      const served = [await site.metricNames(DIRECTORS), await site.metricNames(WORKERS)];
+      const served: string[][] = [];
+      for (const ids of scraped) served.push(await site.metricNames(ids));
 
       // There is no way back from a higher feature level, which the cluster takes when its last director knows it.
       const onTrial = LEVELS[release] === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
@@ -46,7 +49,7 @@ for (const [release, commit] of Object.entries(RELEASES)) {
       const members: { readonly version?: string }[] = JSON.parse(await site.oldCommand('members', '--json'));
       expect(new Set(members.map(({ version }) => version)).size).to.equal(1);
       for (const id of DIRECTORS) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
-      for (const [at, ids] of [DIRECTORS, WORKERS].entries()) {
+      for (const [at, ids] of scraped.entries()) {
         const names = await site.metricNames(ids);
         expect(served[at]).to.include('flotilla_up');
         expect(
@@ -63,11 +66,13 @@ for (const [release, commit] of Object.entries(RELEASES)) {
 class Site {
   readonly directors: Directors;
   private readonly old: Build;
+  private readonly scraped: readonly string[];
   private readonly addresses: string;
   private readonly nodes = new Map<string, Started>();
   private readonly programs: Started[] = [];
 
-  constructor(directors: Directors, old: Build) {
+  constructor(directors: Directors, old: Build, scraped: readonly string[]) {
+    this.scraped = scraped;
     this.directors = directors;
     this.old = old;
     this.addresses = DIRECTORS.map((id) => directors.address(id)).join(',');
@@ -131,7 +136,8 @@ class Site {
   private async startNode(id: string, { main }: Build): Promise<void> {
     const { directors } = this;
     directors.sandbox.main = main;
-    const worker = ['worker', '--id', id, '--listen', '127.0.0.1:0', '--join', this.addresses, '--http', '0'];
+    const worker = ['worker', '--id', id, '--listen', '127.0.0.1:0', '--join', this.addresses];
+    if (this.scraped.includes(id)) worker.push('--http', '0');
     const node = WORKERS.includes(id) ? directors.sandbox.start(worker) : directors.launch(id, ...directors.peers());
     this.nodes.set(id, node);
     await node.sees(/^flotilla: ready .*\n/m);

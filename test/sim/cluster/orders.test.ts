@@ -1,6 +1,6 @@
 import { expect } from 'chai';
+import { SingleDirector } from '../../../src/admin/director-client.js';
 import { ClusterAdmin } from '../../../src/admin/index.js';
-import { SingleDirector } from '../../../src/admin/single-director.js';
 import type { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
 import type { Director } from '../../../src/director/director.js';
