@@ -49,19 +49,18 @@ export async function repairLog(dir: string, options: RepairOptions = {}): Promi
   const { root } = await findGroups(dir);
   const lock = await DataDirLock.acquire(await NodeFileSystem.at(root));
   try {
-    const { groups, hasJournal } = await inspectLog(dir);
+    const found = await inspectLog(dir);
     const mayDiscard = options.discardDamaged === true;
+    try {
+      if (found.hasJournal) await completeLogs(root);
+    } catch (error) {
+      if (!mayDiscard || !(error instanceof FlotillaError) || error.code !== 'LOG_CORRUPT') throw error;
+      return await discardAll(root, found.groups);
+    }
+    // What looked torn or damaged before the replay may be acknowledged writes that the journal has restored.
+    const { groups } = found.hasJournal ? await inspectLog(dir) : found;
     const isDamaged = groups.some(({ problems }) => problems.some(({ kind }) => kind === 'damaged'));
     if (isDamaged && mayDiscard) return await discardAll(root, groups);
-    if (hasJournal) {
-      try {
-        await completeLogs(root);
-      } catch (error) {
-        if (mayDiscard && error instanceof FlotillaError && error.code === 'LOG_CORRUPT')
-          return await discardAll(root, groups);
-        throw error;
-      }
-    }
     const repairs: GroupRepair[] = [];
     for (const group of groups) repairs.push(await repairGroup(group));
     return { directory: root, groups: repairs };

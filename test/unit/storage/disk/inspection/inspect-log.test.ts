@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { FlotillaError } from '../../../../../src/base/index.js';
 import { DataDirLock, inspectLog, NodeFileSystem, repairLog } from '../../../../../src/storage/disk/index.js';
-import { systemCrc32 } from '../../../../../src/system/index.js';
+import { systemClock, systemCrc32 } from '../../../../../src/system/index.js';
+import { takeRecords, writeJournal } from '../../../../support/journal-writer.js';
 import { addGroup, addSnapshot, flip, logOf, makeDataDir, segmentOf } from './data-dir.js';
 
 /** Where entry 30 has its record, the last one of the third segment: behind the header, the hard state and entries 25 to 29. */
@@ -238,6 +239,38 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect((await repairLog(copy, { discardDamaged: true })).groups[0]).to.include({ action: 'discarded' });
     expect(await readdir(copy)).to.deep.equal(['discarded-1']);
     expect(await readdir(join(copy, 'discarded-1'))).to.deep.equal(['log']);
+  });
+
+  /** A directory after a crash of 0.2.0, whose last segment lacks these bytes. The journal has them. */
+  async function journaled(missing: { from: number; to?: number }): Promise<string> {
+    const dir = await dataDir({ crashed: true });
+    const writes = await takeRecords(await NodeFileSystem.at(logOf(dir)), missing);
+    await (await writeJournal(await NodeFileSystem.at(join(dir, 'journal')), systemClock, [writes])).close();
+    return dir;
+  }
+
+  for (const [what, missing] of [
+    ['entries', { from: LAST_ENTRY - 5_048 }],
+    ['a part of its last entry', { from: LAST_ENTRY + 1_000 }],
+    ['a part of an earlier entry', { from: 1_000, to: 2_000 }],
+  ] as const) {
+    it(`repair completes from the journal a log that lacks ${what}, and removes nothing`, async () => {
+      const dir = await journaled(missing);
+      expect(await inspectLog(dir)).to.include({ hasJournal: true });
+      const report = await repairLog(dir, { discardDamaged: true });
+      const { hasJournal, groups } = await inspectLog(dir);
+      expect(hasJournal).to.equal(false);
+      expect(groups[0]?.segments.at(-1)).to.include({ lastIndex: 30, state: 'clean' });
+      expect(report.groups[0]).to.deep.include({ action: 'none', problems: [] });
+    });
+  }
+
+  it('a damaged journal is an error, or is discarded with the logs', async () => {
+    const dir = await journaled({ from: LAST_ENTRY });
+    await flip(join(dir, 'journal', '0000000000000001.wal'), 200);
+    expect(await repairLog(dir).catch((thrown: FlotillaError) => thrown.code)).to.equal('LOG_CORRUPT');
+    expect((await repairLog(dir, { discardDamaged: true })).groups[0]).to.include({ action: 'discarded' });
+    expect((await readdir(join(dir, 'discarded-1'))).sort()).to.deep.equal(['groups', 'journal']);
   });
 
   it('a directory in use is inspected with its user named, and not repaired', async () => {
