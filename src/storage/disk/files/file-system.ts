@@ -42,8 +42,8 @@ export interface DiskFile {
   /** Writes all of `bytes`, which must not change until `done`. They are not yet durable then. */
   write(bytes: Uint8Array, position: number, done: Done): void;
   /**
-   * Writes all of `bytes` durably, in one step of the thread pool instead of two. After an error, any part of them may
-   * be on the disk or not.
+   * Writes all of `bytes` durably, on Linux in one step of the thread pool instead of two. After an error, any part of
+   * them may be on the disk or not.
    */
   writeDurably(bytes: Uint8Array, position: number, done: Done): void;
   /** Makes all earlier writes durable. */

@@ -1,4 +1,4 @@
-import { constants, fdatasync, fsync, write } from 'node:fs';
+import { constants, fsync, write } from 'node:fs';
 import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isMissing } from '../errors.js';
@@ -7,9 +7,12 @@ import type { DiskFile, Done, FileSystem, ReadableFile } from './file-system.js'
 /**
  * A directory on the real disk.
  *
- * Durable writes use a second file descriptor with `O_DSYNC`, so that one step of the thread pool writes and syncs. In
- * a measurement, a batch of 16 KiB took 0.10 ms in this way, and 0.13 ms with a write and `fdatasync`. A worker thread
- * of our own was no faster and cost a message in each direction. Where the flag does not exist, both calls are made.
+ * On Linux, durable writes use a second file descriptor with `O_DSYNC`, so that one step of the thread pool writes and
+ * flushes. A batch of 16 KiB takes 0.10 ms in this way, and 0.13 ms with a write and `fdatasync`. A dedicated worker
+ * thread is no faster and costs a message in each direction.
+ *
+ * Elsewhere a write is followed by `fdatasync`. On macOS, `O_DSYNC` leaves the data in the drive's cache, while libuv
+ * implements `fdatasync` as `F_FULLFSYNC`, which flushes it. On Windows it calls `FlushFileBuffers`.
  */
 export class NodeFileSystem implements FileSystem {
   readonly path: string;
@@ -72,9 +75,9 @@ export class NodeFileSystem implements FileSystem {
   private async openWith(name: string, flags: 'r+' | 'w+'): Promise<DiskFile> {
     const path = join(this.path, name);
     const handle = await open(path, flags, 0o600);
-    if (DSYNC === undefined) return new NodeFile(handle, undefined);
+    if (process.platform !== 'linux') return new NodeFile(handle, undefined);
     try {
-      return new NodeFile(handle, await open(path, constants.O_RDWR | DSYNC));
+      return new NodeFile(handle, await open(path, constants.O_RDWR | constants.O_DSYNC));
     } catch (error) {
       await handle.close();
       throw error;
@@ -84,7 +87,7 @@ export class NodeFileSystem implements FileSystem {
 
 class NodeFile implements DiskFile {
   private readonly handle: FileHandle;
-  /** The same file with `O_DSYNC`; `undefined` where that flag does not exist. */
+  /** The same file with `O_DSYNC`; `undefined` where that flag is not used. */
   private readonly durable: FileHandle | undefined;
 
   constructor(handle: FileHandle, durable: FileHandle | undefined) {
@@ -102,7 +105,7 @@ class NodeFile implements DiskFile {
       return;
     }
     writeAll(this.handle, bytes, position, (error) => {
-      if (error === undefined) fdatasync(this.handle.fd, (failure) => done(failure ?? undefined));
+      if (error === undefined) this.handle.datasync().then(() => done(undefined), done);
       else done(error);
     });
   }
@@ -160,5 +163,3 @@ export async function readAll(handle: FileHandle, bytes: Uint8Array, position: n
   }
   return filled;
 }
-
-const DSYNC: number | undefined = constants.O_DSYNC;
