@@ -1,6 +1,7 @@
 import { constants, fsync, write } from 'node:fs';
 import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
+import { syncNameOf } from '../../../system/index.js';
 import { isMissing } from '../errors.js';
 import type { DiskFile, Done, FileSystem, ReadableFile } from './file-system.js';
 
@@ -21,9 +22,10 @@ export class NodeFileSystem implements FileSystem {
     this.path = path;
   }
 
-  /** Creates the directory if it does not exist, with access for its owner only. */
+  /** Creates the directory durably if it does not exist, with access for its owner only. */
   static async at(path: string): Promise<NodeFileSystem> {
-    await mkdir(path, { recursive: true, mode: 0o700 });
+    const created = await mkdir(path, { recursive: true, mode: 0o700 });
+    if (created !== undefined) await syncNameOf(path, created);
     return new NodeFileSystem(path);
   }
 
@@ -62,7 +64,7 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async syncDirectory(): Promise<void> {
-    // Windows does not need this and does not allow it.
+    // Windows has no fsync for directories.
     if (process.platform === 'win32') return;
     const directory = await open(this.path, 'r');
     try {

@@ -1,7 +1,7 @@
 import { mkdir, rename, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { FlotillaError, silentLogger } from '../../../base/index.js';
-import { systemClock } from '../../../system/index.js';
+import { syncNameOf, systemClock } from '../../../system/index.js';
 import { DataDirLock } from '../data-dir-lock.js';
 import { diskError, isMissing } from '../errors.js';
 import { NodeFileSystem } from '../files/node-file-system.js';
@@ -103,7 +103,6 @@ async function cut(directory: string, { file, offset, endOffset = offset }: LogP
 async function discardAll(root: string, groups: readonly GroupInspection[]): Promise<RepairReport> {
   const movedTo = await freshDirectory(root);
   for (const name of DATA_NAMES) await move(join(root, name), join(movedTo, name));
-  await (await NodeFileSystem.at(root)).syncDirectory();
   return {
     directory: root,
     groups: groups.map(({ group, directory, problems }) => ({
@@ -121,14 +120,21 @@ async function freshDirectory(root: string): Promise<string> {
     const path = join(root, `discarded-${number}`);
     if ((await stat(path).catch(() => undefined)) !== undefined) continue;
     await mkdir(path, { mode: 0o700 });
+    await syncNameOf(path);
     return path;
   }
 }
 
+/** Moves a file or directory durably, if it exists. */
 async function move(from: string, to: string): Promise<void> {
-  await rename(from, to).catch((error: unknown) => {
-    if (!isMissing(error)) throw error;
-  });
+  try {
+    await rename(from, to);
+  } catch (error) {
+    if (isMissing(error)) return;
+    throw error;
+  }
+  await syncNameOf(to);
+  await syncNameOf(from);
 }
 
 /** Files and directories with data, in a data directory or in the directory of one group. */

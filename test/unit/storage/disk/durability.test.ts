@@ -1,0 +1,106 @@
+import { constants, existsSync } from 'node:fs';
+import { type FileHandle, mkdtemp, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { toPromise } from '../../../../src/storage/disk/files/file-system.js';
+import { NodeFileSystem, repairLog } from '../../../../src/storage/disk/index.js';
+import { addGroup, flip, segmentOf } from './inspection/data-dir.js';
+
+/** Windows has no fsync for directories. */
+const SYNCS_DIRECTORIES = process.platform !== 'win32';
+
+describe('storage/disk: durability on real files', () => {
+  let dir: string;
+  const undo: (() => void)[] = [];
+  beforeEach(async () => {
+    dir = await mkdtemp(join(tmpdir(), 'flotilla-durable-'));
+  });
+  afterEach(async () => {
+    for (const step of undo.splice(0)) step();
+    await rm(dir, { recursive: true, force: true });
+  });
+
+  /** Calls `observe` with each file handle before it runs `method`. */
+  async function spyOn(method: 'sync' | 'datasync', observe: (handle: FileHandle) => Promise<unknown>): Promise<void> {
+    const sample = await open(new URL(import.meta.url), 'r');
+    const prototype = Object.getPrototypeOf(sample) as FileHandle;
+    await sample.close();
+    const original = prototype[method];
+    prototype[method] = async function spy(this: FileHandle) {
+      await observe(this);
+      await original.call(this);
+    };
+    undo.push(() => {
+      prototype[method] = original;
+    });
+  }
+
+  function pretend(platform: NodeJS.Platform): void {
+    const real = process.platform;
+    Object.defineProperty(process, 'platform', { value: platform });
+    undo.push(() => Object.defineProperty(process, 'platform', { value: real }));
+  }
+
+  async function inodeOf(...path: string[]): Promise<number> {
+    return (await stat(join(dir, ...path))).ino;
+  }
+
+  for (const [platform, callsDatasync] of [
+    ['darwin', true],
+    ['win32', true],
+    ['linux', constants.O_DSYNC === undefined],
+  ] as const) {
+    it(`a durable write on ${platform} ${callsDatasync ? 'ends with fdatasync' : 'relies on O_DSYNC'}`, async () => {
+      const flushed: string[] = [];
+      await spyOn('datasync', async () => flushed.push(await readFile(join(dir, 'a'), 'utf8')));
+      pretend(platform);
+      const file = await (await NodeFileSystem.at(dir)).create('a');
+      await toPromise((done) => file.writeDurably(Buffer.from('entry'), 0, done));
+      expect(flushed).to.deep.equal(callsDatasync ? ['entry'] : []);
+      await file.close();
+      expect(await readFile(join(dir, 'a'), 'utf8')).to.equal('entry');
+    });
+  }
+
+  it('a durable write fails when its fdatasync does', async () => {
+    const failure = Object.assign(new Error('EIO'), { code: 'EIO' });
+    await spyOn('datasync', () => Promise.reject(failure));
+    pretend('darwin');
+    const file = await (await NodeFileSystem.at(dir)).create('a');
+    expect(await new Promise((resolve) => file.writeDurably(Buffer.from('entry'), 0, resolve))).to.equal(failure);
+    await file.close();
+  });
+
+  it('no directory gets an fsync on Windows, where it would fail', async () => {
+    let syncs = 0;
+    await spyOn('sync', async () => (syncs += 1));
+    pretend('win32');
+    await (await NodeFileSystem.at(join(dir, 'new'))).syncDirectory();
+    expect(syncs).to.equal(0);
+  });
+
+  it('the names of new directories are durable', async () => {
+    const synced: number[] = [];
+    await spyOn('sync', async (handle) => synced.push((await handle.stat()).ino));
+    await NodeFileSystem.at(join(dir, 'groups', '0', 'log'));
+    const parents = [await inodeOf(), await inodeOf('groups'), await inodeOf('groups', '0')];
+    expect(synced).to.have.members(SYNCS_DIRECTORIES ? parents : []);
+  });
+
+  it('repair makes the move of node.json durable before it moves the logs, and then theirs', async () => {
+    await addGroup(dir);
+    await writeFile(join(dir, 'node.json'), '{}');
+    await flip(segmentOf(dir, 1), 10_000);
+    const synced: string[] = [];
+    await spyOn('sync', async (handle) => {
+      const moved = ['node.json', 'groups'].filter((name) => existsSync(join(dir, 'discarded-1', name)));
+      synced.push(`${(await handle.stat()).ino} after ${moved}`);
+    });
+    await repairLog(dir, { discardDamaged: true });
+    const inodes = [await inodeOf(), await inodeOf('discarded-1')];
+    const expected = inodes.flatMap((inode) => [`${inode} after node.json`, `${inode} after node.json,groups`]);
+    if (SYNCS_DIRECTORIES) expect(synced).to.include.members(expected);
+    else expect(synced).to.deep.equal([]);
+  });
+});
