@@ -134,7 +134,7 @@ async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 const RECORD = 'node.json';
-export const RECORD_VERSION = 1;
+const RECORD_VERSION = 1;
 /** Marks a directory whose journal may hold writes, so that Flotilla 0.1.0, which cannot replay them, rejects it. */
-export const RECORD_VERSION_WITH_JOURNAL = 2;
+const RECORD_VERSION_WITH_JOURNAL = 2;
 const INITIAL_BACKUP = 'initial.backup';

@@ -1,0 +1,27 @@
+import { expect } from 'chai';
+import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
+import { SEGMENT_VERSION } from '../../../src/storage/wal/segment-header.js';
+import { readProjectFile } from './project-root.js';
+
+/** The value of a constant that its module does not export. */
+function constant(file: string, name: string): string | undefined {
+  return new RegExp(`^(?:export )?const ${name} = (\\d+);`, 'm').exec(readProjectFile(file))?.[1];
+}
+
+describe('the storage page', () => {
+  it('lists the format versions of the code', () => {
+    const [, section = ''] = /^## Format versions$(.*?)^## /ms.exec(readProjectFile('book/src/guide/storage.md')) ?? [];
+    const rows = [...section.matchAll(/^\| (.+?) \| (\d+(?: to \d+)?) \| \d+\.\d+\.\d+ \|/gm)];
+    expect(rows.map(([, format, version]) => [format, version])).to.have.deep.members([
+      ['log segment', String(SEGMENT_VERSION)],
+      ['snapshot file', constant('src/storage/disk/snapshots/format.ts', 'VERSION')],
+      ['metadata snapshot', constant('src/metadata/machine/snapshot-records.ts', 'VERSION')],
+      ['membership entry', constant('src/raft/core/membership/config-codec.ts', 'VERSION')],
+      ['backup', constant('src/director/backup/backup.ts', 'FORMAT')],
+      ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION')],
+      ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION_WITH_JOURNAL')],
+      ['command level', '1'],
+      ['command level', `2 to ${COMMAND_LEVEL}`],
+    ]);
+  });
+});
