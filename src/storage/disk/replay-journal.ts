@@ -3,7 +3,7 @@ import { systemCrc32 } from '../../system/index.js';
 import { LogDamage } from '../wal/log-damage.js';
 import { decodeSegmentHeader, HEADER_BYTES, type SegmentHeader, segmentName } from '../wal/segment-header.js';
 import { type DiskFile, type FileSystem, toPromise } from './files/file-system.js';
-import { readSegments } from './log/read-segments.js';
+import { readSegments } from './log/recover-segments.js';
 import { segmentsAmong, sparesAmong } from './log/spare-segment.js';
 
 export interface ReplayOptions {

@@ -3,7 +3,7 @@ import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink }
 import { join } from 'node:path';
 import { syncNameOf } from '../../../system/index.js';
 import { isMissing } from '../errors.js';
-import type { DiskFile, Done, FileSystem, ReadableFile } from './file-system.js';
+import type { DiskFile, Done, FileSystem, ReadableDirectory, ReadableFile } from './file-system.js';
 
 /**
  * A directory on the real disk.
@@ -121,8 +121,14 @@ class NodeFile implements DiskFile {
     return bytes.subarray(0, await this.readInto(bytes, position));
   }
 
-  readInto(bytes: Uint8Array, position: number): Promise<number> {
-    return readAll(this.handle, bytes, position);
+  async readInto(bytes: Uint8Array, position: number): Promise<number> {
+    let filled = 0;
+    while (filled < bytes.length) {
+      const { bytesRead } = await this.handle.read(bytes, filled, bytes.length - filled, position + filled);
+      if (bytesRead === 0) break;
+      filled += bytesRead;
+    }
+    return filled;
   }
 
   async sizeBytes(): Promise<number> {
@@ -152,16 +158,28 @@ function writeAll(handle: FileHandle, bytes: Uint8Array, position: number, done:
   });
 }
 
-/**
- * Fills `bytes`, also when a call reads only some of them. Resolves with the number of bytes before the end of the
- * file.
- */
-export async function readAll(handle: FileHandle, bytes: Uint8Array, position: number): Promise<number> {
-  let filled = 0;
-  while (filled < bytes.length) {
-    const { bytesRead } = await handle.read(bytes, filled, bytes.length - filled, position + filled);
-    if (bytesRead === 0) break;
-    filled += bytesRead;
+/** A directory on the real disk that is only read. A directory that does not exist counts as empty. */
+export class ReadOnlyDirectory implements ReadableDirectory {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
   }
-  return filled;
+
+  async list(): Promise<readonly string[]> {
+    try {
+      return (await readdir(this.path)).sort();
+    } catch (error) {
+      if (isMissing(error)) return [];
+      throw error;
+    }
+  }
+
+  read(name: string): Promise<Buffer> {
+    return readFile(join(this.path, name));
+  }
+
+  async open(name: string): Promise<ReadableFile> {
+    return new NodeFile(await open(join(this.path, name), 'r'), undefined);
+  }
 }

@@ -5,7 +5,7 @@ import { systemCrc32 } from '../../../system/index.js';
 import { segmentSequence } from '../../wal/segment-header.js';
 import { type DataDirUser, dataDirUser } from '../data-dir-lock.js';
 import { diskError } from '../errors.js';
-import { ReadOnlyDirectory } from '../files/read-only-directory.js';
+import { ReadOnlyDirectory } from '../files/node-file-system.js';
 import { JOURNAL } from '../replay-journal.js';
 import { type GroupDirectories, type GroupInspection, inspectGroup } from './inspect-group.js';
 

@@ -5,7 +5,7 @@ import { syncNameOf, systemClock } from '../../../system/index.js';
 import { DataDirLock } from '../data-dir-lock.js';
 import { diskError, isMissing } from '../errors.js';
 import { NodeFileSystem } from '../files/node-file-system.js';
-import { cutTornTail } from '../log/cut-torn-tail.js';
+import { cutTornTail } from '../log/recover-segments.js';
 import { JOURNAL, replayJournal } from '../replay-journal.js';
 import type { GroupInspection, LogProblem } from './inspect-group.js';
 import { findGroups, inspectLog } from './inspect-log.js';

@@ -1,4 +1,13 @@
-import { assert, type Crc32, FixedQueue, FlotillaError, LIMITS, Listeners, type Timer } from '../../../base/index.js';
+import {
+  assert,
+  type Clock,
+  FixedQueue,
+  FlotillaError,
+  LIMITS,
+  Listeners,
+  type Random,
+  type Timer,
+} from '../../../base/index.js';
 import {
   DISK_ROOM,
   type DiskRoom,
@@ -14,12 +23,22 @@ import { segmentName } from '../../wal/segment-header.js';
 import { type Chunk, LogWriter } from '../../wal/writer.js';
 import { asError, diskError, isDiskFull } from '../errors.js';
 import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
-import type { DiskLogStoreOptions } from './options.js';
-import { readSegments } from './read-segments.js';
+import { type LogSource, readSegments, reopenSegment } from './recover-segments.js';
 import { RecycledSegments } from './recycled-segments.js';
-import { reopenSegment } from './reopen-segment.js';
-import { SealTimer } from './seal-timer.js';
 import { SpareSegment, segmentsAmong } from './spare-segment.js';
+
+export interface DiskLogStoreOptions extends LogSource {
+  readonly random: Random;
+  /**
+   * Size of a segment, which is allocated in advance. The disk holds at least two segments once the first one is half
+   * full. Smaller segments need less space, but the log starts a new one more often, which takes about a millisecond.
+   */
+  readonly segmentBytes: number;
+  /** Pause before the next attempt while the disk is full, in milliseconds. Default 1,000. */
+  readonly retryMs?: number;
+  /** Whether an invalid write was cut off the end of the journal, which may have had records of this log. Default false. */
+  readonly wasJournalCut?: boolean;
+}
 
 /** Called when a batch is durable, or with the error that prevented it. */
 export type Appended = (error: FlotillaError | undefined) => void;
@@ -51,7 +70,6 @@ export class DiskLogStore implements LogStore {
   readonly counters: LogStoreCounters = { batches: 0, writes: 0, bytes: 0, segments: 0, recycled: 0 };
   private readonly options: DiskLogStoreOptions;
   private readonly files: FileSystem;
-  private readonly crc32: Crc32;
   private readonly segmentBytes: number;
   private readonly recycled: RecycledSegments;
   private readonly spare: SpareSegment;
@@ -85,7 +103,6 @@ export class DiskLogStore implements LogStore {
   constructor(options: DiskLogStoreOptions) {
     this.options = options;
     this.files = options.files;
-    this.crc32 = options.crc32 ?? systemCrc32;
     this.segmentBytes = options.segmentBytes;
     const { files, clock } = options;
     this.recycled = new RecycledSegments({ files, clock, segmentBytes: this.segmentBytes });
@@ -118,7 +135,7 @@ export class DiskLogStore implements LogStore {
       const last = segments.at(-1)?.name;
       if (last !== undefined) this.file = await reopenSegment(last, recovered, this.options);
       this.catalog = recovered.catalog;
-      this.writer = new LogWriter(recovered.start, this.crc32);
+      this.writer = new LogWriter(recovered.start, systemCrc32);
       await this.spare.removeUnfinished();
       await this.recycled.adopt(names);
       if (last === undefined) await this.roll(EMPTY_BATCH);
@@ -379,8 +396,48 @@ function nothing(): undefined {
   return undefined;
 }
 
+/**
+ * Says when a log is to be sealed: half a second to a second after its last write.
+ *
+ * Only a later record proves that a write was durable. Without one, recovery takes damage to the last write for an unfinished
+ * write and removes it, although it may have been acknowledged (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based
+ * Storage", FAST 2018). The last write of an idle log would stay in that danger for ever.
+ */
+class SealTimer {
+  private readonly clock: Clock;
+  private readonly seal: () => void;
+  private timer: Timer | undefined;
+  private wasWritten = false;
+
+  constructor(clock: Clock, seal: () => void) {
+    this.clock = clock;
+    this.seal = seal;
+  }
+
+  /** Call this after each write that is no seal. A busy log sets two timers a second. */
+  noteWrite(): void {
+    if (this.timer !== undefined) this.wasWritten = true;
+    else this.timer = this.clock.setTimer(IDLE_MS, this.look, { unref: true });
+  }
+
+  stop(): void {
+    this.timer?.cancel();
+    this.timer = undefined;
+  }
+
+  private readonly look = (): void => {
+    const { wasWritten } = this;
+    this.timer = undefined;
+    this.wasWritten = false;
+    if (wasWritten) this.noteWrite();
+    else this.seal();
+  };
+}
+
 const EMPTY_BATCH: LogBatch = { snapshot: undefined, entries: [], hardState: undefined };
 const RETRY_MS = 1_000;
 const FIRST_SEGMENT_BYTES = 256 * 1024;
 /** The last 1/8 of a segment is not for commands. */
 const LAST_PART = 8;
+
+const IDLE_MS = 500;

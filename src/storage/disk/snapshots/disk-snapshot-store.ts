@@ -1,4 +1,4 @@
-import type { Crc32, Logger } from '../../../base/index.js';
+import type { Logger } from '../../../base/index.js';
 import type {
   LogIndex,
   SnapshotDraft,
@@ -19,7 +19,6 @@ export interface DiskSnapshotStoreOptions {
   /** The Raft group. A snapshot of another group is refused with `DATA_DIR_FOREIGN`. */
   readonly group: number;
   readonly logger: Logger;
-  readonly crc32?: Crc32;
 }
 
 /**
@@ -33,13 +32,11 @@ export class DiskSnapshotStore implements SnapshotStore {
   private readonly files: FileSystem;
   private readonly group: number;
   private readonly logger: Logger;
-  private readonly crc32: Crc32;
 
   constructor(options: DiskSnapshotStoreOptions) {
     this.files = options.files;
     this.group = options.group;
     this.logger = options.logger;
-    this.crc32 = options.crc32 ?? systemCrc32;
   }
 
   /** @throws FlotillaError `SNAPSHOT_CORRUPT` when there are snapshots and none of them verifies */
@@ -59,7 +56,7 @@ export class DiskSnapshotStore implements SnapshotStore {
     const name = snapshotName(meta, 'tmp');
     try {
       await this.withFile(this.files.create(name), async (file) => {
-        const writer = await SnapshotFileWriter.begin(file, this.group, meta, this.crc32);
+        const writer = await SnapshotFileWriter.begin(file, this.group, meta, systemCrc32);
         try {
           for await (const chunk of chunks) await writer.write(chunk);
           await writer.finish();
@@ -91,7 +88,7 @@ export class DiskSnapshotStore implements SnapshotStore {
       throw diskError(error, this.files.path);
     });
     try {
-      const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, this.crc32);
+      const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, systemCrc32);
       yield* read(reader);
     } catch (error) {
       throw diskError(error, this.files.path);
@@ -110,7 +107,7 @@ export class DiskSnapshotStore implements SnapshotStore {
       const resumed = found === undefined ? undefined : await this.resume(found, name, meta);
       if (resumed !== undefined) return new FileDraft(this, name, meta, resumed.file, resumed.writer);
       const file = await this.files.create(name);
-      const writer = await closeOnError(file, SnapshotFileWriter.begin(file, this.group, meta, this.crc32));
+      const writer = await closeOnError(file, SnapshotFileWriter.begin(file, this.group, meta, systemCrc32));
       return new FileDraft(this, name, meta, file, writer);
     } catch (error) {
       throw diskError(error, this.files.path);
@@ -148,7 +145,7 @@ export class DiskSnapshotStore implements SnapshotStore {
 
   private verified(name: string, check: 'whole' | 'ends'): Promise<StoredSnapshot> {
     return this.withFile(this.files.openToRead(name), async (file) => {
-      const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, this.crc32);
+      const reader = await SnapshotFileReader.open(file, this.pathOf(name), this.group, systemCrc32);
       if (check === 'whole') await reader.verify();
       return { meta: reader.meta, ...reader.foot };
     });
@@ -170,9 +167,9 @@ export class DiskSnapshotStore implements SnapshotStore {
     name: string,
     meta: SnapshotMeta,
   ): Promise<{ file: DiskFile; writer: SnapshotFileWriter } | undefined> {
-    const head = await readHead(file, name, this.group, this.crc32).catch(() => undefined);
+    const head = await readHead(file, name, this.group, systemCrc32).catch(() => undefined);
     if (head !== undefined && Buffer.compare(head.meta.config, meta.config) === 0) {
-      return { file, writer: await closeOnError(file, SnapshotFileWriter.resume(file, this.group, meta, this.crc32)) };
+      return { file, writer: await closeOnError(file, SnapshotFileWriter.resume(file, this.group, meta, systemCrc32)) };
     }
     await file.close();
     return undefined;

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { type FlotillaError, silentLogger } from '../../../../src/base/index.js';
 import type { LogIndex, Term } from '../../../../src/raft/index.js';
-import { ReadOnlyDirectory } from '../../../../src/storage/disk/files/read-only-directory.js';
+import { ReadOnlyDirectory } from '../../../../src/storage/disk/files/node-file-system.js';
 import { DiskLogStore, DiskSnapshotStore, NodeFileSystem } from '../../../../src/storage/disk/index.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { batchOf, entryOf, indices } from './log/log-harness.js';

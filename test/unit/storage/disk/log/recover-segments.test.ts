@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { type Clock, silentLogger } from '../../../../../src/base/index.js';
-import { readSegments } from '../../../../../src/storage/disk/log/read-segments.js';
+import { readSegments } from '../../../../../src/storage/disk/log/recover-segments.js';
 import { segmentSequence } from '../../../../../src/storage/wal/segment-header.js';
 import { batchOf, entryOf, LogHarness } from './log-harness.js';
 
