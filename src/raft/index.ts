@@ -1,13 +1,22 @@
 export { type ClusterConfig, isMember, type Member } from './core/membership/cluster-config.js';
 export type { MemberChange } from './core/membership/conf-change.js';
-export { ENTRY_HEAD_BYTES, entryBytes, readEntries, writeEntry } from './entry-codec.js';
 export type { GroupDurations, RaftGroupStatus } from './group/counters.js';
 export type { GroupInbox, RaftNetwork } from './group/network.js';
-export { bootstrapGroup, prepareToJoin } from './group/offline/bootstrap.js';
-export { type GroupRemains, readRemains, recoverGroup } from './group/offline/recover.js';
+export { bootstrapGroup, type GroupRemains, prepareToJoin, readRemains, recoverGroup } from './group/offline.js';
 export type { RaftGroupOptions } from './group/options.js';
 export { RaftGroup } from './group/raft-group.js';
-export type { HardState, LogEntry, LogIndex, MemberId, SnapshotMeta, Term } from './log-entry.js';
+export {
+  ENTRY_HEAD_BYTES,
+  entryBytes,
+  type HardState,
+  type LogEntry,
+  type LogIndex,
+  type MemberId,
+  readEntries,
+  type SnapshotMeta,
+  type Term,
+  writeEntry,
+} from './log-entry.js';
 export { DISK_ROOM, type DiskRoom, type LogBatch, type LogStore, type StoredLog } from './log-store.js';
 export type { PeerNetworkOptions } from './network/options.js';
 export { PeerNetwork } from './network/peer-network.js';

@@ -14,6 +14,7 @@ import type { LeaseOwner } from '../protocol/lease-id.js';
 import { Refusal, refusalOf, refusedAsError } from '../protocol/refusal.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
 import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-codec.js';
+import { asBuffer } from '../protocol/request-bytes.js';
 import { checkRequest } from './check-command.js';
 import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';
 import { execute, read, readRange } from './execute.js';
@@ -388,10 +389,6 @@ const RECLAIMED_PER_COMMAND = 4;
 
 /** Initial size of the buffer for the replies of one entry. */
 const REPLIES_BYTES = 16 * 1024;
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
 
 async function* chunksOf(...snapshot: Parameters<typeof encodeSnapshot>): AsyncGenerator<Uint8Array> {
   yield* encodeSnapshot(...snapshot);

@@ -46,6 +46,11 @@ export function withTime(request: Uint8Array, nowMs: number): Uint8Array {
   return changed.subarray(0, length + 1);
 }
 
+/** A view of the same bytes. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
 function codeAt(request: Uint8Array): number {
   const isStamped = ((request[FLAGS_AT] ?? 0) & SESSION_FLAG) !== 0;
   return isStamped ? skipNumbers(request, FLAGS_AT + 1, 3) : FLAGS_AT + 1;

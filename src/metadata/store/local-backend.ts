@@ -7,7 +7,7 @@ import type { AdmittedRequest, MetadataStore } from './metadata-store.js';
 import type { ReplyReader } from './reply-room.js';
 import type { MetadataUser, RequestGuard } from './request-guard.js';
 import { WatchPulse } from './watches/watch-pulse.js';
-import { watchStream } from './watches/watch-stream.js';
+import { watchStream } from './watches/watch-set.js';
 
 export interface LocalBackendDependencies {
   readonly store: MetadataStore;

@@ -126,16 +126,9 @@ export class MetadataStore {
   }
 
   /**
-   * Proposes a user's encoded request. It gets a user's rights, whatever it claims, and the leader's time. Resolves
-   * with the bytes of the reply, which may be an error answer.
-   *
-   * @throws RpcError what `ReplicatedGroup.propose` throws
+   * Proposes a user's encoded request. It gets a user's rights, whatever it claims, and the leader's time. Settles
+   * with the bytes of the reply, which may be an error answer, or with what `ReplicatedGroup.propose` throws.
    */
-  executeEncoded(request: Uint8Array, options?: ProposeOptions): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => this.submitEncoded(request, options, { resolve, reject }));
-  }
-
-  /** Like {@link executeEncoded}, without a promise. */
   submitEncoded(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
     if (request.length > LIMITS.kvCommandBytesMax) settle.reject(tooLong(request.length));
     else this.submit(asUserRequest(request), options, settle);

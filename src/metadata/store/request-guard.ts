@@ -14,7 +14,7 @@ import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
 import { singleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { Refusal } from '../protocol/refusal.js';
-import { countPuts, sessionOfPut } from '../protocol/request-bytes.js';
+import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
 import { rangeRight, requiredRights } from '../protocol/required-rights.js';
 import { lookedUpKeys, MANY_KEYS, replySizeOf } from './command-cost.js';
 import type { KeyLimits } from './key-limits.js';
@@ -235,10 +235,6 @@ const KEY_BYTES = 240;
 const FEW_KEYS = 500;
 /** Replies up to this size cost no more than the request. */
 const SHORT_BYTES = 8_192;
-
-function asBuffer(bytes: Uint8Array): Buffer {
-  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-}
 
 /**
  * Returns a function that checks the keys of the leases which the commands use and which belong to nobody, such as those of

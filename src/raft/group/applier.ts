@@ -11,9 +11,7 @@ import type { Apply } from '../core/effects.js';
 import type { LogEntry, LogIndex, SnapshotMeta, Term } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
-import type { StateMachine } from '../state-machine.js';
-import type { GroupHost } from './host.js';
-import type { RaftGroupParts } from './parts.js';
+import type { GroupHost, RaftGroupParts } from './parts.js';
 import type { BatchProposer } from './proposals/batch-proposer.js';
 import type { Replies } from './proposals/pending-batch.js';
 
@@ -33,8 +31,6 @@ export class Applier {
   appliedTerm: Term;
   private readonly host: ApplierHost;
   private readonly parts: RaftGroupParts;
-  private readonly machine: StateMachine;
-  private readonly snapshots: SnapshotStore;
   private readonly proposer: BatchProposer;
   /** Entries to apply, from the position `next` on. */
   private entries: readonly LogEntry[] = [];
@@ -53,8 +49,6 @@ export class Applier {
   ) {
     this.host = host;
     this.parts = parts;
-    this.machine = parts.machine;
-    this.snapshots = parts.snapshots;
     this.proposer = proposer;
     this.appliedIndex = applied.index;
     this.appliedTerm = applied.term;
@@ -151,7 +145,7 @@ export class Applier {
   }
 
   private replies({ index, data }: LogEntry, count: number, areWanted: boolean): Replies {
-    const { machine } = this;
+    const { machine } = this.parts;
     if (machine.applyList !== undefined) {
       const list = machine.applyList(index, data, areWanted);
       assert(!areWanted || byteListCount(list) === count, 'one reply for each command');
@@ -164,8 +158,8 @@ export class Applier {
 
   private restore(meta: SnapshotMeta): void {
     this.snapshot = undefined;
-    this.restoring = this.machine
-      .restore(snapshotInSlices(this.snapshots, meta, this.parts))
+    this.restoring = this.parts.machine
+      .restore(snapshotInSlices(this.parts.snapshots, meta, this.parts))
       .then(
         () => {
           this.appliedIndex = meta.index;

@@ -3,7 +3,7 @@ import type { AfterPersist, Persist } from '../core/effects.js';
 import type { MessageAfterPersist } from '../core/message.js';
 import type { HardState, LogIndex } from '../log-entry.js';
 import type { LogStore } from '../log-store.js';
-import type { GroupHost } from './host.js';
+import type { GroupHost } from './parts.js';
 
 /**
  * Passes writes to the log store, tells the core when they are durable, and holds back the messages that must wait for

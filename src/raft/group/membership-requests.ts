@@ -5,7 +5,7 @@ import type { ConfigRefusal, MemberChange } from '../core/membership/conf-change
 import { decodeConfig } from '../core/membership/config-codec.js';
 import type { ProposalRefusal } from '../core/proposal.js';
 import type { LogEntry, LogIndex, MemberId, Term } from '../log-entry.js';
-import type { GroupHost } from './host.js';
+import type { GroupHost } from './parts.js';
 
 /** Carries out membership changes and transfers of leadership, and tells their callers the outcome. */
 export class MembershipRequests {

@@ -3,7 +3,7 @@ import type { ReadState } from '../core/effects.js';
 import type { ReadId, ReadMode } from '../core/message.js';
 import type { LogIndex } from '../log-entry.js';
 import type { Consistency } from '../replicated-group.js';
-import type { GroupHost } from './host.js';
+import type { GroupHost } from './parts.js';
 
 /**
  * Holds reads back until this member's state machine is recent enough for them. The leader confirms up to which index

@@ -1,22 +1,9 @@
 import { FlotillaError, type NodeId, RpcError } from '../../base/index.js';
 import type { InstallSnapshot } from '../core/message.js';
-import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
-import { DISK_ROOM, type LogStore } from '../log-store.js';
-import type { GroupId } from '../replicated-group.js';
-import type { SnapshotStore } from '../snapshot-store.js';
-import type { StateMachine } from '../state-machine.js';
+import type { LogIndex, SnapshotMeta } from '../log-entry.js';
+import { DISK_ROOM } from '../log-store.js';
 import type { Applier } from './applier.js';
-import type { GroupHost } from './host.js';
-import type { RaftNetwork } from './network.js';
-
-export interface SnapshotterParts {
-  readonly id: GroupId;
-  readonly member: MemberId;
-  readonly store: LogStore;
-  readonly snapshots: SnapshotStore;
-  readonly machine: StateMachine;
-  readonly network: RaftNetwork;
-}
+import type { GroupHost, RaftGroupParts } from './parts.js';
 
 /**
  * Takes a snapshot whenever the log has grown enough, sends snapshots to members that need one, and deletes the log
@@ -28,7 +15,7 @@ export interface SnapshotterParts {
  */
 export class Snapshotter {
   private readonly host: GroupHost;
-  private readonly parts: SnapshotterParts;
+  private readonly parts: RaftGroupParts;
   private readonly applier: Applier;
   /** The snapshots that are kept, oldest first. */
   private kept: SnapshotMeta[];
@@ -57,7 +44,7 @@ export class Snapshotter {
   /** The number of transfers in progress by the index of the snapshot. Those snapshots are not deleted. */
   private readonly sending = new Map<LogIndex, number>();
 
-  constructor(host: GroupHost, parts: SnapshotterParts, applier: Applier, newest: SnapshotMeta | undefined) {
+  constructor(host: GroupHost, parts: RaftGroupParts, applier: Applier, newest: SnapshotMeta | undefined) {
     this.host = host;
     this.parts = parts;
     this.applier = applier;

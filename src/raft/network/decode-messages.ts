@@ -1,7 +1,6 @@
 import type { LogPosition } from '../core/log/log.js';
 import type { RaftMessage, ReadId } from '../core/message.js';
-import { readEntries } from '../entry-codec.js';
-import type { LogIndex, MemberId, SnapshotMeta, Term } from '../log-entry.js';
+import { type LogIndex, type MemberId, readEntries, type SnapshotMeta, type Term } from '../log-entry.js';
 import { DISK_ROOM, type DiskRoom } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 import { APPEND_HEAD_BYTES, BODY_BYTES, HEAD_BYTES, SNAPSHOT_HEAD_BYTES, TYPE } from './encode-messages.js';

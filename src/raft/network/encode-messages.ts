@@ -6,13 +6,12 @@
  * ```
  *
  * {@link writeMessage} has the body of each type. Entries have the same bytes as in the log file
- * (`raft/entry-codec.ts`). `decode-messages.ts` decodes the messages.
+ * (`raft/log-entry.ts`). `decode-messages.ts` decodes the messages.
  */
 
 import type { LogPosition } from '../core/log/log.js';
 import type { Heartbeat, QuietRequest, RaftMessage } from '../core/message.js';
-import { entryBytes, writeEntry } from '../entry-codec.js';
-import type { LogIndex, MemberId, SnapshotMeta } from '../log-entry.js';
+import { entryBytes, type LogIndex, type MemberId, type SnapshotMeta, writeEntry } from '../log-entry.js';
 import { DISK_ROOM } from '../log-store.js';
 import type { GroupId } from '../replicated-group.js';
 

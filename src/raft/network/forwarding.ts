@@ -1,4 +1,4 @@
-import { type Clock, type NodeId, RpcError } from '../../base/index.js';
+import { type NodeId, RpcError } from '../../base/index.js';
 import { type CallOptions, methodRef, type NodeChannel, watchAnswer } from '../../rpc/index.js';
 import { callOptionsFor } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';
@@ -7,21 +7,16 @@ import { FRAME_KIND } from './link-frames.js';
 import { LongAssembly, LongFrames } from './long-batch.js';
 import { type LongPace, PART_BYTES_MAX } from './long-pace.js';
 import type { PeerNetworkOptions } from './options.js';
+import type { LocalDirector } from './peer.js';
 import { encodeProposal } from './proposal-codec.js';
 import { RaftService } from './service.js';
-
-export interface ForwardingHost {
-  readonly clusterId: string;
-  readonly clock: Clock;
-  readonly options: PeerNetworkOptions;
-}
 
 /**
  * Sends a command to the leader of its group. A long one goes in parts, which leave time for other groups as those of log
  * entries do. Resolves to the reply of the state machine.
  */
 export async function forwardCommand(
-  host: ForwardingHost,
+  local: LocalDirector,
   pace: LongPace,
   channel: NodeChannel,
   to: NodeId,
@@ -29,9 +24,9 @@ export async function forwardCommand(
   command: Uint8Array,
   { priority, timeoutMs }: ProposeOptions,
 ): Promise<Uint8Array> {
-  const { clusterId, clock } = host;
+  const { clusterId, clock } = local;
   const isUrgent = priority === 'urgent';
-  const options = callOptionsOf(priority, timeoutMs, host.options.compressAboveBytes);
+  const options = callOptionsOf(priority, timeoutMs, local.options.compressAboveBytes);
   const whole = () => sendWhole(channel, encodeProposal({ clusterId, group, isUrgent, command }), options);
   const watch = watchAnswer(channel, clock);
   try {

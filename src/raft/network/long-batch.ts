@@ -1,7 +1,6 @@
 import { RpcError } from '../../base/index.js';
 import type { RaftMessage } from '../core/message.js';
-import { ENTRY_HEAD_BYTES, writeEntryHead } from '../entry-codec.js';
-import type { MemberId } from '../log-entry.js';
+import { ENTRY_HEAD_BYTES, type MemberId, writeEntryHead } from '../log-entry.js';
 import type { GroupId } from '../replicated-group.js';
 import { messageBytes, writeMessage } from './encode-messages.js';
 import { FRAME_KIND } from './link-frames.js';

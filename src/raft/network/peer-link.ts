@@ -88,7 +88,7 @@ export class PeerLink {
       }
       this.finish();
     } catch (error) {
-      this.end(RpcError.from(error));
+      this.break(RpcError.from(error));
     }
   }
 
@@ -128,7 +128,11 @@ export class PeerLink {
 
   /** Ends the link at once. */
   break(error: RpcError): void {
-    this.end(error);
+    this.out.drop(error);
+    if (this.isOver) return;
+    this.isOver = true;
+    this.long.clear();
+    this.owner.onEnd(this, error);
   }
 
   private onFrame(frame: unknown): void {
@@ -200,14 +204,6 @@ export class PeerLink {
     this.isOver = true;
     this.out.end();
     this.owner.onEnd(this, undefined);
-  }
-
-  private end(error: RpcError): void {
-    this.out.drop(error);
-    if (this.isOver) return;
-    this.isOver = true;
-    this.long.clear();
-    this.owner.onEnd(this, error);
   }
 }
 

@@ -40,7 +40,7 @@ export async function replayJournal({ files, logOf, clock, logger }: ReplayOptio
       else others.push(write);
     }
   }
-  for (const writes of bySegment.values()) await complete(await logOf(groupOf(writes)), writes);
+  for (const writes of bySegment.values()) await complete(logOf, writes);
   if (bySegment.size > 0) logger.info({ path: files.path, segments: bySegment.size }, 'completed the logs of groups');
   await clearJournal(files);
   return tornTail !== undefined;
@@ -55,8 +55,9 @@ async function clearJournal(files: FileSystem): Promise<void> {
 }
 
 /** Writes records to the file of their segment, unless it has been removed or used again since. */
-async function complete(log: FileSystem, writes: readonly JournaledWrite[]): Promise<void> {
+async function complete(logOf: ReplayOptions['logOf'], writes: readonly JournaledWrite[]): Promise<void> {
   const [{ place }] = writes as readonly [JournaledWrite];
+  const log = await logOf(place.group);
   const name = segmentName(place.sequence);
   if (!(await log.list()).includes(name)) return;
   const file = await log.open(name);
@@ -87,10 +88,6 @@ function joined(writes: readonly JournaledWrite[]): readonly { readonly position
     } else runs.push({ position, end: position + bytes.length, parts: [bytes] });
   }
   return runs.map(({ position, parts }) => ({ position, bytes: Buffer.concat(parts) }));
-}
-
-function groupOf([first]: readonly JournaledWrite[]): number {
-  return first?.place.group ?? 0;
 }
 
 /** Bytes that belong in the file of a segment. */

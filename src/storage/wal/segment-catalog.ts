@@ -15,10 +15,6 @@ interface CatalogEntry extends SegmentFile {
 export class SegmentCatalog {
   private readonly segments: CatalogEntry[] = [];
 
-  get sequences(): readonly number[] {
-    return this.segments.map((segment) => segment.sequence);
-  }
-
   add(sequence: number, sizeBytes: number): void {
     this.segments.push({ sequence, sizeBytes, lastIndex: 0 });
   }

@@ -30,7 +30,7 @@ export class KeyTable {
    * The number of an ASCII key in `bytes` from `from` up to `to`, which is added if it has none. A put of an existing key
    * needs no string.
    *
-   * @param hash as `key-hash.ts` computes it
+   * @param hash as `hashOfName` computes it
    */
   findOrAdd(bytes: Buffer, from: number, to: number, hash: number): number {
     const { byHash } = this;

@@ -53,11 +53,6 @@ export class SortedMap<K, V> {
     return key === undefined ? undefined : [key, this.tree.get(key) as V];
   }
 
-  /** The last pair whose key does not come after `key`. */
-  atOrBefore(key: K): Pair<K, V> | undefined {
-    return this.tree.getPairOrNextLower(key);
-  }
-
   /** A copy that later changes of this map do not reach. Both share their nodes until one of them changes. */
   copy(): SortedMap<K, V> {
     return new SortedMap(compareNothing, this.tree.clone());

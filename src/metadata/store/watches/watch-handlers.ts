@@ -9,7 +9,7 @@ import { CallReader, forClients } from '../client-calls.js';
 import type { MetadataStore } from '../metadata-store.js';
 import { sharedWatchStream } from './shared-watch-stream.js';
 import { WatchPulse } from './watch-pulse.js';
-import { watchStream } from './watch-stream.js';
+import { watchStream } from './watch-set.js';
 
 export interface WatchHandlersDependencies {
   readonly store: MetadataStore;

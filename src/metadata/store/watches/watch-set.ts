@@ -1,4 +1,6 @@
 import { RpcError } from '../../../base/index.js';
+import type { MetadataWatchRequest } from '../../backend.js';
+import { checkWatchedRange } from '../../protocol/key-value.js';
 import type { WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import type { WatchMessage } from '../../protocol/watch-codec.js';
 import { eventBytesOf, type WatchEvent } from '../../protocol/watch-event.js';
@@ -234,6 +236,34 @@ function areEqual(some: readonly WatchEvent[], others: readonly WatchEvent[]): b
     const other = others[at];
     return other?.key === key && other.revision === revision && other.previous?.version === previous?.version;
   });
+}
+
+interface WatchStreamOptions extends WatchSetOptions, Pick<WatchReaderOptions, 'checkRight'> {
+  readonly request: MetadataWatchRequest;
+}
+
+/**
+ * Yields the messages of a watch that has a stream of its own. It needs no credit, because events are read only when the caller asks
+ * for more.
+ *
+ * @throws RpcError `NO_LEADER`, `KV_RESERVED`, `KV_TOO_LARGE`; whatever `checkRight` throws
+ */
+export async function* watchStream(options: WatchStreamOptions): AsyncGenerator<WatchMessage, void, undefined> {
+  const { request, checkRight, signal } = options;
+  checkRight?.();
+  checkWatchedRange(request.range);
+  const set = new WatchSet(options);
+  try {
+    set.add({ id: 0, request, checkRight });
+    while (set.has(0) && !signal.aborted) {
+      for (const { message } of await set.next()) {
+        if (message.type === 'failed') throw message.error;
+        yield message;
+      }
+    }
+  } finally {
+    set.close();
+  }
 }
 
 /** To read so many changes takes about as long as to send a message. */

@@ -42,15 +42,3 @@ export function isVoter(config: ClusterConfig, id: MemberId): boolean {
 export function isMember(config: ClusterConfig, id: MemberId): boolean {
   return config.members.some((member) => member.id === id);
 }
-
-/**
- * Formats a configuration as `1 2 3`, or as `(1 2 4)&(1 2 3)` when it is joint, followed by ` learners=` and their ids.
- */
-export function formatConfig(config: ClusterConfig): string {
-  const voters = isJoint(config)
-    ? `(${config.voters.join(' ')})&(${config.outgoing.join(' ')})`
-    : config.voters.join(' ');
-  const learners = config.learners.length > 0 ? ` learners=${config.learners.join(' ')}` : '';
-  const next = config.learnersNext.length > 0 ? ` learnersNext=${config.learnersNext.join(' ')}` : '';
-  return `${voters}${learners}${next}`;
-}

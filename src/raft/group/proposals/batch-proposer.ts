@@ -4,8 +4,8 @@ import type { LogEntry, LogIndex } from '../../log-entry.js';
 import { DISK_ROOM } from '../../log-store.js';
 import type { CommandSettle, ProposeOptions } from '../../replicated-group.js';
 import type { StateMachine } from '../../state-machine.js';
-import type { GroupHost } from '../host.js';
 import type { BatchOptions } from '../options.js';
+import type { GroupHost } from '../parts.js';
 import { CommandQueue, costOf } from './command-queue.js';
 import type { PendingBatch, Replies } from './pending-batch.js';
 

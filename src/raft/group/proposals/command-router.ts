@@ -1,19 +1,13 @@
-import { type Clock, type NodeId, RpcError } from '../../../base/index.js';
-import type { CommandSettle, GroupId, LeadershipView, ProposeOptions } from '../../replicated-group.js';
+import { type NodeId, RpcError } from '../../../base/index.js';
+import type { CommandSettle, LeadershipView, ProposeOptions } from '../../replicated-group.js';
 import type { GroupCounters } from '../counters.js';
 import type { LeadershipTracker } from '../leadership-tracker.js';
-import type { RaftNetwork } from '../network.js';
-import type { RaftGroupOptions } from '../options.js';
+import type { RaftGroupParts } from '../parts.js';
 import { costOf } from './command-queue.js';
 
-export interface RouterParts {
-  readonly id: GroupId;
-  readonly node: NodeId;
-  readonly network: RaftNetwork;
-  readonly clock: Clock;
+export interface RouterParts extends Pick<RaftGroupParts, 'id' | 'node' | 'network' | 'clock' | 'options'> {
   readonly tracker: LeadershipTracker;
   readonly counters: GroupCounters;
-  readonly options: RaftGroupOptions;
   /** Submits a command to the proposer of this member. */
   submit(command: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void;
   /** The error of all commands after the group has ended; `undefined` before. */

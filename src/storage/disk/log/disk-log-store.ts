@@ -24,8 +24,7 @@ import { type Chunk, LogWriter } from '../../wal/writer.js';
 import { asError, diskError, isDiskFull } from '../errors.js';
 import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
 import { type LogSource, readSegments, reopenSegment } from './recover-segments.js';
-import { RecycledSegments } from './recycled-segments.js';
-import { SpareSegment, segmentsAmong } from './spare-segment.js';
+import { RecycledSegments, SpareSegment, segmentsAmong } from './spare-segment.js';
 
 export interface DiskLogStoreOptions extends LogSource {
   readonly random: Random;

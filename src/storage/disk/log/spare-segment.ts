@@ -1,7 +1,8 @@
-import { segmentSequence } from '../../wal/segment-header.js';
-import { isDiskFull } from '../errors.js';
-import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.js';
-import { isRecycledName, type ReadyFile, type RecycledSegments } from './recycled-segments.js';
+import { type Clock, FixedQueue, type Timer } from '../../../base/index.js';
+import type { SegmentFile } from '../../wal/segment-catalog.js';
+import { segmentName, segmentSequence } from '../../wal/segment-header.js';
+import { isDiskFull, isMissing } from '../errors.js';
+import { type DiskFile, type FileSystem, type ReadableFile, toPromise } from '../files/file-system.js';
 
 /**
  * Prepares the file for the next segment of a log: a recycled segment if there is one, else a new file full of zeros.
@@ -120,5 +121,196 @@ export function sparesAmong(names: readonly string[]): readonly string[] {
 
 function ignore(): void {}
 
+interface RecycledSegmentsOptions {
+  readonly files: FileSystem;
+  readonly clock: Clock;
+  /** Size of the files. Files of another size are removed. */
+  readonly segmentBytes: number;
+}
+
+/** A file that can become a segment. */
+interface ReadyFile {
+  readonly file: DiskFile;
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+/**
+ * Keeps the files of segments that a log no longer needs, for its next segments. Their blocks are allocated already,
+ * which saves filling a new file with zeros: 64 MiB, as much as the log itself writes. Their old records do no harm,
+ * because the records of each segment have a different mark.
+ *
+ * A file is renamed first, and nothing is written to it before the new name is durable. Otherwise, after a crash, an
+ * old segment could reappear under its old name with the content of a new one.
+ *
+ * There are at most {@link RECYCLED_MAX} files, and all are removed when none was used for {@link IDLE_MS}. The files
+ * stay when the process ends, so that the next one can use them. They may be deleted by hand while no process runs.
+ */
+export class RecycledSegments {
+  private readonly options: RecycledSegmentsOptions;
+  /** Names of the files that are ready for use. */
+  private readonly names = new FixedQueue<string>();
+  /**
+   * Segments that the log has released, oldest first, whose files still have their old names. A segment stays in this
+   * queue until its file is renamed or removed. If it were skipped after an error, the later ones would be removed
+   * before it and leave a gap among the segments.
+   */
+  private readonly released = new FixedQueue<SegmentFile>();
+  /** Names of renamed files whose new name is not yet durable. They must not be written to. */
+  private readonly renamed: string[] = [];
+  private timer: Timer | undefined;
+  private wasUsed = false;
+  /** Changes of names run one after another. Otherwise a crash could leave a gap among the segments. */
+  private lastChange: Promise<void> = Promise.resolve();
+  private isClosed = false;
+
+  constructor(options: RecycledSegmentsOptions) {
+    this.options = options;
+  }
+
+  get count(): number {
+    return this.names.length;
+  }
+
+  /** Takes over the recycled files of an earlier process. `names` are all names in the directory. */
+  async adopt(names: readonly string[]): Promise<void> {
+    for (const name of names) {
+      if (!isRecycledName(name)) continue;
+      const sizeBytes = await this.sizeOf(name);
+      if (sizeBytes === undefined) continue; // somebody has deleted it
+      if (this.names.length < RECYCLED_MAX && sizeBytes === this.options.segmentBytes) this.names.push(name);
+      else await this.options.files.remove(name);
+    }
+    // The earlier process may have ended before it had made the names durable.
+    if (this.names.length > 0) await this.options.files.syncDirectory();
+    this.scheduleIdleCheck();
+  }
+
+  /**
+   * Recycles or removes the files of segments that the log no longer needs. `segments` must begin with the oldest, and
+   * the files are changed in this order. If a crash undoes some of the changes, the segments that reappear are then the
+   * oldest of the log. After an error, the next call continues with the remaining segments.
+   */
+  release(segments: readonly SegmentFile[]): Promise<void> {
+    for (const segment of segments) this.released.push(segment);
+    return this.enqueue(() => this.recycleReleased());
+  }
+
+  /** Opens a file of at least `sizeBytes` with any content. Returns `undefined` when there is none. */
+  async reuse(sizeBytes: number): Promise<ReadyFile | undefined> {
+    const { files, segmentBytes } = this.options;
+    if (sizeBytes > segmentBytes) return undefined;
+    this.wasUsed = true;
+    for (let name = this.names.shift(); name !== undefined; name = this.names.shift()) {
+      try {
+        return { file: await files.open(name), name, sizeBytes: segmentBytes };
+      } catch (error) {
+        if (!isMissing(error)) throw error; // somebody has deleted it
+      }
+    }
+    return undefined;
+  }
+
+  /** Takes back a file from `reuse` that did not become a segment. */
+  returnUnused({ name }: ReadyFile): void {
+    if (isRecycledName(name)) this.names.push(name);
+  }
+
+  /** Removes all recycled files, to free their space. */
+  removeFiles(): Promise<void> {
+    return this.enqueue(() => this.removeAll());
+  }
+
+  /** Waits for changes that are under way, and starts no others. The files stay. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    await this.lastChange.catch(ignore);
+    this.timer?.cancel();
+  }
+
+  /** Runs `work` after the earlier changes. Does nothing after `close`: another process may use the directory then. */
+  private enqueue(work: () => Promise<void>): Promise<void> {
+    if (this.isClosed) return Promise.resolve();
+    this.lastChange = this.lastChange.catch(ignore).then(work);
+    return this.lastChange;
+  }
+
+  private async removeAll(): Promise<void> {
+    for (let name = this.names.shift(); name !== undefined; name = this.names.shift()) {
+      await this.options.files.remove(name);
+    }
+    for (let name = this.renamed.shift(); name !== undefined; name = this.renamed.shift()) {
+      await this.options.files.remove(name);
+    }
+  }
+
+  private async recycleReleased(): Promise<void> {
+    for (let oldest = this.released.peek(); oldest !== undefined; oldest = this.released.peek()) {
+      if (!(await this.recycle(oldest))) await this.options.files.remove(segmentName(oldest.sequence));
+      this.released.shift();
+    }
+    if (this.renamed.length === 0) return;
+    await this.options.files.syncDirectory();
+    for (const name of this.renamed.splice(0)) this.names.push(name);
+    this.scheduleIdleCheck();
+  }
+
+  /** Renames the file of a segment. Returns false when the file should be removed instead. */
+  private async recycle({ sequence, sizeBytes }: SegmentFile): Promise<boolean> {
+    const { files, segmentBytes } = this.options;
+    if (sizeBytes !== segmentBytes || this.names.length + this.renamed.length >= RECYCLED_MAX) return false;
+    const name = recycledName(sequence);
+    try {
+      await files.rename(segmentName(sequence), name);
+    } catch {
+      return false; // if the removal fails too, its error is reported
+    }
+    this.renamed.push(name);
+    return true;
+  }
+
+  /** The size of a file, or `undefined` when it no longer exists. */
+  private async sizeOf(name: string): Promise<number | undefined> {
+    let file: ReadableFile;
+    try {
+      file = await this.options.files.openToRead(name);
+    } catch (error) {
+      if (isMissing(error)) return undefined;
+      throw error;
+    }
+    return await file.sizeBytes().finally(() => file.close());
+  }
+
+  /** Schedules the next check whether the files are still in use. */
+  private scheduleIdleCheck(): void {
+    if (this.names.length === 0 || this.isClosed) return;
+    this.timer ??= this.options.clock.setTimer(IDLE_MS, () => this.checkIdle(), { unref: true });
+  }
+
+  private checkIdle(): void {
+    this.timer = undefined;
+    if (!this.wasUsed) void this.removeFiles().catch(ignore);
+    this.wasUsed = false;
+    this.scheduleIdleCheck();
+  }
+}
+
+function isRecycledName(name: string): boolean {
+  return NAME.test(name);
+}
+
+/** Names of recycled files sort in the order of the sequence, and differ from those of segments. */
+function recycledName(sequence: number): string {
+  return `recycled-${segmentName(sequence)}`.replace(/wal$/, 'tmp');
+}
+
 const SPARE_NAME = 'spare.tmp';
 const ZEROS = Buffer.alloc(1024 * 1024);
+
+const NAME = /^recycled-\d{16}\.tmp$/;
+/**
+ * Largest number of recycled files. More of them occupy more space after the log was long. With fewer, new files have
+ * to be filled with zeros when there are many segments between two snapshots.
+ */
+const RECYCLED_MAX = 8;
+const IDLE_MS = 10 * 60_000;

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import type { MetadataStore } from '../../../../src/metadata/index.js';
 import { encodeRequest, type KvCommand, prefixRange } from '../../../../src/metadata/index.js';
 import { MetadataCluster } from '../../../support/metadata-cluster.js';
 
@@ -8,6 +9,10 @@ function grant(ttlMs: number, nowMs = 0): KvCommand {
 
 function put(key: string, lease = 0): KvCommand {
   return { type: 'put', key, value: Buffer.from('v'), lease, returnPrevious: false };
+}
+
+function submitted(store: MetadataStore, request: Uint8Array): Promise<Uint8Array> {
+  return new Promise((resolve, reject) => store.submitEncoded(request, undefined, { resolve, reject }));
 }
 
 describe('metadata store', () => {
@@ -46,14 +51,14 @@ describe('metadata store', () => {
       origin: 'user',
       session: { id: 1, sequence: 1, acknowledged: 0 },
     });
-    for (const { store } of [leader, follower]) await cluster.run(store.executeEncoded(request));
+    for (const { store } of [leader, follower]) await cluster.run(submitted(store, request));
     expect(leader.store.machine.leaseCount).to.equal(1);
     expect(leader.store.machine.clockMs).to.be.below(1_000);
   });
 
   it('removes the cluster’s rights from a client’s request', async () => {
     const request = encodeRequest({ command: put('\u0000mine'), origin: 'cluster', session: undefined });
-    await cluster.run(cluster.leader.store.executeEncoded(request));
+    await cluster.run(submitted(cluster.leader.store, request));
     expect(keys()).to.deep.equal([]);
     await cluster.run(cluster.leader.store.execute(put('\u0000mine')));
     expect(keys()).to.deep.equal(['\u0000mine']);

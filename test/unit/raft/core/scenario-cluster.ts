@@ -2,11 +2,10 @@ import { nodeId } from '../../../../src/base/index.js';
 import { logIndex, memberId, term } from '../../../../src/raft/core/ids.js';
 import type { LogPosition } from '../../../../src/raft/core/log/log.js';
 import { bootstrap, joining } from '../../../../src/raft/core/log/restore.js';
-import { formatConfig } from '../../../../src/raft/core/membership/cluster-config.js';
 import type { RaftMessage } from '../../../../src/raft/core/message.js';
 import type { RaftOptions } from '../../../../src/raft/core/options.js';
 import type { LogEntry, MemberChange, MemberId } from '../../../../src/raft/index.js';
-import { describeMessage } from './scenario-format.js';
+import { describeMessage, formatConfig } from './scenario-format.js';
 import { ScenarioNode, SnapshotShelf } from './scenario-node.js';
 
 interface Envelope {

@@ -1,5 +1,5 @@
 import type { Persist, RaftEvent } from '../../../../src/raft/core/effects.js';
-import { formatConfig } from '../../../../src/raft/core/membership/cluster-config.js';
+import { type ClusterConfig, isJoint } from '../../../../src/raft/core/membership/cluster-config.js';
 import { decodeConfig } from '../../../../src/raft/core/membership/config-codec.js';
 import type { RaftMessage } from '../../../../src/raft/core/message.js';
 import type { LogEntry } from '../../../../src/raft/index.js';
@@ -85,4 +85,16 @@ function detailOf(message: RaftMessage): string {
     default:
       return '';
   }
+}
+
+/**
+ * Formats a configuration as `1 2 3`, or as `(1 2 4)&(1 2 3)` when it is joint, followed by ` learners=` and their ids.
+ */
+export function formatConfig(config: ClusterConfig): string {
+  const voters = isJoint(config)
+    ? `(${config.voters.join(' ')})&(${config.outgoing.join(' ')})`
+    : config.voters.join(' ');
+  const learners = config.learners.length > 0 ? ` learners=${config.learners.join(' ')}` : '';
+  const next = config.learnersNext.length > 0 ? ` learnersNext=${config.learnersNext.join(' ')}` : '';
+  return `${voters}${learners}${next}`;
 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { decodeByteList, type FlotillaError, type NodeId, nodeId } from '../../../../src/base/index.js';
 import { encodeConfig } from '../../../../src/raft/core/membership/config-codec.js';
-import { readRemains, recoverGroup } from '../../../../src/raft/group/offline/recover.js';
+import { readRemains, recoverGroup } from '../../../../src/raft/group/offline.js';
 import type { LogEntry, LogIndex, MemberId, SnapshotMeta, Term } from '../../../../src/raft/index.js';
 import { MemoryLogStore, MemorySnapshotStore } from '../../../../src/storage/index.js';
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { ChangeLog } from '../../../../../src/metadata/machine/versions/change-log.js';
+import { ChangeLog } from '../../../../../src/metadata/machine/versions/version-store.js';
 
 describe('metadata/machine: the log of changes', () => {
   it('is a queue that can be read at any position, and whose copies never change', () => {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { prefixRange } from '../../../../../src/metadata/index.js';
 import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-pulse.js';
-import { watchStream } from '../../../../../src/metadata/store/watches/watch-stream.js';
+import { watchStream } from '../../../../../src/metadata/store/watches/watch-set.js';
 import { MetadataCluster } from '../../../../support/metadata-cluster.js';
 
 describe('a watch reads many changes only when its client has taken what was sent before', () => {

@@ -3,7 +3,7 @@ import { silentLogger } from '../../../../../src/base/index.js';
 import { DISK_ROOM, type LogIndex } from '../../../../../src/raft/index.js';
 import { toPromise } from '../../../../../src/storage/disk/files/file-system.js';
 import { DiskLogStore, type FileSystem } from '../../../../../src/storage/disk/index.js';
-import { RecycledSegments } from '../../../../../src/storage/disk/log/recycled-segments.js';
+import { RecycledSegments } from '../../../../../src/storage/disk/log/spare-segment.js';
 import type { SegmentFile } from '../../../../../src/storage/wal/segment-catalog.js';
 import { segmentSequence } from '../../../../../src/storage/wal/segment-header.js';
 import { batchOf, entryOf, indices, LogHarness, SEGMENT_BYTES } from './log-harness.js';

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { NodeFileSystem } from '../../../../../src/storage/disk/index.js';
-import { RecycledSegments } from '../../../../../src/storage/disk/log/recycled-segments.js';
-import { SpareSegment } from '../../../../../src/storage/disk/log/spare-segment.js';
+import { RecycledSegments, SpareSegment } from '../../../../../src/storage/disk/log/spare-segment.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 import { temporaryDirectory } from '../../../../support/certs.js';
 
