@@ -9,8 +9,7 @@ export {
 } from './address.js';
 export { assert, unreachable } from './assert.js';
 export type { Brand } from './brand.js';
-export { BlockPool } from './bytes/block-pool.js';
-export { BlockPools } from './bytes/block-pools.js';
+export { BlockPool, BlockPools } from './bytes/block-pool.js';
 export {
   BYTE_LIST_HEAD_BYTES,
   byteListCount,
@@ -23,20 +22,25 @@ export {
   writeListItem,
 } from './bytes/byte-list.js';
 export { ByteReader, MalformedBytes } from './bytes/byte-reader.js';
-export { ByteWriter, uintBytes } from './bytes/byte-writer.js';
-export { CRC_FRAME_BYTES, combineCrc32 } from './bytes/combine-crc32.js';
-export { copyBytes } from './bytes/copy-bytes.js';
-export { type Crc32, tableCrc32 } from './bytes/crc32.js';
+export { ByteWriter, copyBytes, uintBytes } from './bytes/byte-writer.js';
+export { CRC_FRAME_BYTES, type Crc32, combineCrc32, tableCrc32 } from './bytes/crc32.js';
 export { SendBuffer } from './bytes/send-buffer.js';
 export { deferred, type Settle } from './deferred.js';
-export { atCaller, rejectAtCaller } from './errors/at-caller.js';
 export { CLOSE_CODES } from './errors/close-codes.js';
 export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
-export { FlotillaError, isRefusal, messageOf, RpcError, type RpcErrorOptions } from './errors/errors.js';
+export {
+  atCaller,
+  FlotillaError,
+  isRefusal,
+  messageOf,
+  RpcError,
+  type RpcErrorOptions,
+  rejectAtCaller,
+  unsupportedFormat,
+} from './errors/errors.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
-export { unsupportedFormat } from './errors/unsupported-format.js';
 export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
@@ -61,13 +65,10 @@ export { Listeners } from './listeners.js';
 export { type Logger, silentLogger } from './logger.js';
 export { Quota } from './quota.js';
 export { Prng, type Random, sample } from './random.js';
-export type { Clock, Timer } from './time/clock.js';
+export type { Clock, LoopDelay, LoopMeter, Timer } from './time/clock.js';
 export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';
 export { IdleTimer } from './time/idle-timer.js';
-export type { LoopDelay, LoopMeter } from './time/loop-meter.js';
-export { patientTimer, READ_MS, STALL_MS } from './time/patient-timer.js';
-export { pause } from './time/pause.js';
-export { pollUntil } from './time/poll-until.js';
+export { patientTimer, pause, pollUntil, READ_MS, STALL_MS } from './time/waiting.js';
 export { WorkSlices } from './time/work-slices.js';
 export { PACKAGE_VERSION } from './version.js';

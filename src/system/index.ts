@@ -1,13 +1,10 @@
 export { systemClock } from './clock.js';
 export { systemCrc32 } from './crc32.js';
-export { letHeapGrow } from './heap-growth.js';
-export { HttpTurns } from './http-turns.js';
 export { LongChunks } from './long-chunks.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
-export { heapBytesMax, systemMemoryBytes } from './memory.js';
+export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';
 export { isOwnHost } from './own-host.js';
-export { endLongQueues, paceServer } from './paced-server.js';
-export { PacedSocket } from './paced-socket.js';
+export { endLongQueues, HttpTurns, PacedSocket, paceServer } from './paced-http.js';
 export { systemRandom } from './random.js';
 export { LOG_LEVELS, type LogLevel, type StandardLoggerOptions, standardLogger } from './standard-logger.js';
 export { syncNameOf, syncNameOfSync } from './sync-directory.js';

@@ -23,3 +23,30 @@ export class BlockPool {
     if (block.length === this.blockBytes && this.spare.length < this.spareMax) this.spare.push(block);
   }
 }
+
+/** Reuses memory blocks of several sizes, with one {@link BlockPool} for each. */
+export class BlockPools {
+  private readonly pools: readonly BlockPool[];
+
+  /** @param sizes the length of the blocks and the largest number of unused ones, for each size in ascending order */
+  constructor(sizes: readonly (readonly [blockBytes: number, spareMax: number])[]) {
+    this.pools = sizes.map(([blockBytes, spareMax]) => new BlockPool(blockBytes, spareMax));
+  }
+
+  /** Returns a block of the smallest sufficient size, or `undefined` when there is none of at most `bytesMax`. */
+  acquire(bytes: number, bytesMax = Number.POSITIVE_INFINITY): Buffer | undefined {
+    for (const pool of this.pools) {
+      if (bytes <= pool.blockBytes) return pool.blockBytes > bytesMax ? undefined : pool.acquire();
+    }
+    return undefined;
+  }
+
+  /** Keeps a block for later, unless its pool is full or no pool has blocks of this size. */
+  release(block: Buffer): void {
+    for (const pool of this.pools) {
+      if (block.length > pool.blockBytes) continue;
+      pool.release(block);
+      return;
+    }
+  }
+}

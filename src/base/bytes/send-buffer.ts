@@ -1,5 +1,5 @@
 import { assert } from '../assert.js';
-import { BlockPools } from './block-pools.js';
+import { BlockPools } from './block-pool.js';
 
 /** A stream keeps its own block up to this size. Larger ones come from the pool, and return to it when they are empty. */
 const OWN_BYTES_MAX = 64 * 1024;

@@ -99,3 +99,46 @@ export function isRefusal({ reason, retryable }: RpcError): boolean {
 export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
+
+/**
+ * The `FORMAT_UNSUPPORTED` error for intact data of another format.
+ *
+ * @param what the data, such as the path of a file
+ * @param found the number of its format
+ * @param known the number of the format that this version reads and writes
+ * @param release the version of Flotilla that wrote the data, if it is known
+ */
+export function unsupportedFormat(what: string, found: number, known: number, release?: string): FlotillaError {
+  const writer =
+    release === undefined ? 'the version of Flotilla that wrote it' : `Flotilla ${release}, which wrote it`;
+  const message = `${what} has format ${found}, but this version reads format ${known}: use ${writer}`;
+  return new FlotillaError('FORMAT_UNSUPPORTED', message);
+}
+
+/**
+ * Rejects with the error of a call, whose stack then has the lines of the caller: those that await the promise which was
+ * resolved with this one. An error is created where the answer arrives, far from the caller, and the stack at the time of the
+ * call would cost every call some microseconds. This costs only those that fail.
+ */
+export async function rejectAtCaller(error: unknown): Promise<never> {
+  // The engine follows a promise to who awaits it, once the promise of the caller has been linked with this one.
+  await undefined;
+  await undefined;
+  throw atCaller(error, rejectAtCaller);
+}
+
+/**
+ * Gives an error the lines of who awaits the async function or generator that runs now. Calls that fail together may share an
+ * error, so each but the first gets a copy.
+ *
+ * @param from the function that runs now, which is left out
+ */
+export function atCaller(error: unknown, from: (...args: never[]) => unknown): unknown {
+  if (!(error instanceof RpcError)) return error;
+  const own = given.has(error) ? error.copy() : error;
+  given.add(own);
+  Error.captureStackTrace(own, from);
+  return own;
+}
+
+const given = new WeakSet<RpcError>();

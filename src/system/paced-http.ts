@@ -1,6 +1,34 @@
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import type { HttpTurns } from './http-turns.js';
+import { type Clock, FixedQueue } from '../base/index.js';
+import { systemClock } from './clock.js';
+
+/**
+ * Limits what one client can do to a server of `node:http`: it reads requests in parts ({@link PacedSocket}), and ends a connection
+ * with too many unanswered ones. The socket of a request is a `PacedSocket` then.
+ */
+export function paceServer(server: Server): void {
+  const turns = new HttpTurns(systemClock);
+  const event = server instanceof TlsServer ? 'secureConnection' : 'connection';
+  const [serve] = server.listeners(event);
+  server.removeAllListeners(event);
+  server.on(event, (socket: Socket) => serve?.call(server, new PacedSocket(socket, turns)));
+  endLongQueues(server);
+}
+
+/** Clients wait for the answer before they send the next request, so a long queue serves only to fill the memory. */
+export function endLongQueues(server: Server): void {
+  const unanswered = new WeakMap<object, number>();
+  server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
+    const count = (unanswered.get(socket) ?? 0) + 1;
+    unanswered.set(socket, count);
+    if (socket instanceof PacedSocket) socket.countRequest();
+    if (count > UNANSWERED_MAX) socket.destroy();
+    response.once('close', () => unanswered.set(socket, (unanswered.get(socket) ?? 1) - 1));
+  });
+}
 
 /**
  * Gives a server of `node:http` what a client sends in small parts, when there is time for them. Pass it to the server with
@@ -102,9 +130,74 @@ export class PacedSocket extends Duplex {
   };
 }
 
+/**
+ * Lets the clients of an HTTP/1.1 server take turns, so that all of them together use at most half of the event loop's time, in short
+ * pieces. A call of another protocol needs several turns of the event loop. Thousands of requests that are begun, or given up,
+ * in each of these would delay it by a hundred milliseconds.
+ */
+export class HttpTurns {
+  private readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
+  private readonly waiting = new FixedQueue<() => void>();
+  private isScheduled = false;
+  /** The time that requests have taken lately. Time without them reduces it. */
+  private spentMs = 0;
+  private lastMs = 0;
+
+  constructor(clock: Pick<Clock, 'nowMs' | 'setTimer'>) {
+    this.clock = clock;
+  }
+
+  /** Calls `read`, which passes received bytes on to the server, now if there is time, and otherwise in a later turn. */
+  take(read: () => void): void {
+    this.elapse();
+    if (this.waiting.length === 0 && this.spentMs < SLICE_MS) {
+      this.run(read);
+      return;
+    }
+    this.waiting.push(read);
+    this.schedule();
+  }
+
+  /** Counts what a request or a connection takes beside the reading: its answer, and its end. */
+  charge(ms: number): void {
+    this.elapse();
+    this.spentMs += ms;
+  }
+
+  private elapse(): void {
+    const nowMs = this.clock.nowMs();
+    this.spentMs = Math.max(0, this.spentMs - (nowMs - this.lastMs));
+    this.lastMs = nowMs;
+  }
+
+  private run(read: () => void): void {
+    const startMs = this.clock.nowMs();
+    read();
+    this.lastMs = this.clock.nowMs();
+    this.spentMs += this.lastMs - startMs;
+  }
+
+  private schedule(): void {
+    if (this.isScheduled) return;
+    this.isScheduled = true;
+    this.clock.setTimer(Math.max(1, this.spentMs), this.beginTurn);
+  }
+
+  private readonly beginTurn = (): void => {
+    this.isScheduled = false;
+    this.elapse();
+    while (this.waiting.length > 0 && this.spentMs < SLICE_MS) this.run(this.waiting.shift() as () => void);
+    if (this.waiting.length > 0) this.schedule();
+  };
+}
+
+const UNANSWERED_MAX = 10;
+
 /** The shortest requests have some 30 bytes, and each takes a tenth of a millisecond when its connection is closed. */
 const PART_BYTES = 512;
 /** What it takes to answer a short request, or to give it up, beside reading it. */
 const REQUEST_MS = 0.1;
 /** What it takes to accept and to end a connection. */
 const CONNECTION_MS = 0.5;
+
+const SLICE_MS = 2;

@@ -1,5 +1,30 @@
 import type { Clock, Timer } from './clock.js';
 
+/** Resolves after `delayMs`, or at once when `signal` is aborted. Does not keep the process alive. */
+export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal?.aborted === true) {
+      resolve();
+      return;
+    }
+    const finish = (): void => {
+      timer.cancel();
+      signal?.removeEventListener('abort', finish);
+      resolve();
+    };
+    const timer = clock.setTimer(delayMs, finish, { unref: true });
+    signal?.addEventListener('abort', finish, { once: true });
+  });
+}
+
+/**
+ * Calls `isDone` now and then every `everyMs`, and resolves when it returns true. Its timer keeps the process alive, because
+ * nothing else may do so during an orderly shutdown.
+ */
+export async function pollUntil(clock: Clock, everyMs: number, isDone: () => boolean): Promise<void> {
+  while (!isDone()) await new Promise<void>((resolve) => void clock.setTimer(everyMs, resolve));
+}
+
 /**
  * Calls `giveUp` after `delayMs`, because something has not arrived by then. When this process has stood still, for example
  * without a free processor core, the timer is late and what has arrived meanwhile is not read yet. Then `giveUp` is called a
