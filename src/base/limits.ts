@@ -50,10 +50,6 @@ export const LIMITS = {
   messageProgressBytesMin: 1 * KiB,
   /** Time within which that message must arrive whole. The longest one needs almost one megabit per second. */
   messageMsMax: 600_000,
-  /** Time for which a long reply waits to be fetched over the bulk connection. Then it is sent on the connection of its call. */
-  heldReplyMsMax: 5_000,
-  /** Most bytes of such replies for one connection. Further ones are sent on that connection at once. */
-  heldRepliesBytesMax: 96 * MiB,
   /** Smallest datagram that can open a connection (RFC 9000, section 14.1). */
   initialDatagramBytesMin: 1_200,
   /** Most bytes that are sent to an unverified address per byte received from it (RFC 9000, section 8.1). */
@@ -164,7 +160,6 @@ export function checkLimits(limits: { readonly [K in keyof Limits]: number }): v
     [limits.helloBytesMax <= limits.laneFrameBytesMax, 'helloBytesMax <= laneFrameBytesMax'],
     [limits.headersBytesMax < limits.laneFrameBytesMax, 'headersBytesMax < laneFrameBytesMax'],
     [limits.messageBytesMax < limits.connectionBufferBytesMax, 'messageBytesMax < connectionBufferBytesMax'],
-    [limits.heldRepliesBytesMax < limits.connectionBufferBytesMax, 'heldRepliesBytesMax < connectionBufferBytesMax'],
     [limits.messageBytesMax < limits.reassemblyBytesMax, 'messageBytesMax < reassemblyBytesMax'],
     [limits.streamBufferLowWaterBytes < limits.streamBufferHighWaterBytes, 'low water < high water'],
     [limits.initialDatagramBytesMin <= limits.datagramBytesWan, 'initialDatagramBytesMin <= datagramBytesWan'],
