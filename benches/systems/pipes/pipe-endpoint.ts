@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import type { PeerIdentity, SocketAddress } from '../../../src/base/index.js';
-import type { Connection, ConnectionHandler, ConnectTarget, Endpoint } from '../../../src/transport/index.js';
+import type { Connection, ConnectionHandler, ConnectTarget, NodeEndpoint } from '../../../src/transport/index.js';
 import type { Carrier, Listener } from './carrier.js';
 import { encodeFrame, FRAME, frameReader } from './frames.js';
 import { PipeConnection } from './pipe-connection.js';
@@ -12,19 +12,19 @@ import { PipeConnection } from './pipe-connection.js';
  *
  * Gossip stays on the UDP socket of the node.
  */
-export class PipeEndpoint implements Endpoint {
-  readonly counters: Endpoint['counters'];
-  readonly trust: Endpoint['trust'];
+export class PipeEndpoint implements NodeEndpoint {
+  readonly counters: NodeEndpoint['counters'];
+  readonly trust: NodeEndpoint['trust'];
   readonly identity: PeerIdentity;
   address: SocketAddress;
   private readonly carrier: Carrier;
-  private readonly udp: Endpoint;
+  private readonly udp: NodeEndpoint;
   /** By the token that the side which dials has chosen. */
   private readonly open = new Map<string, PipeConnection>();
   private listener: Listener | undefined;
   private accept: ((connection: Connection) => ConnectionHandler) | undefined;
 
-  constructor(carrier: Carrier, udp: Endpoint, identity: PeerIdentity) {
+  constructor(carrier: Carrier, udp: NodeEndpoint, identity: PeerIdentity) {
     this.carrier = carrier;
     this.udp = udp;
     this.identity = identity;
@@ -66,7 +66,7 @@ export class PipeEndpoint implements Endpoint {
     return connection;
   }
 
-  datagrams(...args: Parameters<Endpoint['datagrams']>): ReturnType<Endpoint['datagrams']> {
+  datagrams(...args: Parameters<NodeEndpoint['datagrams']>): ReturnType<NodeEndpoint['datagrams']> {
     return this.udp.datagrams(...args);
   }
 

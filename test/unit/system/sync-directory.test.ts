@@ -6,6 +6,7 @@ import { expect } from 'chai';
 import { replaceFile, writeOnce } from '../../../src/certs/files.js';
 import { writeAtomically } from '../../../src/cli/output/write-file.js';
 import { syncNameOf } from '../../../src/system/index.js';
+import { skip } from '../../support/skip.js';
 
 describe('the name of a written file', () => {
   const real = { fsyncSync: fs.fsyncSync, open: fs.promises.open };
@@ -23,7 +24,7 @@ describe('the name of a written file', () => {
   }
 
   beforeEach(function () {
-    if (process.platform === 'win32') this.skip();
+    if (process.platform === 'win32') skip(this, 'Windows cannot fsync a directory');
     root = fs.mkdtempSync(join(tmpdir(), 'flotilla-sync-'));
     synced = [];
     failure = undefined;
