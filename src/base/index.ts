@@ -69,6 +69,7 @@ export type { Clock, LoopDelay, LoopMeter, Timer } from './time/clock.js';
 export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';
 export { IdleTimer } from './time/idle-timer.js';
+export { type LoopBudget, loopBudget } from './time/loop-budget.js';
 export { patientTimer, pause, pollUntil, READ_MS, STALL_MS } from './time/waiting.js';
 export { WorkSlices } from './time/work-slices.js';
 export { PACKAGE_VERSION } from './version.js';

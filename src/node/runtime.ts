@@ -137,7 +137,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     const bulkEndpoint =
       settings.network.isolation === 'streams'
         ? undefined
-        : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk });
+        : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk, trafficClass: 'bulk' });
     return { ...runtime, bulkEndpoint, stopWarnings: warnOfExpiry(warnings) };
   } catch (error) {
     await endpoint.close();

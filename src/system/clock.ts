@@ -4,6 +4,7 @@ import type { Clock, Timer } from '../base/index.js';
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
   wallMs: () => Date.now(),
+  defer: (run) => void setImmediate(run),
   setTimer(delayMs, fire, options): Timer {
     let handle: NodeJS.Timeout;
     const arm = (leftMs: number) => {

@@ -1,11 +1,12 @@
-import { type Clock, FixedQueue } from '../base/index.js';
+import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../base/index.js';
 
 /**
  * Lets the connections of a server take turns with long chunks of received data. One of 64 KB can have hundreds of calls, and a
  * hundred clients can send one each at the same time. Short ones, as clients with few calls send them, never wait.
  */
 export class LongChunks {
-  private readonly clock: Pick<Clock, 'nowMs'>;
+  private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly waiting = new FixedQueue<() => void>();
   /** The time that long chunks have taken in this turn of the event loop. */
   private spentMs = 0;
@@ -13,13 +14,14 @@ export class LongChunks {
   private startedMs = Number.POSITIVE_INFINITY;
   private isScheduled = false;
 
-  constructor(clock: Pick<Clock, 'nowMs'>) {
+  constructor(clock: Clock) {
     this.clock = clock;
+    this.budget = loopBudget(clock, 'data');
   }
 
   /** Whether a chunk of `bytes` may be read at once. Otherwise {@link push} is for it. */
   hasTime(bytes: number): boolean {
-    return bytes < LONG_BYTES || (this.waiting.length === 0 && this.spentMs < SLICE_MS);
+    return bytes < LONG_BYTES || (this.waiting.length === 0 && this.spentMs < this.budget.sliceMs('etcdChunks'));
   }
 
   /** Calls `read` in one of the next turns. */
@@ -36,7 +38,9 @@ export class LongChunks {
     }
     this.startedMs = this.clock.nowMs();
     read();
-    this.spentMs += this.clock.nowMs() - this.startedMs;
+    const tookMs = this.clock.nowMs() - this.startedMs;
+    this.spentMs += tookMs;
+    this.budget.spend('etcdChunks', tookMs);
     this.startedMs = Number.POSITIVE_INFINITY;
     this.schedule();
   }
@@ -55,13 +59,11 @@ export class LongChunks {
   private readonly beginTurn = (): void => {
     this.isScheduled = false;
     this.spentMs = 0;
-    while (this.waiting.length > 0 && this.spentMs < SLICE_MS) this.waiting.shift()?.();
+    while (this.waiting.length > 0 && this.spentMs < this.budget.sliceMs('etcdChunks')) this.waiting.shift()?.();
     if (this.waiting.length > 0) this.schedule();
   };
 }
 
 const LONG_BYTES = 2_048;
-/** The calls in a chunk take several times as long as to read it. */
-const SLICE_MS = 0.5;
 /** How long one chunk may take. To cut it into shorter parts would cost clients with many calls more than others gain. */
 const PART_MS = 10;

@@ -2,7 +2,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { type Clock, FixedQueue } from '../base/index.js';
+import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../base/index.js';
 import { systemClock } from './clock.js';
 
 /**
@@ -136,21 +136,23 @@ export class PacedSocket extends Duplex {
  * in each of these would delay it by a hundred milliseconds.
  */
 export class HttpTurns {
-  private readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>;
+  private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly waiting = new FixedQueue<() => void>();
   private isScheduled = false;
   /** The time that requests have taken lately. Time without them reduces it. */
   private spentMs = 0;
   private lastMs = 0;
 
-  constructor(clock: Pick<Clock, 'nowMs' | 'setTimer'>) {
+  constructor(clock: Clock) {
     this.clock = clock;
+    this.budget = loopBudget(clock, 'data');
   }
 
   /** Calls `read`, which passes received bytes on to the server, now if there is time, and otherwise in a later turn. */
   take(read: () => void): void {
     this.elapse();
-    if (this.waiting.length === 0 && this.spentMs < SLICE_MS) {
+    if (this.waiting.length === 0 && this.spentMs < this.budget.sliceMs('http')) {
       this.run(read);
       return;
     }
@@ -162,6 +164,7 @@ export class HttpTurns {
   charge(ms: number): void {
     this.elapse();
     this.spentMs += ms;
+    this.budget.spend('http', ms);
   }
 
   private elapse(): void {
@@ -175,6 +178,7 @@ export class HttpTurns {
     read();
     this.lastMs = this.clock.nowMs();
     this.spentMs += this.lastMs - startMs;
+    this.budget.spend('http', this.lastMs - startMs);
   }
 
   private schedule(): void {
@@ -186,7 +190,8 @@ export class HttpTurns {
   private readonly beginTurn = (): void => {
     this.isScheduled = false;
     this.elapse();
-    while (this.waiting.length > 0 && this.spentMs < SLICE_MS) this.run(this.waiting.shift() as () => void);
+    while (this.waiting.length > 0 && this.spentMs < this.budget.sliceMs('http'))
+      this.run(this.waiting.shift() as () => void);
     if (this.waiting.length > 0) this.schedule();
   };
 }
@@ -199,5 +204,3 @@ const PART_BYTES = 512;
 const REQUEST_MS = 0.1;
 /** What it takes to accept and to end a connection. */
 const CONNECTION_MS = 0.5;
-
-const SLICE_MS = 2;

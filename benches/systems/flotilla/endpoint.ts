@@ -24,6 +24,7 @@ export function benchEndpoint(
     listen: { host: '127.0.0.1', port: 0 },
     tls,
     sessions,
+    trafficClass: socket === 'bulk' ? 'bulk' : 'data',
     transport: endpointSettings(parseOptions({ transport: benchTransport() }))[socket],
     scheduler: () => new ClassScheduler(),
   });

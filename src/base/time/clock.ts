@@ -19,6 +19,8 @@ export interface Clock {
    * alive.
    */
   setTimer(delayMs: number, fire: () => void, options?: { readonly unref?: boolean }): Timer;
+  /** Calls `run` when the event loop has handled its pending events, like `setImmediate`. */
+  defer?(run: () => void): void;
 }
 
 /** How late the timers of this process fire. A busy event loop delays calls as much. */

@@ -1,4 +1,5 @@
 import type { Clock } from './clock.js';
+import { type LoopBudget, loopBudget } from './loop-budget.js';
 
 /**
  * Divides long work, so that the event loop turns to other work in between, and reports the progress of work that takes
@@ -13,6 +14,7 @@ import type { Clock } from './clock.js';
  */
 export class WorkSlices {
   private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly onProgress: () => void;
   private sinceMs: number;
   private reportedMs: number;
@@ -20,6 +22,7 @@ export class WorkSlices {
   /** @param onProgress called about every two seconds while the work goes on */
   constructor(clock: Clock, onProgress: () => void = () => undefined) {
     this.clock = clock;
+    this.budget = loopBudget(clock, 'bulk');
     this.onProgress = onProgress;
     this.sinceMs = clock.nowMs();
     this.reportedMs = this.sinceMs;
@@ -27,11 +30,12 @@ export class WorkSlices {
 
   /** Whether the work has taken long enough since the last pause. */
   get isOver(): boolean {
-    return this.clock.nowMs() - this.sinceMs >= SLICE_MS;
+    return this.clock.nowMs() - this.sinceMs >= this.budget.sliceMs('background');
   }
 
   /** Resolves when the event loop has done its other work. */
   async next(): Promise<void> {
+    this.budget.spend('background', this.clock.nowMs() - this.sinceMs);
     if (this.sinceMs - this.reportedMs >= REPORT_MS) {
       this.reportedMs = this.sinceMs;
       this.onProgress();
@@ -41,6 +45,4 @@ export class WorkSlices {
   }
 }
 
-/** Longer slices delay other work, such as heartbeats. With shorter ones, the pauses take a larger part of the time. */
-const SLICE_MS = 10;
 const REPORT_MS = 2_000;

@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, RpcError } from '../../base/index.js';
+import { type Clock, FixedQueue, type LoopBudget, loopBudget, RpcError } from '../../base/index.js';
 
 /**
  * Lets reads take turns, so that they leave time for everything else a director does. Reads that wait for the same
@@ -7,6 +7,7 @@ import { type Clock, FixedQueue, RpcError } from '../../base/index.js';
  */
 export class ReadTurns {
   private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly waiting = new UserQueues();
   /** Parts of long reads. Each has a turn of the event loop of its own. */
   private readonly parts = new UserQueues();
@@ -19,6 +20,7 @@ export class ReadTurns {
 
   constructor(clock: Clock) {
     this.clock = clock;
+    this.budget = loopBudget(clock, 'data');
   }
 
   /**
@@ -82,7 +84,7 @@ export class ReadTurns {
 
   private hasTime(): boolean {
     this.spentMs = Math.max(0, this.spentMs - (this.clock.nowMs() - this.lastEndMs));
-    return this.spentMs < SLICE_MS;
+    return this.spentMs < this.budget.sliceMs('metadataReads');
   }
 
   /** A user with nothing else to read need not wait behind those who read all the time, as long as that takes little time. */
@@ -97,6 +99,7 @@ export class ReadTurns {
 
   private measured<Result>(read: () => Result, afterMs?: (result: Result) => number): Result {
     const startMs = this.clock.nowMs();
+    const { spentMs } = this;
     try {
       const result = read();
       if (afterMs !== undefined) this.spentMs += afterMs(result);
@@ -104,6 +107,7 @@ export class ReadTurns {
     } finally {
       this.lastEndMs = this.clock.nowMs();
       this.spentMs += this.lastEndMs - startMs;
+      this.budget.spend('metadataReads', this.spentMs - spentMs);
     }
   }
 
@@ -117,7 +121,7 @@ export class ReadTurns {
     this.isScheduled = false;
     this.spentMs = 0;
     this.parts.serveNext(() => false);
-    while (this.spentMs < SLICE_MS && !this.waiting.isEmpty) {
+    while (this.spentMs < this.budget.sliceMs('metadataReads') && !this.waiting.isEmpty) {
       // Short reads take a fraction of the time that a long one takes, so a user may have several of them.
       const endMs = this.spentMs + SHARE_MS;
       this.waiting.serveNext(() => this.spentMs < endMs);
@@ -165,8 +169,6 @@ class UserQueues {
 
 type WaitingRead = () => void;
 
-/** How long reads may take in a turn of the event loop. The answer to a call needs some turns, so longer ones delay all others. */
-const SLICE_MS = 2;
 /** After a turn with such long reads there is a pause, which is this part of the time that they took. */
 const LONG_MS = 5;
 const PAUSE_SHARE = 0.25;

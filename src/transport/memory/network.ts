@@ -196,7 +196,7 @@ function bothWays(a: SocketAddress, b: SocketAddress): readonly (readonly [Socke
 }
 
 /** A simulated clock has its own `defer`, because turns of the event loop are not related to its time. */
-function deferringWith(clock: Clock & { readonly defer?: (run: () => void) => void }): (run: () => void) => void {
+function deferringWith(clock: Clock): (run: () => void) => void {
   if (typeof clock.defer === 'function') return (run) => clock.defer?.(run);
   return (run) => void setImmediate(run);
 }

@@ -4,6 +4,8 @@ import {
   FlotillaError,
   isPrivateAddress,
   type Logger,
+  type LoopBudget,
+  loopBudget,
   messageOf,
   type NodeRole,
   type PeerIdentity,
@@ -61,6 +63,8 @@ export interface QuicEndpointOptions {
   readonly buffers: BufferBudget;
   /** Finds peers whose datagrams cost too much. The sockets of a node share one. Default: one for this socket. */
   readonly peerCosts?: PeerCosts | undefined;
+  /** The class whose share of the event loop the socket uses. Default: `data`. */
+  readonly trafficClass?: 'data' | 'bulk' | undefined;
   /** Where TLS sessions are kept for resumption. By default they are kept in memory until the endpoint is closed. */
   readonly sessions?: SessionStore | undefined;
   /**
@@ -112,6 +116,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly buffers: BufferBudget;
   readonly peerCosts: PeerCosts;
   readonly clock: Clock;
+  readonly budget: LoopBudget;
   readonly logger: Logger;
   readonly certificates = new PeerCertificates();
   readonly counters: EndpointCounters = newEndpointCounters();
@@ -148,6 +153,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.scheduler = given.scheduler;
     this.buffers = given.buffers;
     this.clock = given.clock;
+    this.budget = loopBudget(given.clock, given.trafficClass ?? 'data');
     this.random = given.random;
     this.logger = given.logger;
     this.sessions = new SessionCache(given.sessions ?? createMemorySessionStore(), tls.sessionOwner);
@@ -155,16 +161,18 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.batch = new DatagramBatch(socket, this.counters);
     this.burstBytes = Math.min(Math.max(this.socket.buffers.receiveBytes >>> 2, BURST_BYTES_MIN), BURST_BYTES_MAX);
     this.timers = new EndpointTimers(this.clock);
-    this.inbox = new Inbox(this.clock, this.deliver);
+    this.inbox = new Inbox(this.clock, this.budget, this.deliver);
     const isBlocked = () => this.socket.isBlocked();
-    this.turns = new TurnQueue(this.clock, this.runTurn, isBlocked, () => this.inbox.isShortTurn);
+    this.turns = new TurnQueue(this.clock, this.budget, this.runTurn, isBlocked, () => this.inbox.isShortTurn);
     this.garbage = new YoungGarbage(this.options.collectAfterBytes);
     this.lateAcks = new LateAcks(this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.socket, this.counters, this.clock);
     const { options, counters, random, clock } = this;
     this.acceptor = new Acceptor({ quiche, socket, options, counters, random, clock }, this.newId);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
-    this.socket.onDatagram(this.onDatagram, (error) => this.logger.warn({ error: error.message }, 'UDP socket error'));
+    this.socket.onDatagram(this.budget, this.onDatagram, (error) =>
+      this.logger.warn({ error: error.message }, 'UDP socket error'),
+    );
     const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = this.options;
     const shortestMs = Math.min(idleTimeoutMs, keepAliveMs === 0 ? idleTimeoutMs : keepAliveMs, handshakeTimeoutMs);
     const intervalMs = Math.max(10, Math.min(1_000, shortestMs / 4));

@@ -1,4 +1,4 @@
-import { type Clock, READ_MS, STALL_MS, type Timer } from '../../base/index.js';
+import { type Clock, loopBudget, READ_MS, STALL_MS, type Timer } from '../../base/index.js';
 
 /**
  * Looks after the connections of an endpoint at intervals, as long as there are some. A connection whose peer has opened and
@@ -41,13 +41,15 @@ export class Housekeeping<Connection> {
   }
 
   private runSome(connections: readonly Connection[]): void {
+    const budget = loopBudget(this.clock, 'data');
     const startMs = this.clock.nowMs();
     let done = 0;
     for (const connection of connections) {
       this.run(connection, this.clock.nowMs());
       done += 1;
-      if (this.clock.nowMs() - startMs >= SLICE_MS) break;
+      if (this.clock.nowMs() - startMs >= budget.sliceMs('housekeeping')) break;
     }
+    budget.spend('housekeeping', this.clock.nowMs() - startMs);
     if (done < connections.length) {
       this.timers.after(0, () => this.runSome(connections.slice(done)));
       return;
@@ -56,8 +58,6 @@ export class Housekeeping<Connection> {
     if (this.connections.size > 0) this.schedule();
   }
 }
-
-const SLICE_MS = 3;
 
 /** The timers of an endpoint. They do not keep the process alive, and all of them end together. */
 export class EndpointTimers {

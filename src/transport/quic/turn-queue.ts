@@ -1,6 +1,5 @@
-import type { Clock } from '../../base/index.js';
+import type { Clock, LoopBudget } from '../../base/index.js';
 import type { InboxPlace } from './socket/inbox.js';
-import { READ_SLICE_MS } from './streams/read-slice.js';
 
 /**
  * Calls `runTurn` of each scheduled connection once at the end of a turn of the event loop (`setImmediate`), after all
@@ -9,6 +8,7 @@ import { READ_SLICE_MS } from './streams/read-slice.js';
  */
 export class TurnQueue<Connection extends Queued> {
   private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly run: (connection: Connection) => void;
   private readonly isSocketBlocked: () => boolean;
   private readonly isShortTurn: () => boolean;
@@ -23,11 +23,13 @@ export class TurnQueue<Connection extends Queued> {
   /** @param isShortTurn whether connections that are behind have to wait for another turn */
   constructor(
     clock: Clock,
+    budget: LoopBudget,
     run: (connection: Connection) => void,
     isSocketBlocked: () => boolean,
     isShortTurn: () => boolean,
   ) {
     this.clock = clock;
+    this.budget = budget;
     this.run = run;
     this.isSocketBlocked = isSocketBlocked;
     this.isShortTurn = isShortTurn;
@@ -61,13 +63,14 @@ export class TurnQueue<Connection extends Queued> {
         place.sendTurn = this.turn;
         place.sendMs = 0;
       }
-      if (place.sendMs >= PEER_MS) {
+      if (place.sendMs >= this.budget.sliceMs('peerConnections')) {
         this.behind.push(connection);
         continue;
       }
       this.runOne(connection);
       const endMs = this.clock.nowMs();
       place.sendMs += endMs - startMs;
+      this.budget.spend('peerConnections', endMs - startMs);
       startMs = endMs;
     }
     turn.length = 0;
@@ -83,12 +86,14 @@ export class TurnQueue<Connection extends Queued> {
    */
   private runBehind(length: number): void {
     const { clock, behind } = this;
-    const endMs = clock.nowMs() + READ_SLICE_MS;
+    const startMs = clock.nowMs();
+    const endMs = startMs + this.budget.sliceMs('streamReads');
     let count = 0;
     do {
       this.runOne(behind[count]);
       count += 1;
     } while (count < length && clock.nowMs() < endMs);
+    this.budget.spend('peerConnections', clock.nowMs() - startMs);
     behind.splice(0, count);
     if (behind.length > 0) this.scheduleTurn();
   }
@@ -125,6 +130,4 @@ export interface Queued {
   readonly inboxPlace: InboxPlace;
 }
 
-/** How long the connections of one peer may take together before those of others. One that has begun may take longer. */
-const PEER_MS = 2;
 const RETRY_MS = 1;

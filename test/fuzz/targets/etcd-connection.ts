@@ -8,7 +8,7 @@ import { FLAG, FRAME, frameOf, PREFACE, settingsFrame, uint32 } from '../../../s
 import { encodeHeaders } from '../../../src/etcd/http2/header-encoder.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
 import { PutRequest, PutResponse } from '../../../src/etcd/messages.js';
-import { LongChunks } from '../../../src/system/long-chunks.js';
+import { LongChunks, systemClock } from '../../../src/system/index.js';
 
 /** A socket that keeps nothing. */
 class Sink extends EventEmitter {
@@ -63,7 +63,7 @@ export function seeds(): Uint8Array[] {
 
 export function fuzz(data: Buffer): void {
   const socket = new Sink();
-  const clock = { nowMs: () => 0 };
+  const clock = { ...systemClock, nowMs: () => 0 };
   new Http2Connection(socket as unknown as Socket, server.callsOf('user'), clock, new LongChunks(clock));
   socket.emit('data', PREFACE);
   socket.emit('data', data.subarray(0, data.length >>> 1));

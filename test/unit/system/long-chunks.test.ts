@@ -1,12 +1,12 @@
 import { expect } from 'chai';
-import { LongChunks } from '../../../src/system/long-chunks.js';
+import { LongChunks, systemClock } from '../../../src/system/index.js';
 
 const nextTurn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
 describe('the turns of long chunks', () => {
   it('let each client have one after the other, and those with short chunks at once', async () => {
     let nowMs = 0;
-    const chunks = new LongChunks({ nowMs: () => nowMs });
+    const chunks = new LongChunks({ ...systemClock, nowMs: () => nowMs });
     const read: string[] = [];
     const receive = (name: string, bytes: number): void => {
       const run = () =>
@@ -30,7 +30,7 @@ describe('the turns of long chunks', () => {
 
   it('end the part of a chunk that takes long', () => {
     let nowMs = 0;
-    const chunks = new LongChunks({ nowMs: () => nowMs });
+    const chunks = new LongChunks({ ...systemClock, nowMs: () => nowMs });
     const seen: boolean[] = [];
     chunks.run(10_000, () => {
       for (; nowMs < 15; nowMs += 6) seen.push(chunks.isOver);

@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue } from '../../../base/index.js';
+import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../../base/index.js';
 
 /**
  * The turns of all groups of a director. Those that are due run together, in the order in which they were asked for. A thousand busy
@@ -9,6 +9,7 @@ export class GroupTurns {
   /** How many turns were due together lately, on average. */
   together = 1;
   private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly defer: (run: () => void) => void;
   private readonly afterSlice: () => void;
   private readonly urgent = new FixedQueue<() => void>();
@@ -19,6 +20,7 @@ export class GroupTurns {
   /** @param afterSlice sends what the turns have produced */
   constructor(clock: Clock, afterSlice: () => void) {
     this.clock = clock;
+    this.budget = loopBudget(clock, 'data');
     this.defer = deferringWith(clock);
     this.afterSlice = afterSlice;
   }
@@ -57,11 +59,15 @@ export class GroupTurns {
     let left = others.length;
     if (urgent.length + left > 0) this.together += (urgent.length + left - this.together) / MEMORY;
     for (let count = urgent.length; count > 0; count -= 1) urgent.shift()?.();
-    const endMs = left > 1 ? clock.nowMs() + SLICE_MS : 0;
-    for (; left > 0; left -= 1) {
+    if (left === 0) return;
+    const startMs = clock.nowMs();
+    const endMs = startMs + this.budget.sliceMs('raftGroups');
+    let nowMs = startMs;
+    for (; left > 0 && nowMs < endMs; left -= 1) {
       others.shift()?.();
-      if (left > 1 && clock.nowMs() >= endMs) return;
+      nowMs = clock.nowMs();
     }
+    this.budget.spend('raftGroups', nowMs - startMs);
   }
 }
 
@@ -73,13 +79,10 @@ export class GroupTurns {
  * many commands (three directors over QUIC: 157 instead of 293 with 512 writers, 31 instead of 49 with 64), and a
  * single writer was no faster.
  */
-export function deferringWith(
-  clock: Clock & { readonly defer?: (run: () => void) => void },
-): (run: () => void) => void {
+export function deferringWith(clock: Clock): (run: () => void) => void {
   if (typeof clock.defer === 'function') return (run) => clock.defer?.(run);
   return (run) => void setImmediate(run);
 }
 
-const SLICE_MS = 5;
 /** `together` follows about so many of the last slices. */
 const MEMORY = 8;

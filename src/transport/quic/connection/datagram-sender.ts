@@ -1,4 +1,4 @@
-import { type Clock, LIMITS, type SocketAddress } from '../../../base/index.js';
+import { type Clock, LIMITS, type LoopBudget, type SocketAddress } from '../../../base/index.js';
 import type { ConnectionState } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
@@ -26,7 +26,7 @@ export class DatagramSender {
   sentBytes = 0;
   /** About what the datagrams of this turn occupy in the socket buffer of the receiver. */
   private burst = 0;
-  private readonly slice = new TransferSlice();
+  private readonly slice: TransferSlice;
   /** The longest datagram to the peer. It is known, and datagrams leave in batches, when the handshake is complete. */
   private datagramBytes = 0;
   /** The longest datagram that the path carries, if quiche is configured for longer packets. */
@@ -39,6 +39,7 @@ export class DatagramSender {
   constructor(source: PacketSource, context: SenderContext) {
     this.source = source;
     this.context = context;
+    this.slice = new TransferSlice(context.budget);
   }
 
   /** The peer's address is not validated, so the peer gets nothing before it has sent something. */
@@ -184,6 +185,7 @@ export interface PacketSource {
 /** What the senders of an endpoint share. */
 export interface SenderContext {
   readonly clock: Clock;
+  readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
   readonly batch: DatagramBatch;
   /** How many bytes a connection may send before the receivers get a turn. */

@@ -2,11 +2,11 @@ import dgram from 'node:dgram';
 import dns from 'node:dns/promises';
 import net from 'node:net';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { FlotillaError, formatAddress, messageOf, type SocketAddress } from '../../../base/index.js';
+import { FlotillaError, formatAddress, type LoopBudget, messageOf, type SocketAddress } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import { TransferSlice } from '../transfer-slice.js';
+import { FRAGMENT } from './fragments.js';
 import { JOINED_BYTES_MAX, JoinedDatagrams } from './joined-datagrams.js';
-import { ReceiveSlice } from './receive-slice.js';
-import { handleOf } from './udp-handle.js';
 
 /** The sizes that the kernel reports for the socket's buffers. Linux reports about twice what was asked for. */
 export interface SocketBuffers {
@@ -76,9 +76,9 @@ export class DatagramSocket {
     return new DatagramSocket(socket, family, wantsSegmentation ? await Segmentation.of(socket) : 'turned off');
   }
 
-  onDatagram(listener: DatagramListener, onError: (error: Error) => void): void {
+  onDatagram(budget: LoopBudget, listener: DatagramListener, onError: (error: Error) => void): void {
     const { joined, kernel } = this;
-    const slice = new ReceiveSlice(this.socket);
+    const slice = new ReceiveSlice(this.socket, budget);
     this.socket.on('message', (message, { address, port }) => {
       slice.begin(message);
       let start = 0;
@@ -394,5 +394,60 @@ function openNowhere(): MessagePort {
   return port1;
 }
 
+/**
+ * Limits the time for which a socket receives in a turn of the event loop. Node.js reads up to 32 messages in a row, of which
+ * each may contain 48 datagrams. During a transfer that takes 10 ms and more, and small calls on other sockets wait. After
+ * the slice the rest stays in the buffer of the kernel until the next turn.
+ */
+class ReceiveSlice {
+  private readonly socket: dgram.Socket;
+  private readonly slice: TransferSlice;
+  private isOpen = false;
+  private isStopped = false;
+
+  constructor(socket: dgram.Socket, budget: LoopBudget) {
+    this.socket = socket;
+    this.slice = new TransferSlice(budget);
+  }
+
+  /** Call it before a message is handled. Short ones do not begin a slice, because 32 of them are quick. */
+  begin(message: Buffer): void {
+    if (this.isOpen || message.length < LONG_BYTES) return;
+    this.isOpen = true;
+    this.slice.begin(performance.now(), message[0] === FRAGMENT);
+    setImmediate(this.endTurn);
+  }
+
+  /** Call it when a message was handled. */
+  check(): void {
+    if (!this.isOpen || this.isStopped || !this.slice.isOver(performance.now())) return;
+    this.isStopped = handleOf(this.socket).recvStop?.() === 0;
+  }
+
+  private readonly endTurn = (): void => {
+    this.isOpen = false;
+    if (!this.isStopped) return;
+    this.isStopped = false;
+    handleOf(this.socket).recvStart?.();
+  };
+}
+
+/** What Node.js keeps for a bound UDP socket. It is not part of its API, so each part may be missing. */
+interface UdpHandle {
+  /** The file descriptor. */
+  readonly fd?: unknown;
+  recvStop?(): number;
+  recvStart?(): number;
+}
+
+/** A closed socket has no parts. */
+function handleOf(socket: dgram.Socket): UdpHandle {
+  const state = Object.getOwnPropertySymbols(socket).find((symbol) => symbol.description === 'state symbol');
+  if (state === undefined) return {};
+  return (socket as unknown as Record<symbol, { readonly handle?: UdpHandle } | undefined>)[state]?.handle ?? {};
+}
+
 /** Smaller messages are left to the garbage collector. */
 const FREED_BYTES_MIN = 16_384;
+
+const LONG_BYTES = 4_096;

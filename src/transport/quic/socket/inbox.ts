@@ -1,11 +1,11 @@
-import { type Clock, FixedQueue } from '../../../base/index.js';
+import { type Clock, FixedQueue, type LoopBudget } from '../../../base/index.js';
 import { freeMemory } from './datagram-socket.js';
 
 /**
  * Shares the processor time for received datagrams among the peers. A peer is everyone with one certificate, or all those
  * together who have not shown one yet.
  *
- * The datagrams of a peer are handled as they arrive until they have taken {@link DIRECT_MS} in a turn of the event loop.
+ * The datagrams of a peer are handled as they arrive until they have used up their slice of an event-loop iteration.
  * The others wait in memory, and are handled at the end of the turns, when the peers take turns too:
  *
  * ```
@@ -21,6 +21,7 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   /** The place of all connections whose peer has not shown a certificate. */
   readonly strangers = new InboxPlace();
   private readonly clock: Clock;
+  private readonly budget: LoopBudget;
   private readonly handle: DatagramHandler<Connection>;
   private readonly places = new Map<string, InboxPlace>();
   /** The peers whose datagrams wait. The first one is next. */
@@ -38,8 +39,9 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   private messageBytes = 0;
 
   /** @param handle must not throw */
-  constructor(clock: Clock, handle: DatagramHandler<Connection>) {
+  constructor(clock: Clock, budget: LoopBudget, handle: DatagramHandler<Connection>) {
     this.clock = clock;
+    this.budget = budget;
     this.handle = handle;
   }
 
@@ -68,7 +70,7 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
       place.turn = this.turn;
       place.spentMs = 0;
     }
-    if (place.datagrams.length === 0 && place.spentMs < DIRECT_MS) {
+    if (place.datagrams.length === 0 && place.spentMs < this.budget.sliceMs('peerDatagrams')) {
       this.run(place, { connection, datagram, isLast, isWhole });
       return true;
     }
@@ -108,7 +110,7 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
     this.turn += 1;
     if (this.isShortTurn) this.schedule();
     if (waiting.length === 0 || this.isShortTurn) return;
-    const endMs = clock.nowMs() + WAITING_MS_MAX;
+    const endMs = clock.nowMs() + this.budget.sliceMs('datagramBacklog');
     do {
       const place = waiting.shift() as InboxPlace;
       place.spentMs = 0;
@@ -128,7 +130,9 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
     const startMs = this.clock.nowMs();
     this.handle(connection as Connection, datagram, isLast);
     if (isWhole) freeMemory(datagram);
-    place.spentMs += this.clock.nowMs() - startMs;
+    const tookMs = this.clock.nowMs() - startMs;
+    place.spentMs += tookMs;
+    this.budget.spend('peerDatagrams', tookMs);
   }
 }
 
@@ -156,10 +160,7 @@ interface Arrived {
 
 type DatagramHandler<Connection> = (connection: Connection, datagram: Buffer, isLast: boolean) => void;
 
-/** Enough for some hundred datagrams without work behind them. */
-const DIRECT_MS = 1;
-/** How long datagrams that have waited are handled in a turn, and how long those of one peer before the next has its turn. */
-const WAITING_MS_MAX = 3;
+/** How long the waiting datagrams of one peer are handled before those of the next. */
 const WAITING_PEER_MS = 0.5;
 const SHORT_TURNS_MAX = 7;
 /** Node.js reads at most this many datagrams from a socket before other events get their turn. */

@@ -1,9 +1,8 @@
-import { CLOSE_CODES, type Clock } from '../../../base/index.js';
+import { CLOSE_CODES, type Clock, type LoopBudget } from '../../../base/index.js';
 import type { StreamHandler, TrafficClass } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { type NativeConnection, resetCodeIn } from '../native.js';
 import type { YoungGarbage } from '../young-garbage.js';
-import { ReadSlice } from './read-slice.js';
 
 /**
  * Reads received bytes from quiche and passes them to the handlers of the streams.
@@ -44,7 +43,7 @@ export class StreamReader<S extends ReceivingStream> {
     this.streams = streams;
     this.context = context;
     this.nextPeerStream = isClient ? 1 : 0;
-    this.slice = new ReadSlice(context.clock);
+    this.slice = new ReadSlice(context.clock, context.budget);
   }
 
   add(stream: S): void {
@@ -264,10 +263,60 @@ interface ReadStreams<S> {
 /** What the readers of an endpoint share. */
 export interface ReaderContext {
   readonly clock: Clock;
+  readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
   readonly garbage: YoungGarbage;
   /** Stream data is read into it and passed to the handlers. One is enough, because handlers may not keep the data. */
   readonly receiveBuffer: Buffer;
+}
+
+/**
+ * Limits the time for which a connection reads in a turn of the event loop. It looks at the clock only every
+ * few kilobytes, because the handlers of so few bytes are quick. Handlers that know better call `check`.
+ */
+class ReadSlice {
+  /** Whether the time is used up for this turn. */
+  isOver = false;
+  private readonly clock: Clock;
+  private readonly budget: LoopBudget;
+  private spentMs = 0;
+  private bytes = 0;
+  private startedMs = 0;
+
+  constructor(clock: Clock, budget: LoopBudget) {
+    this.clock = clock;
+    this.budget = budget;
+  }
+
+  /** Starts a new turn. */
+  reset(): void {
+    this.isOver = false;
+    this.spentMs = 0;
+    this.bytes = 0;
+  }
+
+  /** Reading begins. It may begin and end several times in a turn. */
+  begin(): void {
+    this.startedMs = this.clock.nowMs();
+  }
+
+  /** `bytes` have been read and handled. */
+  onRead(bytes: number): void {
+    this.bytes += bytes;
+    if (this.bytes >= CLOCK_BYTES) this.check();
+  }
+
+  /** Looks at the clock, and returns whether the time is used up. */
+  check(): boolean {
+    this.bytes = 0;
+    this.isOver ||= this.spentMs + this.clock.nowMs() - this.startedMs >= this.budget.sliceMs('streamReads');
+    return this.isOver;
+  }
+
+  /** Reading ends. */
+  end(): void {
+    this.spentMs += this.clock.nowMs() - this.startedMs;
+  }
 }
 
 const LANES_MAX = 12;
@@ -275,3 +324,6 @@ const OPENED_BYTES = 1_024;
 const DISCARD = Buffer.allocUnsafeSlow(65_536);
 /** The counters of the endpoint. */
 const RECEIVED = { control: 'controlBytesReceived', data: 'dataBytesReceived', bulk: 'bulkBytesReceived' } as const;
+
+/** The clock is read after this many bytes. */
+const CLOCK_BYTES = 4_096;

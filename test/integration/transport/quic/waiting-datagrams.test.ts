@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { loopBudget } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { DatagramSocket } from '../../../../src/transport/quic/socket/datagram-socket.js';
@@ -16,12 +17,13 @@ describe('datagrams that wait in the inbox of a socket', () => {
     if (sender === undefined || receiver === undefined) throw new Error('expected: two sockets');
     const connection = { inboxPlace: new InboxPlace() } as QuicConnection;
     const handled: (readonly [number, number | undefined])[] = [];
-    const inbox = new Inbox(systemClock, (_connection, datagram) => {
+    const inbox = new Inbox(systemClock, loopBudget(systemClock, 'data'), (_connection, datagram) => {
       handled.push([datagram.length, datagram.at(-1)]);
       const endMs = performance.now() + 1;
       while (performance.now() < endMs);
     });
     receiver.onDatagram(
+      loopBudget(systemClock, 'data'),
       (datagram, _host, _port, isLast) => inbox.add(connection, datagram, isLast),
       () => undefined,
     );

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import { type AcceptStream, Http2Connection } from '../../../../src/etcd/http2/connection.js';
 import { FLAG, FRAME, FRAME_HEAD_BYTES, frameOf, PREFACE, settingsFrame } from '../../../../src/etcd/http2/frame.js';
 import { encodeHeaders } from '../../../../src/etcd/http2/header-encoder.js';
-import { LongChunks } from '../../../../src/system/long-chunks.js';
+import { LongChunks, systemClock } from '../../../../src/system/index.js';
 
 /** A frame from the server: of errors the code, and the payload. */
 export interface Answer {
@@ -18,7 +18,7 @@ export class RawClient {
   private readonly socket = new MemorySocket();
 
   constructor(accept: AcceptStream) {
-    const clock = { nowMs: () => this.nowMs };
+    const clock = { ...systemClock, nowMs: () => this.nowMs };
     new Http2Connection(this.socket as unknown as Socket, accept, clock, new LongChunks(clock));
     this.socket.emit('data', Buffer.concat([PREFACE, settingsFrame([])]));
   }

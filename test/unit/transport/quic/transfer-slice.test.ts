@@ -1,10 +1,12 @@
 import { expect } from 'chai';
+import { loopBudget } from '../../../../src/base/index.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
 import { TransferSlice } from '../../../../src/transport/quic/transfer-slice.js';
 
 describe('TransferSlice', () => {
   /** The length of a slice that begins when others have had `othersMs`, in steps of 10 us. */
   function lengthUs(othersMs: number, hasLongPackets: boolean): number {
-    const slice = new TransferSlice();
+    const slice = new TransferSlice(loopBudget(new SimulatedClock(), 'bulk'));
     slice.isOver(0);
     slice.begin(othersMs, hasLongPackets);
     let us = 0;

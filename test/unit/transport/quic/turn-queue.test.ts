@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { loopBudget } from '../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { InboxPlace } from '../../../../src/transport/quic/socket/inbox.js';
@@ -26,6 +27,7 @@ describe('TurnQueue', () => {
     onRun = () => {};
     queue = new TurnQueue(
       clock,
+      loopBudget(clock, 'data'),
       (each) => {
         ran.push(each);
         onRun(each);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { loopBudget } from '../../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 import type { QuicConnection } from '../../../../../src/transport/quic/connection/connection.js';
 import { Inbox } from '../../../../../src/transport/quic/socket/inbox.js';
@@ -17,7 +18,7 @@ describe('the inbox of a socket', () => {
     handled = [];
     costMs = 0.4;
     clock.nowMs = () => nowMs;
-    inbox = new Inbox(clock, (_connection, datagram) => {
+    inbox = new Inbox(clock, loopBudget(clock, 'data'), (_connection, datagram) => {
       nowMs += costMs;
       handled.push(datagram.toString());
     });
