@@ -40,8 +40,13 @@ const CODECS: Readonly<Record<string, Codec>> = {
 const OBJECTS: Readonly<Record<string, (name: string) => unknown>> = {
   records: () =>
     Array.from({ length: 100 }, (_, id) => ({
-      ...{ id, name: `user ${id}`, email: `user${id}@example.com`, active: id % 3 === 0 },
-      ...{ score: id * 1.5, tags: ['a', 'b'], address: { city: 'Berlin', zip: 10_000 + id } },
+      id,
+      name: `user ${id}`,
+      email: `user${id}@example.com`,
+      active: id % 3 === 0,
+      score: id * 1.5,
+      tags: ['a', 'b'],
+      address: { city: 'Berlin', zip: 10_000 + id },
     })),
   texts: () => ({ title: 'words', lines: Array.from({ length: 100 }, (_, i) => `${i} ${'some words '.repeat(9)}`) }),
   bytes: (name) => {

@@ -21,7 +21,11 @@ export const etcdSuite: Suite = {
   systems: ['flotilla', 'etcd'],
   goals: [
     ...['put-c64', 'put-c512', 'linearizableRead-c256', 'serializableRead-c256', 'watches-1000'].map((name) => ({
-      ...{ case: name, metric: 'opsPerS', system: 'flotilla', against: { system: 'etcd' }, atLeast: 1 },
+      case: name,
+      metric: 'opsPerS',
+      system: 'flotilla',
+      against: { system: 'etcd' },
+      atLeast: 1,
     })),
   ],
   describe: (options) =>

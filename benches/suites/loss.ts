@@ -59,7 +59,9 @@ async function transfer(
       tls: await certificates.issue(role, role),
       transport: { congestionControl, datagramBytesMax: datagramBytesOf(options), handshakeTimeoutMs: 30_000 },
       scheduler: () => new ClassScheduler(),
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
     });
   const [server, client] = await Promise.all([open('worker'), open('client')]);
   const path = { delayMs: ONE_WAY_MS, lossRate };

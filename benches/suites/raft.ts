@@ -163,7 +163,8 @@ async function runCase(
   if (spec === undefined) return [];
   const { operation, concurrency, systems } = spec;
   const job: RaftJob = {
-    ...{ operation, concurrency },
+    operation,
+    concurrency,
     warmupMs: options.warmupSeconds * 1000,
     measureMs: options.seconds * 1000,
   };

@@ -33,8 +33,6 @@ const CASES: Readonly<Record<string, Measure>> = {
   'busy-groups-1000': (options) => busyGroups(1_000, options),
   'disk-groups-1': (options) => groupsOnDisk(1, options),
   'disk-groups-100': (options) => groupsOnDisk(100, options),
-  'journal-groups-1': (options) => groupsOnDisk(1, options, true),
-  'journal-groups-100': (options) => groupsOnDisk(100, options, true),
   'scrape-groups-1000': (options) => scrape(1_000, options),
   'workers-1': (options) => workers(1, 64, options),
   'workers-3': (options) => workers(3, 64, options),
@@ -76,18 +74,24 @@ export const scaleSuite: Suite = {
   goals: [
     { case: 'group-beside-3MB', metric: 'p99Ms', system: 'flotilla', against: { case: 'group-alone' }, atMost: 3 },
     {
-      ...{ case: 'groups-100', metric: 'idleCpuPercent', system: 'flotilla' },
-      ...{ against: { case: 'groups-1' }, atMost: 2 },
+      case: 'groups-100',
+      metric: 'idleCpuPercent',
+      system: 'flotilla',
+      against: { case: 'groups-1' },
+      atMost: 2,
     },
     ...[10, 100, 1_000].map((count) => ({
-      ...{ case: `busy-groups-${count}`, metric: 'rps', system: 'flotilla' },
-      ...{ against: { case: 'busy-groups-1' }, atLeast: 1 },
+      case: `busy-groups-${count}`,
+      metric: 'rps',
+      system: 'flotilla',
+      against: { case: 'busy-groups-1' },
+      atLeast: 1,
     })),
     { case: 'log-1000000', metric: 'startCpuMs', system: 'flotilla', atMost: 5_000 },
     { case: 'clients-1000', metric: 'rps', system: 'flotilla', against: { case: 'clients-100' }, atLeast: 0.7 },
   ],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory, on a disk, or on a disk with a journal; busy-groups: each has 64 writers at its leader; scrape-groups: the metrics of one of them, and the longest pause of the event loop meanwhile; workers: each a process, ` +
+    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory or on a disk; busy-groups: each has 64 writers at its leader; scrape-groups: the metrics of one of them, and the longest pause of the event loop meanwhile; workers: each a process, ` +
     'one client with 256 calls; payload: 64 calls, or as many as make 64 MB; clients: connections of two processes to ten workers; ' +
     'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, all in one client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
   run: runScale,
@@ -107,10 +111,10 @@ async function groups(count: number, options: BenchOptions): Promise<Figure[][]>
   return await groupsIn({ count }, options);
 }
 
-async function groupsOnDisk(count: number, options: BenchOptions, journal = false): Promise<Figure[][]> {
+async function groupsOnDisk(count: number, options: BenchOptions): Promise<Figure[][]> {
   const dir = await makeDataDirectory();
   try {
-    return await groupsIn({ count, dir, journal }, options);
+    return await groupsIn({ count, dir }, options);
   } finally {
     await rm(dir, { recursive: true, force: true });
   }

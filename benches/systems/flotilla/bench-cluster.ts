@@ -21,7 +21,10 @@ export class BenchCluster {
   async start(strategies?: StartArguments['strategies']): Promise<void> {
     const director = await this.startNodes();
     await this.client.request('startClient', {
-      ...{ id: 'c1', tls: await this.certificates.issue('client', 'c1'), director, rpc: this.rpc },
+      id: 'c1',
+      tls: await this.certificates.issue('client', 'c1'),
+      director,
+      rpc: this.rpc,
       ...(strategies === undefined ? {} : { strategies }),
     } satisfies StartArguments);
   }

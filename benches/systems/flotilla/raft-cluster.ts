@@ -56,7 +56,10 @@ export class DirectorCluster implements RaftCluster {
     const peers = ids.map((id, i) => `${id}=127.0.0.1:${ports[i]}`).join(',');
     const starts = await Promise.all(
       ids.map(async (id, i) => ({
-        ...{ id, listen: `127.0.0.1:${ports[i]}`, dataDir: join(dir, id), peers },
+        id,
+        listen: `127.0.0.1:${ports[i]}`,
+        dataDir: join(dir, id),
+        peers,
         tls: await certificates.issue('director', id),
         ...(raft === undefined ? {} : { raft }),
         ...(userGroups === undefined ? {} : { userGroups }),

@@ -24,7 +24,6 @@ export interface GroupsStart {
   readonly count: number;
   /** Where the directors store their data. Default: in memory. */
   readonly dir?: string;
-  readonly journal?: boolean;
 }
 
 export interface GroupsLoad extends LoadResult {
@@ -49,10 +48,10 @@ let proposals = 0;
 
 serveRequests({
   /** Starts three directors with `count` groups of the user. Resolves when each group has a leader. */
-  startGroups: async ({ count, dir, journal = false }: GroupsStart) => {
+  startGroups: async ({ count, dir }: GroupsStart) => {
     groups = count;
     const own = () => Array.from({ length: count }, (_, i) => ({ id: i + 1, machine: countingMachine() }));
-    directors = await startDirectors(dir, journal, own);
+    directors = await startDirectors(dir, own);
     for (let id = 1; id <= count; id += 1) await propose(id);
   },
   idle: async (ms: number): Promise<IdleCost> => {

@@ -7,12 +7,10 @@ import { benchTransport } from './transport.js';
 /**
  * Starts three directors in this process that store their data in `dir`, or in memory without it.
  *
- * @param journal the option `raft.persistence.journal`
  * @param groups returns the state machines of one director
  */
 export async function startDirectors(
   dir: string | undefined,
-  journal: boolean,
   groups: () => readonly UserGroup[],
 ): Promise<readonly Director[]> {
   const certificates = new BenchCertificates();
@@ -23,10 +21,9 @@ export async function startDirectors(
     if (Object.keys(peers).length === IDS.length) known.resolve(peers);
     return known.promise;
   };
-  const raft = { persistence: { journal } };
   const starting = IDS.map(async (id) => {
     const tls = await certificates.issue('director', id);
-    const options = { id, tls, listen: '127.0.0.1:0', groups: groups(), raft, transport: benchTransport() };
+    const options = { id, tls, listen: '127.0.0.1:0', groups: groups(), transport: benchTransport() };
     const storage = dir === undefined ? {} : { dataDir: join(dir, id) };
     return await Director.start({ ...options, ...storage, peers: withOthers(id) });
   });

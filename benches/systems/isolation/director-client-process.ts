@@ -30,8 +30,14 @@ serveRequests({
     const wiring = wiringOf(system);
     const settings = parseOptions({ network: { isolation: wiring.isolation }, transport: benchTransport() });
     const runtime = await openNode({
-      ...{ role: 'client', id: undefined, listen: { host: '127.0.0.1', port: 0 }, bulkPort: 0 },
-      ...{ tls, settings, sessions: undefined, logger: undefined },
+      role: 'client',
+      id: undefined,
+      listen: { host: '127.0.0.1', port: 0 },
+      bulkPort: 0,
+      tls,
+      settings,
+      sessions: undefined,
+      logger: undefined,
     });
     openChannel = channelOpener(await rewire(runtime, wiring, tls), settings);
   },

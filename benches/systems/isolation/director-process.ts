@@ -42,8 +42,11 @@ serveRequests({
   start: async ({ system, ...options }: MixedDirectorStart) => {
     const wiring = wiringOf(system);
     const checked = checkOptions({
-      ...{ ...options, network: { isolation: wiring.isolation }, transport: benchTransport() },
-      ...{ groups: [{ id: GROUP, machine: growingMachine() }], services: [implement(Echo, echoHandlers)] },
+      ...options,
+      network: { isolation: wiring.isolation },
+      transport: benchTransport(),
+      groups: [{ id: GROUP, machine: growingMachine() }],
+      services: [implement(Echo, echoHandlers)],
     });
     const runtime = await rewire(await openNode(checked.node), wiring, options.tls);
     const storage = await openStorage(options.dataDir, runtime, checked.settings.raft.persistence);

@@ -125,7 +125,11 @@ class MixedDirectors {
   ): Promise<void> {
     const { system } = this.setup;
     const start: MixedDirectorStart = {
-      ...{ id, listen, system, dataDir: join(this.dir, id), tls: await this.certificates.issue('director', id) },
+      id,
+      listen,
+      system,
+      dataDir: join(this.dir, id),
+      tls: await this.certificates.issue('director', id),
       ...cluster,
     };
     await this.child(id).request('start', start);

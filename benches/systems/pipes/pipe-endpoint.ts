@@ -58,7 +58,10 @@ export class PipeEndpoint implements NodeEndpoint {
     };
     const first = openPipe(true).on('close', () => dialled.close());
     const connection: PipeConnection = new PipeConnection({
-      ...{ initiator: true, local: this.address, remote: target.address, first },
+      initiator: true,
+      local: this.address,
+      remote: target.address,
+      first,
       openPipe: this.carrier.hasManyPipes ? openPipe : undefined,
     });
     connection.handler = handler;
