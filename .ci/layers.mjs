@@ -14,7 +14,7 @@ import { cruise } from 'dependency-cruiser';
 
 const { forbidden, options } = createRequire(import.meta.url)('../.dependency-cruiser.cjs');
 const AREAS = ['src', 'test', 'examples', 'benches'];
-const NO_CYCLES = 'files that need each other at run time are one concept or a missing third file';
+const NO_CYCLES = 'merge files that are one object, or give the helper a narrow interface of its own';
 
 process.exitCode = await check(rootDirectory());
 
@@ -36,15 +36,13 @@ async function check(root) {
   return 0;
 }
 
-/**
- * Import cycles that exist at run time. Imports of types do not count: a class and its parts may name each other's types.
- * The directions between the rows of the table hold for types too, so such a cycle never leaves its row.
- */
+/** Import cycles. In `src`, imports of types count too; elsewhere only those that exist at run time. */
 function findCycles(modules) {
+  const counts = (source, each) => source.startsWith('src/') || !each.dependencyTypes.includes('type-only');
   const imports = new Map(
     modules.map(({ source, dependencies }) => [
       source,
-      dependencies.filter((each) => !each.dependencyTypes.includes('type-only')).map((each) => each.resolved),
+      dependencies.filter((each) => counts(source, each)).map((each) => each.resolved),
     ]),
   );
   const cycles = [];
