@@ -2,16 +2,18 @@
 FROM node:22-bookworm-slim AS build
 WORKDIR /src
 COPY . .
-RUN npm ci && npm pack --pack-destination /tmp
+RUN npm ci
 
 FROM node:22-bookworm-slim
-COPY --from=build /tmp/flotilla-rpc-*.tgz /tmp/flotilla.tgz
-RUN npm install --global --omit=dev --ignore-scripts /tmp/flotilla.tgz && rm /tmp/flotilla.tgz \
-  && install -d -o node -g node -m 0700 /data
+WORKDIR /usr/local/lib/node_modules/flotilla-rpc
+COPY package.json package-lock.json LICENSE ./
+RUN npm ci --omit=dev --ignore-scripts && npm cache clean --force
+COPY --from=build /src/lib lib
+RUN ln -s "$PWD/lib/flotilla.js" /usr/local/bin/flotilla && install -d -o node -g node -m 0700 /data
 USER 1000
 WORKDIR /data
 VOLUME /data
-# QUIC, its second port for long messages, and probes with metrics.
+# QUIC, its second port for large messages, and probes with metrics.
 EXPOSE 7401/udp 7402/udp 9100/tcp
 ENTRYPOINT ["flotilla"]
 CMD ["--help"]
