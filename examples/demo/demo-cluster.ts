@@ -113,8 +113,8 @@ export class DemoCluster {
   async stop(): Promise<Map<string, string>> {
     await this.client.close();
     const exits = new Map<string, string>();
-    await Promise.all(this.workers.map(async (worker) => exits.set(worker.id, await worker.end('SIGTERM'))));
-    await Promise.all(this.directors.map(async (director) => exits.set(director.id, await director.end('SIGTERM'))));
+    await Promise.all(this.workers.map(async (worker) => exits.set(worker.id, await worker.drain())));
+    await Promise.all(this.directors.map(async (director) => exits.set(director.id, await director.drain())));
     return exits;
   }
 

@@ -17,7 +17,7 @@ export class NodeProcess {
   private readonly errors: string[] = [];
   /** Resolves to the exit code or signal: `code 0`, `SIGKILL`. */
   private readonly exit: Promise<string>;
-  /** `end` was called, so the end of the process is no error. */
+  /** `end` or `drain` was called, so the end of the process is no error. */
   private isEnding = false;
 
   private constructor(id: string, child: ChildProcess) {
@@ -59,7 +59,7 @@ export class NodeProcess {
     return this.child.pid ?? 0;
   }
 
-  /** Rejects when the process ends although `end` was not called. Never resolves. */
+  /** Rejects when the process ends without a call of `end` or `drain`. Never resolves. */
   async unexpectedEnd(): Promise<never> {
     await this.exit;
     if (!this.isEnding) throw new Error(await this.describeEnd());
@@ -70,6 +70,14 @@ export class NodeProcess {
   async end(signal: NodeJS.Signals): Promise<string> {
     this.isEnding = true;
     this.child.kill(signal);
+    return await this.exit;
+  }
+
+  /** Asks the process to drain, by a message because SIGTERM kills a process on Windows. Resolves like {@link end}. */
+  async drain(): Promise<string> {
+    this.isEnding = true;
+    // Sending fails if the process has already ended, which the result reports.
+    this.child.send('shutdown', () => undefined);
     return await this.exit;
   }
 

@@ -85,7 +85,7 @@ async function useCluster(cluster: DemoCluster, options: DemoOptions, screen: Sc
   const exits = await cluster.stop();
   const why = checkExits(exits);
   if (why !== undefined) throw new Error(why);
-  screen.print(`all ${count(exits.size)} processes ended with code 0 on SIGTERM`);
+  screen.print(`all ${count(exits.size)} processes drained and ended with code 0`);
 }
 
 /** Rejects with the reason of the signal when it is aborted. Never resolves. */
