@@ -51,7 +51,7 @@ for (const [release, commit] of Object.entries(RELEASES)) {
       for (const id of DIRECTORS) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
       for (const [at, ids] of scraped.entries()) {
         const names = await site.metricNames(ids);
-        expect(served[at]).to.include('flotilla_up');
+        expect(served[at]).to.include('flotilla_calls_in_flight');
         expect(
           served[at]?.filter((name) => !names.includes(name)),
           `lost metrics of ${ids}`,
@@ -114,13 +114,13 @@ class Site {
     }
   }
 
-  /** The names of all samples that these nodes serve. */
+  /** The names of the metrics that these nodes serve, including those without a sample at the moment. */
   async metricNames(ids: readonly string[]): Promise<string[]> {
     const names = new Set<string>();
     for (const id of ids) {
       const [, address] = / http=(\S+)/.exec(this.nodes.get(id)?.stdout ?? '') ?? [];
       const text = await (await fetch(`http://${address}/metrics`)).text();
-      for (const [name] of text.matchAll(/^\w+/gm)) names.add(name);
+      for (const [name] of text.matchAll(/(?<=^# TYPE )\w+/gm)) names.add(name);
     }
     return [...names];
   }
