@@ -25,7 +25,7 @@ const CHECKS = [
   'npm run lint',
   'shellcheck .ci/run .ci/tool',
   'actionlint -shellcheck shellcheck .github/workflows/*.yml',
-  'ruff check --no-cache examples',
+  'ruff check --no-cache --select B,E4,E7,E9,F examples',
   'gofmt -d test',
   'npm run surface',
   'npm run build',
