@@ -12,10 +12,13 @@ import {
 import { errorOf, Probe, probeService, startCluster, until } from './support.js';
 import { WorkerProcess } from './worker-process.js';
 
+/** A worker that a busy machine pauses for longer than its lease is removed, and calls then fail with `NO_WORKER`. */
+const LEASE = { ttlMs: 6_000 };
+
 /** Keeps `concurrency` calls going until it is stopped. */
 class Load implements AsyncDisposable {
   succeeded = 0;
-  readonly failures: unknown[] = [];
+  readonly failures: string[] = [];
   private stopped = false;
   private readonly loops: Promise<void>[];
 
@@ -44,7 +47,7 @@ class Load implements AsyncDisposable {
         await call();
         this.succeeded += 1;
       } catch (error) {
-        this.failures.push(error);
+        this.failures.push(String(error));
         // A call may fail before anything else can happen.
         await new Promise((resolve) => setImmediate(resolve));
       }
@@ -58,7 +61,7 @@ describe('a worker that is killed under load', () => {
   let workers: WorkerProcess[];
 
   before(async () => {
-    cluster = await Cluster.local({ workers: 0, services: [], lease: { ttlMs: 1_000 } });
+    cluster = await Cluster.local({ workers: 0, services: [], lease: LEASE });
     workers = await Promise.all(['w1', 'w2', 'w3'].map((id) => WorkerProcess.start(cluster, id)));
     client = await cluster.client();
   });
@@ -72,7 +75,7 @@ describe('a worker that is killed under load', () => {
     const probe = client.service(Probe);
     await using load = new Load(64, () => probe.sleep({ ms: 1 }));
     await load.more(200);
-    const [victim] = workers as [WorkerProcess, ...WorkerProcess[]];
+    const victim = workers.findLast((worker) => worker.id === 'w1') as WorkerProcess;
     await victim.kill();
     await until(() => client.registry.workerCount() === 2);
     await load.more(200);
@@ -91,7 +94,7 @@ describe('a worker that is killed under load', () => {
   it('is used again at once when it comes back before anybody noticed', async () => {
     const probe = client.service(Probe);
     await using load = new Load(16, () => probe.sleep({ ms: 1 }));
-    const victim = workers.find((worker) => worker.id === 'w2') as WorkerProcess;
+    const victim = workers.findLast((worker) => worker.id === 'w2') as WorkerProcess;
     await load.more(50);
     await victim.kill();
     workers.push(await WorkerProcess.start(cluster, victim.id, victim.address));
@@ -171,7 +174,7 @@ describe('a draining worker', () => {
 
 describe('a director that restarts', () => {
   it('is found again by workers and clients, whose calls never stop', async () => {
-    await using cluster = await startCluster(2, { lease: { ttlMs: 1_000 } });
+    await using cluster = await startCluster(2, { lease: LEASE });
     const client = await cluster.client();
     const [director] = cluster.directors;
     const listen = formatAddress(director!.address);
@@ -185,7 +188,7 @@ describe('a director that restarts', () => {
     await using reborn = await Director.start({
       listen,
       tls: await cluster.tls('director', 'd1'),
-      lease: { ttlMs: 1_000 },
+      lease: LEASE,
     });
     await until(() => cluster.workers.every((worker) => worker.registered));
     await until(() => client.registry.connected);
