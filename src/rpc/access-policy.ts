@@ -1,4 +1,4 @@
-import type { PeerIdentity, RpcError, SocketAddress } from '../base/index.js';
+import { type NodeId, type NodeRole, type PeerIdentity, RpcError, type SocketAddress } from '../base/index.js';
 
 /** Decides what the peers of a server may do. */
 export interface AccessPolicy {
@@ -30,3 +30,58 @@ export interface CallPeer extends PeerIdentity {
   /** Like {@link may}, but throws. @throws RpcError `FORBIDDEN`; `details.right` names the missing right */
   demand(right: string): void;
 }
+
+/** The peer of one connection. It remembers which rights it has, so that a call costs one lookup. */
+export class CallingPeer implements CallPeer {
+  readonly id: NodeId;
+  readonly role: NodeRole;
+  readonly organizations: readonly string[];
+  readonly notAfterMs: number;
+  readonly fingerprint: string;
+  private readonly policy: AccessPolicy;
+  private version = -1;
+  private readonly known = new Map<string, boolean>();
+
+  constructor({ id, role, organizations = [], notAfterMs, fingerprint }: PeerIdentity, policy: AccessPolicy) {
+    this.id = id;
+    this.role = role;
+    this.organizations = organizations;
+    this.notAfterMs = notAfterMs;
+    this.fingerprint = fingerprint;
+    this.policy = policy;
+  }
+
+  may(right: string): boolean {
+    const { policy, known } = this;
+    if (this.version !== policy.version || known.size >= KNOWN_MAX) {
+      known.clear();
+      this.version = policy.version;
+    }
+    const before = known.get(right);
+    if (before !== undefined) return before;
+    const answer = policy.may(this, right) ?? false;
+    if (right.length <= KNOWN_LENGTH_MAX) known.set(right, answer);
+    return answer;
+  }
+
+  demand(right: string): void {
+    if (!this.may(right)) throw forbidden(this, right);
+  }
+}
+
+/** The refusal of something for which the peer has no right. */
+export function forbidden({ role, id }: Pick<PeerIdentity, 'role' | 'id'>, right: string): RpcError {
+  // Keys and methods have rights for each; the rules of a new cluster give workers none.
+  const wanted = ['read', 'write', 'watch', 'call'].includes(right) ? `${right}:*` : right;
+  const remedy = role === 'worker' ? `flotilla access set ${role}:${id} '${wanted}'` : 'flotilla access show';
+  const message = `${role} ${id} has no right ${JSON.stringify(right)}; see \`${remedy}\``;
+  return RpcError.of('FORBIDDEN', message, { details: { right } });
+}
+
+/** The policy of a server that belongs to no cluster. */
+export const ALL_RIGHTS: AccessPolicy = { version: 0, may: () => true };
+
+/** Beyond this number of different questions the answers are forgotten, so that a peer cannot fill the memory. */
+const KNOWN_MAX = 1_000;
+/** A right can name a key of 4 KiB, and a certificate can have a thousand connections. */
+const KNOWN_LENGTH_MAX = 64;

@@ -1,6 +1,6 @@
 import { type NodeId, type NodeRole, RpcError, type Settle, type SocketAddress } from '../base/index.js';
 import type { TrafficClass } from '../transport/index.js';
-import type { ClassLatency } from './class-latency.js';
+import type { ClassLatency } from './latency.js';
 import {
   type AnyMethod,
   type CallContext,

@@ -1,4 +1,5 @@
 export type { AccessPolicy, CallPeer, ForbiddenCall } from './access-policy.js';
+export { ALL_RIGHTS, CallingPeer, forbidden } from './access-policy.js';
 export {
   type Caller,
   type CallOptions,
@@ -18,7 +19,6 @@ export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
 export { RpcChannel } from './channel/rpc-channel.js';
-export { ClassLatency, type ClassLatencySummary } from './class-latency.js';
 export {
   type ClientInterceptor,
   type ClientInvoke,
@@ -26,13 +26,11 @@ export {
   chainClient,
   type ServerInterceptor,
 } from './interceptor.js';
-export { BackgroundCompressor } from './messages/background-compressor.js';
+export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
 export type { CompressionPolicy } from './messages/payload.js';
-export { MethodCalls, type MethodLatency } from './method-calls.js';
+export { BackgroundCompressor } from './messages/payload.js';
 export { PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
-export { ALL_RIGHTS, CallingPeer, forbidden } from './server/calling-peer.js';
-export { lateImplementation } from './server/late-implementation.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
 export { RpcServer } from './server/rpc-server.js';
 export {
@@ -47,6 +45,7 @@ export {
   INTERNAL_PREFIX,
   type InputOf,
   implement,
+  lateImplementation,
   type MethodDefinition,
   type MethodKind,
   type MethodOptions,

@@ -4,7 +4,9 @@ import {
   DeadlineTimer,
   LIMITS,
   READ_MS,
+  RPC_REASONS,
   RpcError,
+  type RpcReason,
   type Settle,
   type SocketAddress,
   STALL_MS,
@@ -12,8 +14,7 @@ import {
 import type { CloseReason, Connection, ConnectionHandler, Stream, StreamHandler } from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { appendMessage } from '../messages/payload.js';
-import { RequestCompression } from '../messages/request-compression.js';
-import { UnreadStreams } from '../messages/unread-streams.js';
+import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
 import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
@@ -21,16 +22,10 @@ import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writ
 import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
 import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck, readsCollections } from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
-import { abortError, ClientCall, type PendingCall, watchSignals } from './call.js';
-import { CallTable } from './call-table.js';
-import { lostCallError } from './close-error.js';
+import { abortError, CallTable, ClientCall, type PendingCall, watchSignals } from './call.js';
 import type { ConnectionManager } from './connection-manager.js';
-import type { ClientLane } from './lane.js';
-import { ClientLanes } from './lanes.js';
+import { type ClientLane, ClientLanes, ReplyStream, RequestCompression, RequestWriter } from './lane.js';
 import type { ClientConnectionOptions } from './options.js';
-import { ReplyStream } from './replies/reply-stream.js';
-import { RequestWriter } from './request-writer.js';
-import { WithdrawnIds } from './withdrawn-ids.js';
 
 /**
  * The client's side of one connection: the hello, the lanes and the calls in progress. It does not reconnect; that is
@@ -362,3 +357,61 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
 
 /** More than the way to the peer usually takes. */
 const LAST_WORDS_MS = 50;
+
+/**
+ * The ids of withdrawn requests whose frames still wait in a lane. They stay in use until the frames have left.
+ * Otherwise a client that gives calls up while its peer is cut off could fill the memory with requests that nobody
+ * wants any more.
+ */
+class WithdrawnIds {
+  private waiting: { readonly call: ClientCall; readonly id: number }[] = [];
+
+  add(call: ClientCall, id: number): void {
+    this.waiting.push({ call, id });
+  }
+
+  /** Calls `free` for each id whose frame has left. Returns whether there was one. */
+  release(free: (id: number) => void): boolean {
+    const [oldest] = this.waiting;
+    if (oldest === undefined || oldest.call.waitsOn() !== undefined) return false;
+    const { waiting } = this;
+    this.waiting = waiting.filter(({ call }) => call.waitsOn() !== undefined);
+    for (const { call, id } of waiting) if (call.waitsOn() === undefined) free(id);
+    return true;
+  }
+}
+
+/**
+ * The error of a call that was in progress when its connection ended. A call that was sent as 0-RTT data may have been
+ * executed although the handshake was not completed. But none was if the peer has refused this node's certificate. In TLS
+ * 1.3 it does so when the handshake is complete for this side, and before it reads any call.
+ *
+ * @param isGreeted whether the peer has answered the hello
+ */
+function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, isGreeted: boolean): RpcError {
+  const isRefused = reason.reason === 'UNAUTHENTICATED' && !isGreeted;
+  if (isRefused || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
+  const how = ENDINGS[reason.by];
+  return RpcError.of(
+    'CONNECTION_LOST',
+    `the connection to ${target} ${how} (${reason.message}); the call ${maybeExecuted ? 'may have been executed' : 'was not sent'}`,
+    {
+      maybeExecuted,
+      details: { by: reason.by, closeCode: reason.code },
+    },
+  );
+}
+
+/** The error of a call for which no connection could be made. */
+export function connectError(reason: CloseReason, target: string): RpcError {
+  const known = Object.hasOwn(RPC_REASONS, reason.reason) ? (reason.reason as RpcReason) : 'CONNECT_FAILED';
+  const row = known === 'UNAUTHENTICATED' ? known : 'CONNECT_FAILED';
+  return RpcError.of(row, `cannot connect to ${target}: ${reason.message}`, { maybeExecuted: false });
+}
+
+const ENDINGS: Readonly<Record<CloseReason['by'], string>> = {
+  local: 'was closed here',
+  peer: 'was closed by the peer',
+  timeout: 'timed out',
+  transport: 'broke',
+};

@@ -1,7 +1,34 @@
-import type { SendBuffer } from '../../base/index.js';
-import type { Stream, StreamHandler, TrafficClass } from '../../transport/index.js';
-import { LANE_LENGTH_MAX, withdrawFrame } from '../wire/frame.js';
+import { CLOSE_CODES, type SendBuffer } from '../../base/index.js';
+import {
+  type Connection,
+  SILENT_STREAM_HANDLER,
+  type Stream,
+  type StreamHandler,
+  type TrafficClass,
+} from '../../transport/index.js';
+import type { CallOptions, MethodRef } from '../caller.js';
+import {
+  appendMessage,
+  type Compression,
+  type CompressionPolicy,
+  compressionOf,
+  compressMessage,
+} from '../messages/payload.js';
+import { encodeMethodName, writeCallHead } from '../wire/call-head.js';
+import {
+  beginFrame,
+  endFrame,
+  FLAG,
+  FRAME,
+  LANE_LENGTH_MAX,
+  PREAMBLE_BYTES,
+  STREAM_KIND,
+  streamLengthMax,
+  withdrawFrame,
+  writePreamble,
+} from '../wire/frame.js';
 import { FrameReader } from '../wire/frame-reader.js';
+import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { ClientConnection } from './connection.js';
 
 /** The client's side of a lane: a stream that stays open and carries the frames of many calls. */
@@ -85,3 +112,211 @@ export class ClientLane implements StreamHandler {
 
 /** A datagram costs as much as about so many calls in it. */
 const GATHERED_MIN = 16;
+
+/** The lanes of a client connection: one for control messages and several for data. */
+export class ClientLanes {
+  readonly control: ClientLane;
+  private readonly data: readonly ClientLane[];
+  private turn = 0;
+
+  private constructor(control: ClientLane, data: readonly ClientLane[]) {
+    this.control = control;
+    this.data = data;
+  }
+
+  /**
+   * Opens the control lane, which has to be the first stream of the connection, and `count` data lanes. Returns
+   * `undefined` when the peer allows too few streams.
+   */
+  static open(connection: Connection, owner: ClientConnection, count: number): ClientLanes | undefined {
+    const control = openLane(connection, owner, 'control');
+    const data: ClientLane[] = [];
+    for (let i = 0; i < count; i++) {
+      const lane = openLane(connection, owner, 'data');
+      if (lane !== undefined) data.push(lane);
+    }
+    return control === undefined || data.length < count ? undefined : new ClientLanes(control, data);
+  }
+
+  /**
+   * The data lane for the next request. All requests of a turn of the event loop use the same lane, which saves native
+   * calls. The next turn uses the next lane, so that a lost packet only delays the calls of its own turn.
+   */
+  next(): ClientLane {
+    const lane = this.data[this.turn] as ClientLane;
+    if (lane.out.length > 0) return lane;
+    this.turn = (this.turn + 1) % this.data.length;
+    return this.data[this.turn] as ClientLane;
+  }
+}
+
+function openLane(
+  connection: Connection,
+  owner: ClientConnection,
+  trafficClass: 'control' | 'data',
+): ClientLane | undefined {
+  const stream = connection.openStream(trafficClass, SILENT_STREAM_HANDLER);
+  if (stream === undefined) return undefined;
+  const lane = new ClientLane(stream, owner);
+  const isControl = trafficClass === 'control';
+  const mark = lane.out.length;
+  writePreamble(lane.out, isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE, isControl ? 0 : 1);
+  lane.written(mark, false);
+  return lane;
+}
+
+/** Writes the frames that begin the calls of one connection. Methods go by name until the server has told their numbers. */
+export class RequestWriter {
+  private readonly compression: RequestCompression;
+  private readonly methodNumbers = new Map<string, number>();
+
+  constructor(compression: RequestCompression) {
+    this.compression = compression;
+  }
+
+  /** Takes the names of the methods from the server's hello. */
+  learn(methods: readonly string[]): void {
+    for (const [number, name] of methods.entries()) this.methodNumbers.set(name, number);
+  }
+
+  /** Appends a REQUEST frame. @throws RpcError `INPUT_INVALID` (headers); a part of the frame remains then */
+  writeRequest(
+    out: SendBuffer,
+    id: number,
+    method: MethodRef,
+    encoded: EncodedMessage,
+    options: CallOptions | undefined,
+    timeoutMs: number,
+  ): void {
+    const { compression } = this;
+    const packed = compression.applies(options, encodedBytes(encoded))
+      ? compressMessage(encoded, compression.algorithm)
+      : undefined;
+    const mark = this.begin(
+      out,
+      FRAME.REQUEST,
+      packed === undefined ? 0 : FLAG.COMPRESSED,
+      id,
+      method,
+      options,
+      timeoutMs,
+    );
+    if (packed === undefined) appendMessage(out, encoded);
+    else out.append(packed);
+    endFrame(out, mark);
+  }
+
+  /** Appends an OPEN frame. @throws RpcError `INPUT_INVALID` (headers) */
+  writeOpen(out: SendBuffer, id: number, method: MethodRef, options: CallOptions | undefined, timeoutMs: number): void {
+    endFrame(out, this.begin(out, FRAME.OPEN, 0, id, method, options, timeoutMs));
+  }
+
+  private begin(
+    out: SendBuffer,
+    type: number,
+    payloadFlags: number,
+    id: number,
+    { name }: MethodRef,
+    options: CallOptions | undefined,
+    timeoutMs: number,
+  ): number {
+    const number = this.methodNumbers.get(name);
+    const headers = options?.headers;
+    const flags = payloadFlags | (number === undefined ? FLAG.NAMED : 0) | (headers === undefined ? 0 : FLAG.HEADERS);
+    const mark = beginFrame(out, type, flags, id);
+    writeCallHead(out, timeoutMs, number ?? nameBytes(name), headers);
+    return mark;
+  }
+}
+
+const methodNames = new Map<string, Buffer>();
+
+function nameBytes(name: string): Buffer {
+  let encoded = methodNames.get(name);
+  if (encoded === undefined) {
+    encoded = encodeMethodName(name);
+    if (methodNames.size < 4_096) methodNames.set(name, encoded);
+  }
+  return encoded;
+}
+
+/** Decides which messages to the peer of a connection are compressed. */
+export class RequestCompression {
+  readonly algorithm: CompressionPolicy['algorithm'];
+  private readonly policy: CompressionPolicy;
+  private readonly features: () => readonly string[];
+
+  /** @param features what the peer can do; nothing until it has said so */
+  constructor(policy: CompressionPolicy, features: () => readonly string[]) {
+    this.algorithm = policy.algorithm;
+    this.policy = policy;
+    this.features = features;
+  }
+
+  /** Whether the request of a unary call is compressed. */
+  applies(options: CallOptions | undefined, sizeBytes: number): boolean {
+    return sizeBytes > asked(options, this.policy.aboveBytes) && this.isPossible;
+  }
+
+  /** How the messages of a call with its own stream are compressed. The call may begin before the peer's features are known. */
+  ofCall(options: CallOptions | undefined, method: MethodRef['definition']): Compression {
+    const aboveBytes = asked(options, compressionOf(this.policy, method).aboveBytes);
+    const isPossible = (): boolean => this.isPossible;
+    return {
+      algorithm: this.algorithm,
+      get aboveBytes() {
+        return isPossible() ? aboveBytes : Number.POSITIVE_INFINITY;
+      },
+    };
+  }
+
+  private get isPossible(): boolean {
+    return this.features().includes(this.algorithm);
+  }
+}
+
+/** The size above which a call wants its messages to be compressed. */
+function asked(options: CallOptions | undefined, usualBytes: number): number {
+  const compress = options?.compress;
+  if (compress === undefined) return usualBytes;
+  if (typeof compress === 'number') return compress;
+  return compress ? 0 : Number.POSITIVE_INFINITY;
+}
+
+/** A unidirectional stream from the server. It carries one reply that is too long for a lane. */
+export class ReplyStream implements StreamHandler {
+  private readonly sink: ClientConnection;
+  private readonly stream: Stream;
+  private readonly reader: FrameReader;
+  private preambleBytes = 0;
+
+  constructor(sink: ClientConnection, stream: Stream) {
+    this.sink = sink;
+    this.stream = stream;
+    this.reader = new FrameReader(stream, sink, streamLengthMax(sink.options.messageBytesMax));
+    stream.setClass('bulk');
+  }
+
+  onData(data: Buffer, fin: boolean): void {
+    let rest = data;
+    if (this.preambleBytes < PREAMBLE_BYTES) {
+      if (this.preambleBytes === 0 && data.length > 0 && data[0] !== STREAM_KIND.REPLY) {
+        // A kind of stream from a later version.
+        this.stream.stop(CLOSE_CODES.PROTOCOL_VIOLATION);
+        return;
+      }
+      const preambleRest = Math.min(PREAMBLE_BYTES - this.preambleBytes, data.length);
+      this.preambleBytes += preambleRest;
+      rest = data.subarray(preambleRest);
+    }
+    this.sink.onBatch();
+    const fault = this.reader.push(rest, fin);
+    if (fault !== undefined && fault !== 'later') this.sink.onLaneFault(fault);
+  }
+
+  onReset(): void {}
+
+  onStopped(): void {}
+
+  onDrained(): void {}
+}

@@ -3,7 +3,7 @@ import type { ConnectTarget, Endpoint, StreamEndpoint, TrafficClass } from '../.
 import type { ClientInterceptor } from '../interceptor.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import type { BackoffOptions, RetryBudget } from '../retry.js';
-import type { CallCount } from './call-table.js';
+import type { CallCount } from './call.js';
 
 /**
  * How failed calls are repeated. That is only done if the method is idempotent or the call was certainly not executed.

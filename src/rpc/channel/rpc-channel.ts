@@ -1,13 +1,12 @@
 import { formatAddress, Listeners, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Caller, CallOptions, MethodRef } from '../caller.js';
-import { ClassLatency } from '../class-latency.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import { type ClientInvoke, type ClientRequest, chainClient } from '../interceptor.js';
+import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
-import { CallAdmission, usable } from './call-admission.js';
-import { connectError } from './close-error.js';
-import type { ClientConnection } from './connection.js';
+import { CallAdmission, usable, WaitingCalls } from './call-admission.js';
+import { type ClientConnection, connectError } from './connection.js';
 import {
   type ChannelCounters,
   type ChannelState,
@@ -17,7 +16,6 @@ import {
 import type { ChannelOptions } from './options.js';
 import { RetriedCall, type RetryHost } from './retried-call.js';
 import { type Messages, StreamCalls } from './stream-calls.js';
-import { WaitingCalls } from './waiting-calls.js';
 
 /**
  * Makes calls to one node. The channel connects by itself, connects again after a failure, and replaces old

@@ -2,7 +2,7 @@
  * The payload of a frame is an encoded message. It is compressed when both sides support that and it becomes shorter. A
  * compressed payload is `| algorithm u8 | decompressed size u32 | bytes |`, and its frame has the flag COMPRESSED.
  */
-import { constants, deflateRawSync, gunzipSync, gzipSync, inflateRawSync } from 'node:zlib';
+import { constants, deflateRaw, deflateRawSync, gunzipSync, gzip, gzipSync, inflateRawSync } from 'node:zlib';
 import { copyBytes, RpcError, type SendBuffer } from '../../base/index.js';
 import type { MethodDefinition } from '../service.js';
 import { FLAG } from '../wire/frame.js';
@@ -37,7 +37,7 @@ export function compressionOf(
 const ALGORITHM_NUMBER: Readonly<Record<CompressionAlgorithm, number>> = { gzip: 1, 'deflate-raw': 2 };
 const PREFIX_BYTES = 5;
 /** On a fast network, a higher level costs more time than it saves. */
-export const LEVEL = { level: constants.Z_BEST_SPEED };
+const LEVEL = { level: constants.Z_BEST_SPEED };
 
 /** Returns the compressed payload, or `undefined` when it would not be shorter than the message, or hardly so. */
 export function compressMessage(encoded: EncodedMessage, algorithm: CompressionAlgorithm): Buffer | undefined {
@@ -48,11 +48,7 @@ export function compressMessage(encoded: EncodedMessage, algorithm: CompressionA
 }
 
 /** Puts the prefix before compressed bytes. Returns `undefined` when the payload would not be shorter than the message. */
-export function compressedPayload(
-  plainBytes: number,
-  packed: Buffer,
-  algorithm: CompressionAlgorithm,
-): Buffer | undefined {
+function compressedPayload(plainBytes: number, packed: Buffer, algorithm: CompressionAlgorithm): Buffer | undefined {
   if (packed.length + PREFIX_BYTES >= plainBytes) return undefined;
   const framed = Buffer.allocUnsafe(PREFIX_BYTES + packed.length);
   framed[0] = ALGORITHM_NUMBER[algorithm];
@@ -65,7 +61,7 @@ export function compressedPayload(
  * Whether a long message becomes much shorter, according to samples from it. What does not, such as images or keys, takes longest
  * to compress: 20 ms for 1 MB, in which the event loop does nothing else.
  */
-export function isWorthIt(plain: Buffer): boolean {
+function isWorthIt(plain: Buffer): boolean {
   const step = Math.floor(plain.length / SAMPLES);
   const samples = Array.from({ length: SAMPLES }, (_, at) => plain.subarray(at * step, at * step + SAMPLE_BYTES));
   return deflateRawSync(Buffer.concat(samples), LEVEL).length < SAMPLES * SAMPLE_BYTES * WORTHWHILE_SHARE;
@@ -74,7 +70,7 @@ export function isWorthIt(plain: Buffer): boolean {
 const SAMPLES = 4;
 const SAMPLE_BYTES = 4_096;
 /** Samples of a longer message are much faster to compress than all of it. */
-export const LONG_BYTES = 8 * SAMPLES * SAMPLE_BYTES;
+const LONG_BYTES = 8 * SAMPLES * SAMPLE_BYTES;
 const WORTHWHILE_SHARE = 0.7;
 
 export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
@@ -127,3 +123,49 @@ export function tooLarge(sizeBytes: number, bytesMax: number): RpcError {
     `a message of ${sizeBytes} bytes is longer than the ${bytesMax} bytes allowed; stream it in parts or raise messageBytesMax`,
   );
 }
+
+/**
+ * Compresses long messages in a thread of Node.js: 2 MB of text take 25 ms, in which the event loop could do nothing else. There
+ * is one at a time, because the other threads write to the disk.
+ */
+export class BackgroundCompressor {
+  private waitingBytes = 0;
+  private last: Promise<unknown> = Promise.resolve();
+
+  /** Whether a message should be compressed here. Short ones are not worth the detour, and only some long ones may wait. */
+  accepts(sizeBytes: number): boolean {
+    return sizeBytes > LONG_BYTES && this.waitingBytes + sizeBytes <= WAITING_BYTES_MAX;
+  }
+
+  /**
+   * Resolves to the compressed payload, or to `undefined` when it would not be much shorter than the message.
+   *
+   * @param plain the encoded message, which must not change until then
+   */
+  async compress(plain: Buffer, algorithm: CompressionAlgorithm): Promise<Buffer | undefined> {
+    if (!isWorthIt(plain)) return undefined;
+    this.waitingBytes += plain.length;
+    const packing = this.last.then(() => compressInThread(plain, algorithm));
+    this.last = packing.catch(() => undefined);
+    try {
+      return compressedPayload(plain.length, await packing, algorithm);
+    } finally {
+      this.waitingBytes -= plain.length;
+    }
+  }
+}
+
+function compressInThread(plain: Buffer, algorithm: CompressionAlgorithm): Promise<Buffer> {
+  return new Promise((resolve, reject) => {
+    const pack = algorithm === 'gzip' ? gzip : deflateRaw;
+    pack(plain, THREAD_OPTIONS, (error, bytes) => {
+      if (error === null) resolve(bytes);
+      else reject(error);
+    });
+  });
+}
+
+/** There is a turn of the event loop for each chunk. */
+const THREAD_OPTIONS = { ...LEVEL, chunkSize: 256 * 1024 };
+/** When more bytes wait, the others are compressed at once. So they do not become more and more. */
+const WAITING_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,28 +1,36 @@
 import { CLOSE_CODES, certifies, DeadlineTimer, LIMITS, patientTimer, RpcError, type Timer } from '../../base/index.js';
-import type {
-  CloseReason,
-  Connection,
-  ConnectionHandler,
-  Stream,
-  StreamHandler,
-  TrafficClass,
+import {
+  type CloseReason,
+  type Connection,
+  type ConnectionHandler,
+  SILENT_STREAM_HANDLER,
+  type Stream,
+  type StreamHandler,
+  type TrafficClass,
 } from '../../transport/index.js';
-import type { CallPeer } from '../access-policy.js';
+import { CallingPeer, type CallPeer, forbidden } from '../access-policy.js';
 import { appendMessage, type CompressionPolicy } from '../messages/payload.js';
-import { beginFrame, endFrame, FLAG, FRAME, type FrameType, STREAM_KIND, writeEmptyFrame } from '../wire/frame.js';
+import {
+  beginFrame,
+  endFrame,
+  FLAG,
+  FRAME,
+  type FrameType,
+  PREAMBLE_BYTES,
+  STREAM_KIND,
+  writeEmptyFrame,
+} from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
 import { chooseVersion, FEATURES, type Hello, parseHello, readsCollections } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
 import type { ServerCall } from './call.js';
-import { type CallKind, newPeerCalls, type PeerCalls } from './call-places.js';
-import { CallingPeer, forbidden } from './calling-peer.js';
-import { endedByCaller } from './ended-by-caller.js';
+import { type CallKind, newPeerCalls, overloaded, type PeerCalls } from './call-places.js';
+import { endedByCaller } from './handler-error.js';
 import { Heartbeats } from './heartbeats.js';
 import type { CallHost, ServerHost, StoppableCall } from './host.js';
-import { IncomingStream } from './incoming-stream.js';
 import { ServerLane } from './lane.js';
 import type { ServedMethod } from './method-table.js';
-import { overloaded } from './overloaded.js';
+import { ServerStreamCall } from './stream-call.js';
 import { UnaryCalls } from './unary-calls.js';
 
 /**
@@ -371,3 +379,75 @@ const LANES_MAX = 64;
 /** Memory for messages counts in steps of this size. */
 const COUNTED_BYTES = 16 * 1024;
 const ID_TAKEN = 'a call has the id 0, or that of another call in progress';
+
+/** Reads the preamble of a stream from the client, and passes the stream on to the handler for its kind. */
+class IncomingStream implements StreamHandler {
+  private readonly owner: CallHost;
+  private readonly stream: Stream;
+  private kind = 0;
+  private timer: Timer | undefined;
+
+  constructor(owner: CallHost, stream: Stream) {
+    this.owner = owner;
+    this.stream = stream;
+  }
+
+  onData(data: Buffer, fin: boolean): void {
+    let at = 0;
+    if (this.kind === 0) {
+      if (data.length === 0) {
+        if (fin) this.refuse();
+        return;
+      }
+      this.kind = data[0] ?? 0;
+      at = 1;
+    }
+    if (data.length - at < PREAMBLE_BYTES - 1) {
+      this.waitForMore(fin);
+      return;
+    }
+    this.timer?.cancel();
+    const handler = this.handlerFor(this.kind, data[at] ?? 0);
+    if (handler === undefined) {
+      this.refuse();
+      return;
+    }
+    this.stream.setHandler(handler);
+    handler.onData(data.subarray(at + 1), fin);
+  }
+
+  onReset(): void {
+    this.timer?.cancel();
+  }
+
+  onStopped(): void {
+    this.timer?.cancel();
+  }
+
+  onDrained(): void {}
+
+  private handlerFor(kind: number, classNumber: number): StreamHandler | undefined {
+    switch (kind) {
+      case STREAM_KIND.CONTROL_LANE:
+      case STREAM_KIND.DATA_LANE:
+        return this.owner.openLane(this.stream, kind);
+      case STREAM_KIND.CALL:
+        return new ServerStreamCall(this.owner, this.stream, classNumber);
+      default:
+        return undefined;
+    }
+  }
+
+  private waitForMore(fin: boolean): void {
+    const { clock, limits } = this.owner.server;
+    if (fin) this.refuse();
+    else this.timer ??= clock.setTimer(limits.helloTimeoutMs, () => this.refuse(), { unref: true });
+  }
+
+  /** Ends a stream without a preamble, or of a kind that this version does not know. The connection stays open. */
+  private refuse(): void {
+    this.stream.setHandler(SILENT_STREAM_HANDLER);
+    this.stream.stop(CLOSE_CODES.PROTOCOL_VIOLATION);
+    this.stream.reset(CLOSE_CODES.PROTOCOL_VIOLATION);
+  }
+}

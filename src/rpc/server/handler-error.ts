@@ -48,3 +48,10 @@ const OF_EITHER_CALL: ReadonlySet<RpcReason> = new Set<RpcReason>([
   'OVERLOADED',
   'MESSAGE_TOO_LARGE',
 ]);
+
+/** The error that a handler hears when its caller does not wait any more. */
+export function endedByCaller(isLate: boolean): RpcError {
+  return isLate
+    ? RpcError.of('DEADLINE', 'the call’s time ran out at the caller')
+    : RpcError.of('CANCELLED_BY_CALLER', 'the caller has given up the call');
+}

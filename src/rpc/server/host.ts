@@ -1,7 +1,7 @@
 import type { Clock, Logger, RpcError } from '../../base/index.js';
 import type { Connection, Stream, TrafficClass } from '../../transport/index.js';
 import type { AccessPolicy, CallPeer } from '../access-policy.js';
-import type { ClassLatency } from '../class-latency.js';
+import type { ClassLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import type { Hello } from '../wire/hello.js';
 import type { ServerCall } from './call.js';

@@ -1,6 +1,7 @@
 import { LIMITS, RpcError, type SendBuffer } from '../../base/index.js';
 import { SILENT_STREAM_HANDLER, type Stream, type StreamHandler, type TrafficClass } from '../../transport/index.js';
 import { appendMessage } from '../messages/payload.js';
+import { writeHeaders } from '../wire/call-head.js';
 import { writeErrorBody } from '../wire/error-body.js';
 import {
   abandonFrame,
@@ -13,7 +14,6 @@ import {
   writePreamble,
 } from '../wire/frame.js';
 import { FrameReader } from '../wire/frame-reader.js';
-import { writeHeaders } from '../wire/headers.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 import type { ServerConnection } from './connection.js';
 

@@ -1,9 +1,8 @@
 import { FlotillaError, RpcError } from '../../base/index.js';
 import { chainServer } from '../interceptor.js';
+import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
-import { MethodCalls, type MethodLatency } from '../method-calls.js';
 import { type AnyMethod, type CallContext, INTERNAL_PREFIX, methodName, type UntypedHandler } from '../service.js';
-import { HandlerTimer } from './handler-timer.js';
 import type { ServerOptions } from './options.js';
 
 /** A method that the server offers. */

@@ -2,8 +2,7 @@ import type { Clock, Logger, NodeId, NodeRole, Random } from '../../base/index.j
 import type { TrafficClass } from '../../transport/index.js';
 import type { AccessPolicy } from '../access-policy.js';
 import type { ServerInterceptor } from '../interceptor.js';
-import type { BackgroundCompressor } from '../messages/background-compressor.js';
-import type { CompressionPolicy } from '../messages/payload.js';
+import type { BackgroundCompressor, CompressionPolicy } from '../messages/payload.js';
 import type { CallContext, Implementation } from '../service.js';
 
 export interface ServerLimits {

@@ -1,12 +1,11 @@
 import { CLOSE_CODES, type Clock, LIMITS, type Logger, pollUntil, RpcError } from '../../base/index.js';
 import type { Connection, ConnectionHandler, TrafficClass } from '../../transport/index.js';
-import type { AccessPolicy } from '../access-policy.js';
-import { ClassLatency } from '../class-latency.js';
+import { type AccessPolicy, ALL_RIGHTS } from '../access-policy.js';
 import { IdleWaiters } from '../idle-waiters.js';
+import { ClassLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { CallPlaces } from './call-places.js';
 import { CallStopper } from './call-stopper.js';
-import { ALL_RIGHTS } from './calling-peer.js';
 import { ServerConnection } from './connection.js';
 import type { ServerHost } from './host.js';
 import { MethodTable } from './method-table.js';

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { expect } from 'chai';
-import { BackgroundCompressor } from '../../../../src/rpc/messages/background-compressor.js';
-import { compressMessage, readPayload } from '../../../../src/rpc/messages/payload.js';
+import { BackgroundCompressor, compressMessage, readPayload } from '../../../../src/rpc/messages/payload.js';
 import { FLAG } from '../../../../src/rpc/wire/frame.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../../../src/rpc/wire/message.js';
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { HandlerTimer } from '../../../../src/rpc/server/handler-timer.js';
+import { HandlerTimer } from '../../../src/rpc/latency.js';
 
 /** Runs handlers of the given durations one after the other. */
 function timed(durationsMs: readonly number[]) {

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { LIMITS } from '../../../../src/base/index.js';
-import { CallTable, type Expiring } from '../../../../src/rpc/channel/call-table.js';
+import { CallTable, type Expiring } from '../../../../src/rpc/channel/call.js';
 
 interface Call extends Expiring {
   readonly name: number;

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { CallingPeer } from '../../../../src/rpc/server/calling-peer.js';
-import { testIdentity } from '../../../../src/testing/index.js';
+import { CallingPeer } from '../../../src/rpc/access-policy.js';
+import { testIdentity } from '../../../src/testing/index.js';
 
 describe('rpc/server: the rights of a caller', () => {
   it('are asked once for each short right, and again after a change of the rules', () => {
