@@ -1,5 +1,11 @@
-export type { AccessPolicy, CallPeer, ForbiddenCall } from './access-policy.js';
-export { ALL_RIGHTS, CallingPeer, forbidden } from './access-policy.js';
+export {
+  type AccessPolicy,
+  ALL_RIGHTS,
+  CallingPeer,
+  type CallPeer,
+  type ForbiddenCall,
+  forbidden,
+} from './access-policy.js';
 export {
   type Caller,
   type CallOptions,
@@ -27,8 +33,7 @@ export {
   type ServerInterceptor,
 } from './interceptor.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
-export type { CompressionPolicy } from './messages/payload.js';
-export { BackgroundCompressor } from './messages/payload.js';
+export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';

@@ -1,8 +1,8 @@
-import { CLOSE_CODES, type Clock, formatAddress, IdleTimer, type Timer } from '../../base/index.js';
-import type { CloseReason, StreamEndpoint, TrafficClass } from '../../transport/index.js';
+import { CLOSE_CODES, type Clock, IdleTimer, type Timer } from '../../base/index.js';
+import type { CloseReason, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
-import { ClientConnection } from './connection.js';
+import { ClientConnection, type ConnectionOwner } from './connection.js';
 import type { ChannelOptions } from './options.js';
 
 /**
@@ -38,8 +38,7 @@ export interface ConnectionListener {
   onUnavailable(reason: CloseReason): void;
   /** Calls that wait for the peer's hello or for the bulk connection may be able to start. */
   onBulkSettled(): void;
-  /** A unary call was answered after `latencyMs`, with a reply or an error. */
-  onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void;
+  readonly onAnswer: ConnectionOwner['onAnswer'];
   /** The last call on a connection has ended. */
   onIdle(): void;
   /** A new connection has replaced one that still works. */
@@ -50,7 +49,7 @@ export interface ConnectionListener {
  * Provides a connection to one node. When it breaks, the manager connects again, after pauses that grow and have a
  * random part. When it gets old, a new one replaces it, and the old one is closed after its last call.
  */
-export class ConnectionManager {
+export class ConnectionManager implements ConnectionOwner {
   readonly counters: ChannelCounters = {
     connects: 0,
     connectFailures: 0,
@@ -59,6 +58,7 @@ export class ConnectionManager {
     rotations: 0,
     retries: 0,
   };
+  readonly onAnswer: ConnectionOwner['onAnswer'];
   /** The connection for new calls; `undefined` while there is none. */
   current: ClientConnection | undefined;
   peerDraining = false;
@@ -84,6 +84,7 @@ export class ConnectionManager {
   constructor(options: ChannelOptions, listener: ConnectionListener) {
     this.options = options;
     this.listener = listener;
+    this.onAnswer = listener.onAnswer;
   }
 
   /** The number of calls in progress on all connections. */
@@ -190,9 +191,8 @@ export class ConnectionManager {
     }
   }
 
-  // Called by connections
+  // Methods of ConnectionOwner
 
-  /** Calls can be sent. Called again with `early` false when 0-RTT data was possible before. */
   onReady(connection: ClientConnection, early: boolean): void {
     if (connection === this.bulk) {
       if (!early) this.listener.onBulkSettled();
@@ -222,7 +222,6 @@ export class ConnectionManager {
     if (connection === this.current) this.setDraining(true);
   }
 
-  /** The connection has carried as many streams as it should, or its window is full, and it has to be replaced. */
   onWornOut(connection: ClientConnection): void {
     if (connection === this.current && this.dialing === undefined) this.rotate();
     if (connection !== this.bulk) return;
@@ -233,10 +232,6 @@ export class ConnectionManager {
   onIdle(connection: ClientConnection): void {
     if (this.retiring.has(connection)) connection.closeSoon(CLOSE_CODES.REPLACED, 'replaced by a newer connection');
     this.listener.onIdle();
-  }
-
-  onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void {
-    this.listener.onAnswer(load, latencyMs, trafficClass);
   }
 
   onClosed(connection: ClientConnection, reason: CloseReason): void {
@@ -280,13 +275,12 @@ export class ConnectionManager {
   }
 
   private open(endpoint: StreamEndpoint, target: ChannelOptions['target']): ClientConnection {
-    const { clock, identity, messageBytesMax, lanes, compression, allCalls } = this.options;
-    const connection = new ClientConnection(this, {
-      ...{ clock, identity, messageBytesMax, lanes, compression, allCalls, peerId: target.id },
-      streamsMax: this.options.connectionStreamsMax,
-      unreadStreamsMax: this.options.unreadStreamsMax[endpoint === this.options.endpoint ? 'main' : 'bulk'],
-      target: `${target.id ?? target.role} (${formatAddress(target.address)})`,
-    });
+    const connection = new ClientConnection(
+      this,
+      this.options,
+      target,
+      endpoint === this.options.endpoint ? 'main' : 'bulk',
+    );
     connection.connection = endpoint.connect(target, connection);
     return connection;
   }

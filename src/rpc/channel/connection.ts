@@ -2,6 +2,7 @@ import {
   CLOSE_CODES,
   certifies,
   DeadlineTimer,
+  formatAddress,
   LIMITS,
   READ_MS,
   RPC_REASONS,
@@ -11,7 +12,15 @@ import {
   type SocketAddress,
   STALL_MS,
 } from '../../base/index.js';
-import type { CloseReason, Connection, ConnectionHandler, Stream, StreamHandler } from '../../transport/index.js';
+import type {
+  CloseReason,
+  Connection,
+  ConnectionHandler,
+  ConnectTarget,
+  Stream,
+  StreamHandler,
+  TrafficClass,
+} from '../../transport/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
@@ -19,27 +28,28 @@ import type { MessageWriter } from '../messages/writer.js';
 import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
 import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writeEmptyFrame } from '../wire/frame.js';
-import type { FrameFault, FrameSink } from '../wire/frame-reader.js';
+import type { FrameFault } from '../wire/frame-reader.js';
 import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck, readsCollections } from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { abortError, CallTable, ClientCall, type PendingCall, watchSignals } from './call.js';
-import type { ConnectionManager } from './connection-manager.js';
-import { type ClientLane, ClientLanes, ReplyStream, RequestCompression, RequestWriter } from './lane.js';
-import type { ClientConnectionOptions } from './options.js';
+import { type ClientLane, ClientLanes, type LaneOwner, ReplyStream } from './lane.js';
+import type { ChannelOptions } from './options.js';
 
 /**
  * The client's side of one connection: the hello, the lanes and the calls in progress. It does not reconnect; that is
- * the task of {@link ConnectionManager}. The book's page about the wire protocol describes the frames.
+ * the task of its owner. The book's page about the wire protocol describes the frames.
  */
-export class ClientConnection implements ConnectionHandler, FrameSink {
+export class ClientConnection implements ConnectionHandler, LaneOwner {
   readonly calls: CallTable<PendingCall>;
-  readonly options: ClientConnectionOptions;
-  readonly compression: RequestCompression;
-  readonly requests: RequestWriter;
+  readonly options: ChannelOptions;
+  /** Names the peer in error messages. */
+  readonly name: string;
   /** The streams whose replies nobody reads at the moment. */
   readonly unread: UnreadStreams;
   /** Set by the owner right after `endpoint.connect`. */
   connection: Connection | undefined;
+  /** Set when calls can be sent. */
+  lanes: ClientLanes | undefined;
   ack: HelloAck | undefined;
   /** Whether the server decodes the marks of a `Set` and a `Map`; `undefined` until its hello has arrived. */
   readsCollections: boolean | undefined;
@@ -52,21 +62,20 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   private excusedMs = Number.NEGATIVE_INFINITY;
   /** The deadline that was postponed then. */
   private postponedMs = Number.NEGATIVE_INFINITY;
-  private readonly owner: ConnectionManager;
+  private readonly owner: ConnectionOwner;
   private readonly deadlines: DeadlineTimer;
   private readonly withdrawn = new WithdrawnIds();
   private readonly freeId = (id: number): void => void this.calls.remove(id);
-  private lanes: ClientLanes | undefined;
   /** The number of calls with their own stream that this connection has carried. */
   private streamCalls = 0;
 
-  constructor(owner: ConnectionManager, options: ClientConnectionOptions) {
+  /** @param socket the socket of this node that the connection uses */
+  constructor(owner: ConnectionOwner, options: ChannelOptions, target: ConnectTarget, socket: 'main' | 'bulk') {
     this.owner = owner;
     this.options = options;
+    this.name = targetName(target);
     this.calls = new CallTable(options.allCalls);
-    this.compression = new RequestCompression(options.compression, () => this.ack?.features ?? []);
-    this.requests = new RequestWriter(this.compression);
-    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax, () => owner.onWornOut(this));
+    this.unread = new UnreadStreams(options.clock, options.unreadStreamsMax[socket], () => owner.onWornOut(this));
     this.readMs = options.clock.nowMs();
     this.deadlines = new DeadlineTimer(options.clock, (nowMs) => this.expire(nowMs));
   }
@@ -131,7 +140,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     if (id < 0 && this.withdrawn.release(this.freeId)) id = this.calls.add(call);
     if (id < 0) {
       settle.reject(
-        RpcError.of('CALLS_EXHAUSTED', `${LIMITS.outstandingCallsMax} calls to ${this.options.target} are in progress`),
+        RpcError.of('CALLS_EXHAUSTED', `${LIMITS.outstandingCallsMax} calls to ${this.name} are in progress`),
       );
       return;
     }
@@ -139,7 +148,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     const lane = options?.priority === 'control' ? lanes.control : lanes.next();
     const mark = lane.out.length;
     try {
-      this.requests.writeRequest(lane.out, id, method, encoded, options, wireTimeout(deadlineMs, nowMs));
+      lanes.writeRequest(lane.out, id, method, encoded, options, wireTimeout(deadlineMs, nowMs));
     } catch (error) {
       abandonFrame(lane.out, mark);
       this.calls.remove(id);
@@ -155,7 +164,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   /** Adds a call that has its own stream. Returns its id, or -1 when all ids are in use. */
   addCall(call: PendingCall): number {
     const id = this.calls.add(call);
-    if (++this.streamCalls === this.options.streamsMax) this.owner.onWornOut(this);
+    if (++this.streamCalls === this.options.connectionStreamsMax) this.owner.onWornOut(this);
     if (id >= 0 && call.deadlineMs !== Number.POSITIVE_INFINITY) {
       this.deadlines.fireBy(this.calls.earliestMs);
     }
@@ -183,7 +192,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     const early = connection.state === 'early';
     this.state = early ? 'early' : 'open';
     if (this.lanes === undefined) {
-      const lanes = ClientLanes.open(connection, this, this.options.lanes);
+      const lanes = ClientLanes.open(connection, this, this.options.lanes, this.options.compression);
       if (lanes === undefined) {
         connection.close(CLOSE_CODES.EXCESSIVE_LOAD, 'the peer allows too few streams');
         return;
@@ -195,14 +204,14 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
   }
 
   onStream(_connection: Connection, stream: Stream): StreamHandler {
-    return new ReplyStream(this, stream);
+    return new ReplyStream(this, stream, this.options.messageBytesMax);
   }
 
   onClosed(_connection: Connection, reason: CloseReason): void {
     this.state = 'closed';
     this.deadlines.stop();
     const isGreeted = this.ack !== undefined;
-    this.calls.clear((call) => call.fail(lostCallError(reason, this.options.target, call.withdraw(), isGreeted)));
+    this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw(), isGreeted)));
     this.owner.onClosed(this, reason);
   }
 
@@ -277,14 +286,15 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
       return false;
     }
     // Workers that share a certificate can only be told apart by what they say.
-    if (this.options.peerId !== undefined && this.options.peerId !== ack.id) {
-      this.close(CLOSE_CODES.UNAUTHENTICATED, `the node at this address is ${ack.id}, not ${this.options.peerId}`);
+    const { id } = this.options.target;
+    if (id !== undefined && id !== ack.id) {
+      this.close(CLOSE_CODES.UNAUTHENTICATED, `the node at this address is ${ack.id}, not ${id}`);
       return false;
     }
     this.ack = ack;
     this.readsCollections = readsCollections(ack);
     for (const writer of this.awaitingHello.splice(0)) writer.onDrained();
-    this.requests.learn(ack.methods);
+    this.lanes?.onHello(ack);
     this.owner.onHello(this, ack);
     return true;
   }
@@ -343,7 +353,7 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     }
     this.calls.expire(nowMs, (call, id) => {
       const maybeExecuted = call.withdraw();
-      call.fail(RpcError.of('DEADLINE', `no answer from ${this.options.target} in time`, { maybeExecuted }));
+      call.fail(RpcError.of('DEADLINE', `no answer from ${this.name} in time`, { maybeExecuted }));
       // No CANCEL frame is needed, because the server has the same deadline and answers then. A call with its own stream
       // gets no answer on a lane.
       if (!(call instanceof ClientCall)) this.calls.remove(id);
@@ -353,6 +363,28 @@ export class ClientConnection implements ConnectionHandler, FrameSink {
     this.withdrawn.release(this.freeId);
     this.deadlines.fireBy(this.calls.earliestMs);
   }
+}
+
+/** What a connection reports to its owner. */
+export interface ConnectionOwner {
+  /** Calls can be sent. Called again with `early` false when 0-RTT data was possible before. */
+  onReady(connection: ClientConnection, early: boolean): void;
+  onHello(connection: ClientConnection, ack: HelloAck): void;
+  onGoingAway(connection: ClientConnection): void;
+  /** The connection has carried as many streams as it should, or its window is full, and it has to be replaced. */
+  onWornOut(connection: ClientConnection): void;
+  /** The last call has ended. */
+  onIdle(connection: ClientConnection): void;
+  /** A call on a lane was answered after `latencyMs`, with a reply or an error. */
+  onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void;
+  /** The reply to a call of the method was too large for a lane. */
+  onLargeReply(method: string): void;
+  onClosed(connection: ClientConnection, reason: CloseReason): void;
+}
+
+/** Names a peer in error messages. */
+export function targetName({ id, role, address }: ConnectTarget): string {
+  return `${id ?? role} (${formatAddress(address)})`;
 }
 
 /** More than the way to the peer usually takes. */

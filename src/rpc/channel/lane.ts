@@ -27,9 +27,9 @@ import {
   withdrawFrame,
   writePreamble,
 } from '../wire/frame.js';
-import { FrameReader } from '../wire/frame-reader.js';
+import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
+import type { HelloAck } from '../wire/hello.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
-import type { ClientConnection } from './connection.js';
 
 /** The client's side of a lane: a stream that stays open and carries the frames of many calls. */
 export class ClientLane implements StreamHandler {
@@ -37,13 +37,13 @@ export class ClientLane implements StreamHandler {
   readonly trafficClass: TrafficClass;
   private readonly stream: Stream;
   private readonly reader: FrameReader;
-  private readonly owner: ClientConnection;
+  private readonly owner: LaneOwner;
   /** All bytes that were ever written to the lane. */
   private queuedBytes = 0;
   /** The requests that wait for the end of this turn. */
   private gathered = 0;
 
-  constructor(stream: Stream, owner: ClientConnection) {
+  constructor(stream: Stream, owner: LaneOwner) {
     this.stream = stream;
     this.owner = owner;
     this.out = stream.out;
@@ -113,70 +113,62 @@ export class ClientLane implements StreamHandler {
 /** A datagram costs as much as about so many calls in it. */
 const GATHERED_MIN = 16;
 
-/** The lanes of a client connection: one for control messages and several for data. */
+/** The part of a connection that receives the frames of its lanes and reply streams. */
+export interface LaneOwner extends FrameSink {
+  /** Called before the frames that arrived together. */
+  onBatch(): void;
+  onLaneFault(fault: FrameFault | 'reset' | 'ended'): void;
+}
+
+/** The lanes of a client connection, one for control messages and several for data, and the frames that begin its calls. */
 export class ClientLanes {
   readonly control: ClientLane;
   private readonly data: readonly ClientLane[];
+  private readonly compression: CompressionPolicy;
+  /** Until the server's hello has arrived, methods go by name and nothing is compressed. */
+  private readonly methodNumbers = new Map<string, number>();
+  private mayCompress = false;
   private turn = 0;
 
-  private constructor(control: ClientLane, data: readonly ClientLane[]) {
+  private constructor(control: ClientLane, data: readonly ClientLane[], compression: CompressionPolicy) {
     this.control = control;
     this.data = data;
+    this.compression = compression;
   }
 
   /**
    * Opens the control lane, which has to be the first stream of the connection, and `count` data lanes. Returns
    * `undefined` when the peer allows too few streams.
    */
-  static open(connection: Connection, owner: ClientConnection, count: number): ClientLanes | undefined {
+  static open(
+    connection: Connection,
+    owner: LaneOwner,
+    count: number,
+    compression: CompressionPolicy,
+  ): ClientLanes | undefined {
     const control = openLane(connection, owner, 'control');
     const data: ClientLane[] = [];
     for (let i = 0; i < count; i++) {
       const lane = openLane(connection, owner, 'data');
       if (lane !== undefined) data.push(lane);
     }
-    return control === undefined || data.length < count ? undefined : new ClientLanes(control, data);
+    return control === undefined || data.length < count ? undefined : new ClientLanes(control, data, compression);
+  }
+
+  onHello({ methods, features }: HelloAck): void {
+    for (const [number, name] of methods.entries()) this.methodNumbers.set(name, number);
+    this.mayCompress = features.includes(this.compression.algorithm);
   }
 
   /**
-   * The data lane for the next request. All requests of a turn of the event loop use the same lane, which saves native
-   * calls. The next turn uses the next lane, so that a lost packet only delays the calls of its own turn.
+   * The data lane for the next request. All requests of one event-loop iteration use the same lane, which saves native
+   * calls. The next iteration uses the next lane, so that a lost packet only delays the calls of its own iteration.
    */
   next(): ClientLane {
     const lane = this.data[this.turn] as ClientLane;
     if (lane.out.length > 0) return lane;
     this.turn = (this.turn + 1) % this.data.length;
     return this.data[this.turn] as ClientLane;
-  }
-}
-
-function openLane(
-  connection: Connection,
-  owner: ClientConnection,
-  trafficClass: 'control' | 'data',
-): ClientLane | undefined {
-  const stream = connection.openStream(trafficClass, SILENT_STREAM_HANDLER);
-  if (stream === undefined) return undefined;
-  const lane = new ClientLane(stream, owner);
-  const isControl = trafficClass === 'control';
-  const mark = lane.out.length;
-  writePreamble(lane.out, isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE, isControl ? 0 : 1);
-  lane.written(mark, false);
-  return lane;
-}
-
-/** Writes the frames that begin the calls of one connection. Methods go by name until the server has told their numbers. */
-export class RequestWriter {
-  private readonly compression: RequestCompression;
-  private readonly methodNumbers = new Map<string, number>();
-
-  constructor(compression: RequestCompression) {
-    this.compression = compression;
-  }
-
-  /** Takes the names of the methods from the server's hello. */
-  learn(methods: readonly string[]): void {
-    for (const [number, name] of methods.entries()) this.methodNumbers.set(name, number);
   }
 
   /** Appends a REQUEST frame. @throws RpcError `INPUT_INVALID` (headers); a part of the frame remains then */
@@ -188,19 +180,11 @@ export class RequestWriter {
     options: CallOptions | undefined,
     timeoutMs: number,
   ): void {
-    const { compression } = this;
-    const packed = compression.applies(options, encodedBytes(encoded))
-      ? compressMessage(encoded, compression.algorithm)
-      : undefined;
-    const mark = this.begin(
-      out,
-      FRAME.REQUEST,
-      packed === undefined ? 0 : FLAG.COMPRESSED,
-      id,
-      method,
-      options,
-      timeoutMs,
-    );
+    const { algorithm, aboveBytes } = this.compression;
+    const isCompressed = this.mayCompress && encodedBytes(encoded) > compressAboveBytes(options, aboveBytes);
+    const packed = isCompressed ? compressMessage(encoded, algorithm) : undefined;
+    const flags = packed === undefined ? 0 : FLAG.COMPRESSED;
+    const mark = this.begin(out, FRAME.REQUEST, flags, id, method, options, timeoutMs);
     if (packed === undefined) appendMessage(out, encoded);
     else out.append(packed);
     endFrame(out, mark);
@@ -209,6 +193,18 @@ export class RequestWriter {
   /** Appends an OPEN frame. @throws RpcError `INPUT_INVALID` (headers) */
   writeOpen(out: SendBuffer, id: number, method: MethodRef, options: CallOptions | undefined, timeoutMs: number): void {
     endFrame(out, this.begin(out, FRAME.OPEN, 0, id, method, options, timeoutMs));
+  }
+
+  /** How the messages of a call with its own stream are compressed. The call may begin before the peer's features are known. */
+  compressionOf({ definition }: MethodRef, options: CallOptions | undefined): Compression {
+    const aboveBytes = compressAboveBytes(options, compressionOf(this.compression, definition).aboveBytes);
+    const mayCompress = (): boolean => this.mayCompress;
+    return {
+      algorithm: this.compression.algorithm,
+      get aboveBytes() {
+        return mayCompress() ? aboveBytes : Number.POSITIVE_INFINITY;
+      },
+    };
   }
 
   private begin(
@@ -229,6 +225,17 @@ export class RequestWriter {
   }
 }
 
+function openLane(connection: Connection, owner: LaneOwner, trafficClass: 'control' | 'data'): ClientLane | undefined {
+  const stream = connection.openStream(trafficClass, SILENT_STREAM_HANDLER);
+  if (stream === undefined) return undefined;
+  const lane = new ClientLane(stream, owner);
+  const isControl = trafficClass === 'control';
+  const mark = lane.out.length;
+  writePreamble(lane.out, isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE, isControl ? 0 : 1);
+  lane.written(mark, false);
+  return lane;
+}
+
 const methodNames = new Map<string, Buffer>();
 
 function nameBytes(name: string): Buffer {
@@ -240,43 +247,8 @@ function nameBytes(name: string): Buffer {
   return encoded;
 }
 
-/** Decides which messages to the peer of a connection are compressed. */
-export class RequestCompression {
-  readonly algorithm: CompressionPolicy['algorithm'];
-  private readonly policy: CompressionPolicy;
-  private readonly features: () => readonly string[];
-
-  /** @param features what the peer can do; nothing until it has said so */
-  constructor(policy: CompressionPolicy, features: () => readonly string[]) {
-    this.algorithm = policy.algorithm;
-    this.policy = policy;
-    this.features = features;
-  }
-
-  /** Whether the request of a unary call is compressed. */
-  applies(options: CallOptions | undefined, sizeBytes: number): boolean {
-    return sizeBytes > asked(options, this.policy.aboveBytes) && this.isPossible;
-  }
-
-  /** How the messages of a call with its own stream are compressed. The call may begin before the peer's features are known. */
-  ofCall(options: CallOptions | undefined, method: MethodRef['definition']): Compression {
-    const aboveBytes = asked(options, compressionOf(this.policy, method).aboveBytes);
-    const isPossible = (): boolean => this.isPossible;
-    return {
-      algorithm: this.algorithm,
-      get aboveBytes() {
-        return isPossible() ? aboveBytes : Number.POSITIVE_INFINITY;
-      },
-    };
-  }
-
-  private get isPossible(): boolean {
-    return this.features().includes(this.algorithm);
-  }
-}
-
-/** The size above which a call wants its messages to be compressed. */
-function asked(options: CallOptions | undefined, usualBytes: number): number {
+/** The size above which the messages of a call are compressed. */
+function compressAboveBytes(options: CallOptions | undefined, usualBytes: number): number {
   const compress = options?.compress;
   if (compress === undefined) return usualBytes;
   if (typeof compress === 'number') return compress;
@@ -285,15 +257,15 @@ function asked(options: CallOptions | undefined, usualBytes: number): number {
 
 /** A unidirectional stream from the server. It carries one reply that is too long for a lane. */
 export class ReplyStream implements StreamHandler {
-  private readonly sink: ClientConnection;
+  private readonly sink: LaneOwner;
   private readonly stream: Stream;
   private readonly reader: FrameReader;
   private preambleBytes = 0;
 
-  constructor(sink: ClientConnection, stream: Stream) {
+  constructor(sink: LaneOwner, stream: Stream, messageBytesMax: number) {
     this.sink = sink;
     this.stream = stream;
-    this.reader = new FrameReader(stream, sink, streamLengthMax(sink.options.messageBytesMax));
+    this.reader = new FrameReader(stream, sink, streamLengthMax(messageBytesMax));
     stream.setClass('bulk');
   }
 

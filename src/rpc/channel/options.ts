@@ -64,21 +64,3 @@ export interface ChannelOptions {
   readonly allCalls?: CallCount | undefined;
   readonly interceptors?: readonly ClientInterceptor[] | undefined;
 }
-
-/** The options of one connection of a channel. */
-export interface ClientConnectionOptions {
-  readonly clock: Clock;
-  readonly identity: { readonly id: string; readonly role: string };
-  readonly messageBytesMax: number;
-  readonly lanes: number;
-  readonly compression: CompressionPolicy;
-  readonly allCalls: CallCount | undefined;
-  /** After this number of calls with their own stream, the connection should be replaced. */
-  readonly streamsMax: number;
-  /** When so many streams are not read, the connection should be replaced too. */
-  readonly unreadStreamsMax: number;
-  /** The node that has to answer; `undefined` accepts any. */
-  readonly peerId: NodeId | undefined;
-  /** Names the peer in error messages. */
-  readonly target: string;
-}

@@ -1,12 +1,12 @@
-import { formatAddress, Listeners, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
+import { Listeners, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
 import type { Caller, CallOptions, MethodRef } from '../caller.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import { type ClientInvoke, type ClientRequest, chainClient } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
-import { CallAdmission, usable, WaitingCalls } from './call-admission.js';
-import { type ClientConnection, connectError } from './connection.js';
+import { CallAdmission, usable } from './call-admission.js';
+import { type ClientConnection, connectError, targetName } from './connection.js';
 import {
   type ChannelCounters,
   type ChannelState,
@@ -46,7 +46,6 @@ export class RpcChannel implements Caller {
   readonly target: string;
   private readonly options: ChannelOptions;
   private readonly connections: ConnectionManager;
-  private readonly waiting: WaitingCalls;
   private readonly admission: CallAdmission;
   private readonly streams: StreamCalls;
   private readonly listeners = new Listeners<[state: ChannelState]>();
@@ -57,12 +56,10 @@ export class RpcChannel implements Caller {
 
   constructor(options: ChannelOptions) {
     this.options = options;
-    this.target = `${options.target.id ?? options.target.role} (${formatAddress(options.target.address)})`;
-    this.waiting = new WaitingCalls(options.clock, () => this.wakeWhenIdle());
+    this.target = targetName(options.target);
     this.connections = new ConnectionManager(this.options, this.listener());
-    this.admission = new CallAdmission(this.options, this.connections, this.waiting, this.target);
-    const { connections, admission, waiting, latency } = this;
-    this.streams = new StreamCalls({ options, connections, admission, waiting, latency });
+    this.admission = new CallAdmission(this.options, this.connections, () => this.wakeWhenIdle());
+    this.streams = new StreamCalls(options.clock, this.connections, this.admission, this.latency);
     this.retries = this.retryHost();
     const interceptors = options.interceptors ?? [];
     if (interceptors.length > 0) this.invoke = chainClient(interceptors, (request) => this.carry(request));
@@ -83,7 +80,7 @@ export class RpcChannel implements Caller {
 
   /** The number of calls that have not ended. Some may wait for a connection, or for their next attempt. */
   get inFlight(): number {
-    return this.connections.callsInProgress + this.waiting.size + this.retries.pausing.size;
+    return this.connections.callsInProgress + this.admission.waitingCount + this.retries.pausing.size;
   }
 
   /** Whether a session ticket shortened the handshake of the current connection. */
@@ -138,7 +135,7 @@ export class RpcChannel implements Caller {
    */
   onSilence(sinceMs: number): void {
     this.connections.onSilence(sinceMs);
-    if (this.waiting.size > 0) this.connections.start();
+    if (this.admission.waitingCount > 0) this.connections.start();
   }
 
   /**
@@ -147,7 +144,7 @@ export class RpcChannel implements Caller {
    */
   reconnect(): void {
     this.connections.dropAll();
-    if (this.waiting.size > 0) this.connections.start();
+    if (this.admission.waitingCount > 0) this.connections.start();
   }
 
   /**
@@ -160,13 +157,13 @@ export class RpcChannel implements Caller {
     return new Promise((resolve, reject) => {
       if (this.connections.current?.state === 'open') return resolve();
       if (this.state === 'closed') return reject(this.admission.closedError());
-      this.waiting.add({
+      this.admission.wait({
         idempotent: false,
         patient: true,
         deadlineMs: this.options.clock.nowMs() + timeoutMs,
         go: resolve,
         fail: reject,
-        deadlineError: () => this.admission.notConnected(),
+        lateReason: 'NOT_CONNECTED',
       });
     });
   }
@@ -213,7 +210,7 @@ export class RpcChannel implements Caller {
     this.connections.close((connection) =>
       connection.calls.clear((call) => call.fail(this.admission.closedError(call.withdraw()))),
     );
-    this.waiting.failAll(this.admission.closedError());
+    this.admission.failAll(this.admission.closedError());
     for (const call of [...this.retries.pausing]) call.again();
     this.idleWaiters.wake();
   }
@@ -225,9 +222,9 @@ export class RpcChannel implements Caller {
   private listener(): ConnectionListener {
     return {
       onChange: (state) => this.listeners.emit(state),
-      onUsable: (early) => this.waiting.release(early),
-      onUnavailable: (reason: CloseReason) => this.waiting.failAll(connectError(reason, this.target), true),
-      onBulkSettled: () => this.waiting.release(false),
+      onUsable: (early) => this.admission.release(early),
+      onUnavailable: (reason: CloseReason) => this.admission.failAll(connectError(reason, this.target), true),
+      onBulkSettled: () => this.admission.release(false),
       onReplaced: () => this.replacedListeners.emit(),
       onIdle: () => this.wakeWhenIdle(),
       onAnswer: (load, latencyMs, trafficClass) => {

@@ -54,8 +54,9 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   ) {
     const trafficClass = options?.priority ?? defaultClass;
     const stream = connection.connection?.openStream(trafficClass, SILENT_STREAM_HANDLER);
-    if (stream === undefined) {
-      throw RpcError.of('STREAM_LIMIT', `${connection.options.target} allows no further stream at the moment`);
+    const { lanes } = connection;
+    if (stream === undefined || lanes === undefined) {
+      throw RpcError.of('STREAM_LIMIT', `${connection.name} allows no further stream at the moment`);
     }
     this.connection = connection;
     this.stream = stream;
@@ -70,17 +71,23 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
       stream,
       this.id,
       connection,
-      connection.compression.ofCall(options, method.definition),
+      lanes.compressionOf(method, options),
       connection.options.clock,
       options?.priority === undefined,
     );
     if (this.id < 0) {
       stream.reset(CLOSE_CODES.CANCELLED);
-      throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.options.target} are in progress`);
+      throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.name} are in progress`);
     }
     try {
       const isOpenEnded = options?.priority === undefined && trafficClass === 'data';
-      this.open(method, options, isOpenEnded ? UNDECIDED_CLASS : TRAFFIC_CLASSES.indexOf(trafficClass));
+      writePreamble(
+        stream.out,
+        STREAM_KIND.CALL,
+        isOpenEnded ? UNDECIDED_CLASS : TRAFFIC_CLASSES.indexOf(trafficClass),
+      );
+      lanes.writeOpen(stream.out, this.id, method, options, wireTimeout(deadlineMs, connection.options.clock.nowMs()));
+      stream.flush();
     } catch (error) {
       connection.removeCall(this.id);
       this.abandon(CLOSE_CODES.CANCELLED);
@@ -146,7 +153,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault === 'overBudget') {
-      const why = `this node has no memory left for messages of ${this.connection.options.target} that have arrived in part`;
+      const why = `this node has no memory left for messages of ${this.connection.name} that have arrived in part`;
       this.end(RpcError.of('OVERLOADED', why, { maybeExecuted: true }));
     } else if (fault !== undefined) this.end(RpcError.of('PEER_VIOLATION', `the reply stream is ${fault}`));
     else if (fin && !this.ended) this.end(RpcError.of('PEER_VIOLATION', 'the reply stream ended without END'));
@@ -211,14 +218,6 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   private endSide(): void {
     this.sideEnded = true;
     this.stream.end();
-  }
-
-  private open(method: MethodRef, options: CallOptions | undefined, classNumber: number): void {
-    const out = this.stream.out;
-    writePreamble(out, STREAM_KIND.CALL, classNumber);
-    const timeoutMs = wireTimeout(this.deadlineMs, this.connection.options.clock.nowMs());
-    this.connection.requests.writeOpen(out, this.id, method, options, timeoutMs);
-    this.stream.flush();
   }
 
   private readonly onAbort = (): void => {

@@ -1,34 +1,30 @@
-import { LIMITS, RpcError, type Settle } from '../../base/index.js';
+import { type Clock, LIMITS, RpcError, type Settle } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import type { ClassLatency } from '../latency.js';
 import type { MessageQueue } from '../messages/queue.js';
 import { watchSignals } from './call.js';
-import { type CallAdmission, usable, type WaitingCalls } from './call-admission.js';
+import { type CallAdmission, usable } from './call-admission.js';
 import type { ClientConnection } from './connection.js';
 import type { ConnectionManager } from './connection-manager.js';
-import type { ChannelOptions } from './options.js';
 import { ClientStreamCall } from './stream-call.js';
 
 export type Messages = AsyncIterable<unknown> | Iterable<unknown>;
-
-/** The parts of a channel that {@link StreamCalls} uses. */
-export interface StreamCallsParts {
-  readonly options: ChannelOptions;
-  readonly connections: ConnectionManager;
-  readonly admission: CallAdmission;
-  readonly waiting: WaitingCalls;
-  readonly latency: ClassLatency;
-}
 
 /**
  * Starts the calls that have their own stream. These are all streaming calls, and unary calls whose message is too long
  * for a lane or whose priority is `bulk`. They use the bulk connection, if there is one, unless their priority is another.
  */
 export class StreamCalls {
-  private readonly parts: StreamCallsParts;
+  private readonly clock: Clock;
+  private readonly connections: ConnectionManager;
+  private readonly admission: CallAdmission;
+  private readonly latency: ClassLatency;
 
-  constructor(parts: StreamCallsParts) {
-    this.parts = parts;
+  constructor(clock: Clock, connections: ConnectionManager, admission: CallAdmission, latency: ClassLatency) {
+    this.clock = clock;
+    this.connections = connections;
+    this.admission = admission;
+    this.latency = latency;
   }
 
   /** Starts a unary call. `main` is the connection for calls on lanes. */
@@ -40,24 +36,16 @@ export class StreamCalls {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const { connections, waiting, admission, latency } = this.parts;
+    const { clock, connections, admission, latency } = this;
     const carrier = connections.bulkConnection(main);
     const fail = (error: unknown) => settle.reject(RpcError.from(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
       const go = () => this.unary(connections.current ?? main, method, input, options, deadlineMs, settle);
-      waiting.add({
-        idempotent: false,
-        patient: true,
-        deadlineMs,
-        signal: watchSignals(options),
-        go,
-        fail,
-        deadlineError: () => admission.notConnected(),
-      });
+      const signal = watchSignals(options);
+      admission.wait({ idempotent: false, patient: true, deadlineMs, lateReason: 'NOT_CONNECTED', signal, go, fail });
       return;
     }
     try {
-      const { clock } = this.parts.options;
       const startedMs = clock.nowMs();
       const call = new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk');
       call.sendOnly(input);
@@ -84,7 +72,7 @@ export class StreamCalls {
   }
 
   async clientStream(method: MethodRef, inputs: Messages, options: CallOptions): Promise<unknown> {
-    const call = await this.open(method, options, this.parts.admission.deadlineOf(options), false);
+    const call = await this.open(method, options, this.admission.deadlineOf(options), false);
     void call.sendAll(inputs);
     return await call.onlyReply();
   }
@@ -97,7 +85,7 @@ export class StreamCalls {
   ): AsyncIterable<unknown> {
     let deadlineMs: number | undefined;
     return new DeferredReplies(async (waitForHandshake) => {
-      deadlineMs ??= this.parts.admission.deadlineWithin(options, 0);
+      deadlineMs ??= this.admission.deadlineWithin(options, 0);
       const call = await this.open(method, options, deadlineMs, mayBeEarly && !waitForHandshake);
       send(call);
       return call.replies;
@@ -115,7 +103,7 @@ export class StreamCalls {
     deadlineMs: number,
     mayBeEarly: boolean,
   ): Promise<ClientStreamCall> {
-    const { connections, admission } = this.parts;
+    const { connections, admission } = this;
     const gated = mayBeEarly ? options : { ...options, idempotent: false };
     return new Promise((resolve, reject) => {
       const open = () => {

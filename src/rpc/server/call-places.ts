@@ -37,7 +37,16 @@ export class CallPlaces {
   join(fingerprint: string): PeerCalls {
     let peer = this.byPeer.get(fingerprint);
     if (peer === undefined) {
-      peer = newPeerCalls(fingerprint);
+      peer = {
+        fingerprint,
+        connections: 0,
+        users: 0,
+        usersByClass: { control: 0, data: 0, bulk: 0 },
+        cluster: 0,
+        following: 0,
+        withoutMessage: 0,
+        compressedBytes: 0,
+      };
       this.byPeer.set(fingerprint, peer);
     }
     peer.connections += 1;
@@ -123,12 +132,6 @@ export interface PeerCalls {
   withoutMessage: number;
   /** Bytes of long replies that are being compressed in the background. */
   compressedBytes: number;
-}
-
-export function newPeerCalls(fingerprint: string): PeerCalls {
-  const usersByClass = { control: 0, data: 0, bulk: 0 };
-  const none = { connections: 0, users: 0, cluster: 0, following: 0, withoutMessage: 0, compressedBytes: 0 };
-  return { fingerprint, usersByClass, ...none };
 }
 
 const FOLLOWING_PER_CONNECTION = 4;

@@ -1,5 +1,4 @@
 import { type Clock, FixedQueue, type RpcError } from '../../base/index.js';
-import type { StoppableCall } from './host.js';
 
 /**
  * Stops the calls of connections that have ended. A client can leave thousands of them at once, and to stop one takes a tenth of
@@ -46,6 +45,14 @@ export class CallStopper {
     this.left = CALLS_PER_TURN;
     this.proceed();
   };
+}
+
+/** A call that a deadline, a cancellation or the end of the connection can stop. */
+export interface StoppableCall {
+  readonly deadlineMs: number;
+  /** The permission without which the call may not go on. `undefined` for calls that may finish without it. */
+  readonly lastingRight?: string | undefined;
+  stop(error: RpcError): void;
 }
 
 interface StoppedCalls {

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, certifies, DeadlineTimer, LIMITS, patientTimer, RpcError, type Timer } from '../../base/index.js';
+import { CLOSE_CODES, certifies, LIMITS, patientTimer, RpcError, type Timer } from '../../base/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -6,10 +6,8 @@ import {
   SILENT_STREAM_HANDLER,
   type Stream,
   type StreamHandler,
-  type TrafficClass,
 } from '../../transport/index.js';
-import { CallingPeer, type CallPeer, forbidden } from '../access-policy.js';
-import { appendMessage, type CompressionPolicy } from '../messages/payload.js';
+import { appendMessage } from '../messages/payload.js';
 import {
   beginFrame,
   endFrame,
@@ -21,52 +19,38 @@ import {
   writeEmptyFrame,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import { chooseVersion, FEATURES, type Hello, parseHello, readsCollections } from '../wire/hello.js';
+import { chooseVersion, FEATURES, type Hello, parseHello } from '../wire/hello.js';
 import { decodeMessage, encodeMessage } from '../wire/message.js';
-import type { ServerCall } from './call.js';
-import { type CallKind, newPeerCalls, overloaded, type PeerCalls } from './call-places.js';
-import { endedByCaller } from './handler-error.js';
+import type { CallStopper } from './call-stopper.js';
+import { type CallServer, ConnectionCalls, closeForViolation } from './connection-calls.js';
 import { Heartbeats } from './heartbeats.js';
-import type { CallHost, ServerHost, StoppableCall } from './host.js';
-import { ServerLane } from './lane.js';
-import type { ServedMethod } from './method-table.js';
+import { type LaneOwner, ServerLane } from './lane.js';
 import { ServerStreamCall } from './stream-call.js';
 import { UnaryCalls } from './unary-calls.js';
 
 /**
- * An accepted connection. It checks the hello, reads requests from the lanes and the heads of call streams, and runs the
- * handlers (book: wire protocol).
+ * An accepted connection. It checks the hello, and then passes requests from the lanes and the streams of calls to the code that runs
+ * them (book: wire protocol).
  */
-export class ServerConnection implements ConnectionHandler, CallHost {
-  readonly server: ServerHost;
+export class ServerConnection implements ConnectionHandler, LaneOwner {
   readonly connection: Connection;
   readonly heartbeats: Heartbeats;
-  hello: Hello | undefined;
-  messageBytesMax: number = LIMITS.messageBytesDefault;
-  readsCollections = false;
-  /** What all connections with the certificate of this client use. Set with the hello, before any call. */
-  peerCalls: PeerCalls = NOBODY;
-  private readonly callStreams = { control: 0, data: 0, bulk: 0 };
-  private readonly calls = new Map<number, StoppableCall>();
-  private readonly unary = new UnaryCalls(this);
+  private readonly server: ConnectionServer;
   private readonly onEnd: (connection: ServerConnection) => void;
-  private readonly deadlines: DeadlineTimer;
-  private readonly lanes = new Set<ServerLane>();
-  private heldStreams: Stream[] = [];
-  private caller: CallPeer | undefined;
-  private helloTimer: Timer | undefined;
+  private readonly helloTimer: Timer;
+  private readonly heldStreams: Stream[] = [];
+  /** Both exist from the hello on. */
+  private calls: ConnectionCalls | undefined;
+  private unary: UnaryCalls | undefined;
   private control: ServerLane | undefined;
-  /** The slots that users' calls on this connection have taken. */
-  private userCalls = 0;
-  inProgress = 0;
-  closed = false;
+  private laneCount = 0;
+  private closed = false;
 
-  constructor(server: ServerHost, connection: Connection, onClosed: (connection: ServerConnection) => void) {
+  constructor(server: ConnectionServer, connection: Connection, onClosed: (connection: ServerConnection) => void) {
     this.server = server;
     this.connection = connection;
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
-    this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
     this.helloTimer = patientTimer(server.clock, server.limits.helloTimeoutMs, () =>
       connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'no hello came in time'),
     );
@@ -87,45 +71,22 @@ export class ServerConnection implements ConnectionHandler, CallHost {
 
   onStream(_connection: Connection, stream: Stream): StreamHandler {
     // Until the hello has been checked, only the control lane is read. The data of other streams stays in the transport.
-    if (this.hello === undefined && stream.id !== CONTROL_STREAM_ID) {
+    if (this.calls === undefined && stream.id !== CONTROL_STREAM_ID) {
       stream.pause();
       this.heldStreams.push(stream);
     }
-    return new IncomingStream(this, stream);
+    return new IncomingStream(stream, this.server, (kind, classNumber) => this.handlerFor(stream, kind, classNumber));
   }
 
   onClosed(_connection: Connection, reason: CloseReason): void {
     this.closed = true;
-    this.helloTimer?.cancel();
-    this.deadlines.stop();
+    this.helloTimer.cancel();
     this.heartbeats.stop();
-    const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
-    this.server.stopper.stop(this.calls.values(), error);
-    this.calls.clear();
-    if (this.hello !== undefined) this.server.places.leave(this.peerCalls);
+    this.calls?.close(this.server.stopper, reason);
     this.onEnd(this);
   }
 
-  // Streams
-
-  /** Makes an incoming stream a lane. Returns `undefined` when it cannot be one. */
-  openLane(stream: Stream, kind: number): ServerLane | undefined {
-    const isControl = kind === STREAM_KIND.CONTROL_LANE;
-    if (isControl !== (stream.id === CONTROL_STREAM_ID) || this.lanes.size >= LANES_MAX) return undefined;
-    stream.setClass(isControl ? 'control' : 'data');
-    const lane = new ServerLane(stream, this);
-    this.lanes.add(lane);
-    if (isControl) this.control = lane;
-    return lane;
-  }
-
-  violation(what: string): void {
-    if (this.closed) return;
-    this.server.counters.violations++;
-    this.connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, what);
-  }
-
-  // Frames of the lanes
+  // LaneOwner
 
   onLaneFrame(
     lane: ServerLane,
@@ -136,10 +97,10 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     start: number,
     end: number,
   ): boolean {
-    if (this.hello === undefined) return this.onHello(lane, type, bytes, start, end);
-    if (type === FRAME.REQUEST && this.isTaken(callId)) this.violation(ID_TAKEN);
-    else if (type === FRAME.REQUEST) this.unary.onRequest(lane, flags, callId, bytes, start, end);
-    else if (type === FRAME.CANCEL) this.calls.get(callId)?.stop(endedByCaller((flags & FLAG.LATE) !== 0));
+    const { calls } = this;
+    if (calls === undefined) return this.onHello(lane, type, bytes, start, end);
+    if (type === FRAME.REQUEST) this.unary?.onRequest(lane, flags, callId, bytes, start, end);
+    else if (type === FRAME.CANCEL) calls.cancel(callId, (flags & FLAG.LATE) !== 0);
     else if (type === FRAME.HELLO) this.violation('a second hello');
     // Frames of unknown types are skipped, because later versions may send them.
     return !this.closed;
@@ -149,112 +110,44 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     this.violation(`a lane is ${fault}`);
   }
 
+  // Called by the server
+
   /** Tells the client that this node accepts no new calls. */
   sayGoingAway(): void {
     this.sendEmpty(FRAME.GOING_AWAY);
   }
 
-  /** Returns the error for a call that must not start, and counts it. Returns `undefined` when the call may start. */
-  refusal(
-    served: ServedMethod | undefined,
-    name: string | undefined,
-    trafficClass: TrafficClass,
-  ): RpcError | undefined {
-    const { server } = this;
-    if (served === undefined) {
-      server.counters.refusedUnknownMethod++;
-      return RpcError.of(
-        'METHOD_UNKNOWN',
-        `${server.identity.id} serves no method ${name === undefined ? 'of that number' : JSON.stringify(name)}`,
-      );
-    }
-    if (server.draining) {
-      server.counters.refusedDraining++;
-      return RpcError.of('DRAINING', `${server.identity.id} is draining`);
-    }
-    if (served.right !== undefined && !this.peer.may(served.right)) return this.withoutRight(served.name, served.right);
-    const overload = this.noPlaceFor(served, trafficClass);
-    if (overload !== undefined) return overload;
-    if (this.connection.earlyData && served.definition.idempotent !== true) {
-      server.counters.refusedEarlyData++;
-      return RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and came in 0-RTT data`);
-    }
-    return undefined;
-  }
-
-  /** Returns the error for a call for which there is no place, and counts it. */
-  noPlaceFor(served: ServedMethod, trafficClass: TrafficClass): RpcError | undefined {
-    const { places, counters, identity, limits } = this.server;
-    const { connectionCallsMax } = limits;
-    const reached =
-      connectionCallsMax !== undefined && served.isOfUsers && this.userCalls >= connectionCallsMax
-        ? `its limit connectionCallsMax (${connectionCallsMax}) of in-flight calls on one connection`
-        : places.reached(this.peerCalls, this.kindOf(served), trafficClass);
-    if (reached === undefined) return undefined;
-    counters.refusedOverload++;
-    return overloaded(`${identity.id} has ${reached}`, limits.retryAfterMs);
-  }
-
-  takeStream(trafficClass: TrafficClass): void {
-    const { limits, identity } = this.server;
-    const streamsMax = limits.classStreamsMax[trafficClass] ?? Number.POSITIVE_INFINITY;
-    if (this.callStreams[trafficClass] >= streamsMax) {
-      const limit = `network.${trafficClass}.streamsMax (${streamsMax})`;
-      throw RpcError.of('STREAM_LIMIT', `the limit ${limit} of ${identity.id} is reached`);
-    }
-    this.callStreams[trafficClass] += 1;
-  }
-
-  returnStream(trafficClass: TrafficClass): void {
-    this.callStreams[trafficClass] -= 1;
-  }
-
-  /** Who calls, with the rights that the server's rules give. @throws RpcError `UNAUTHENTICATED` */
-  get peer(): CallPeer {
-    if (this.caller !== undefined) return this.caller;
-    const { peer } = this.connection;
-    if (peer === undefined) throw RpcError.of('UNAUTHENTICATED', 'the peer is not known');
-    this.caller = new CallingPeer(peer, this.server.access);
-    return this.caller;
-  }
-
-  /** Ends the streams that the peer has no right to any more. Calls with one answer may finish. */
+  /** Ends the streams for which the peer has lost its permission. */
   stopForbidden(): void {
-    for (const call of this.calls.values()) {
-      const { lastingRight: right } = call;
-      if (right !== undefined && !this.peer.may(right)) this.server.stopper.stop([call], forbidden(this.peer, right));
-    }
+    this.calls?.stopForbidden(this.server.stopper);
   }
 
-  reportForbidden(method: string, error: RpcError): void {
-    if (error.reason !== 'FORBIDDEN') return;
-    this.server.access.onForbidden?.({ peer: this.peer, remote: this.connection.remote, method, error });
+  // Private
+
+  /** Returns the handler for a stream with this preamble; `undefined` when there can be none. */
+  private handlerFor(stream: Stream, kind: number, classNumber: number): StreamHandler | undefined {
+    if (kind === STREAM_KIND.CALL)
+      return this.calls && new ServerStreamCall(this.calls, this.heartbeats, stream, classNumber);
+    const isControl = stream.id === CONTROL_STREAM_ID;
+    if (kind !== (isControl ? STREAM_KIND.CONTROL_LANE : STREAM_KIND.DATA_LANE) || this.laneCount >= LANES_MAX)
+      return undefined;
+    stream.setClass(isControl ? 'control' : 'data');
+    const lane = new ServerLane(stream, this);
+    this.laneCount += 1;
+    if (isControl) this.control = lane;
+    return lane;
   }
 
-  private withoutRight(method: string, right: string): RpcError {
-    const { access, counters, identity } = this.server;
-    if (access.may(this.peer, right) === undefined) {
-      return RpcError.of('STARTING', `${identity.id} has not been told yet who may call it`);
-    }
-    counters.refusedForbidden++;
-    const error = forbidden(this.peer, right);
-    this.reportForbidden(method, error);
-    return error;
-  }
-
-  /** The compression of a method's replies to this client. */
-  compression({ compression: policy }: ServedMethod): CompressionPolicy | undefined {
-    return this.hello?.features.includes(policy.algorithm) ? policy : undefined;
+  private violation(what: string): void {
+    if (!this.closed) closeForViolation(this.server, this.connection, what);
   }
 
   private sendEmpty(type: FrameType): void {
     const lane = this.control;
-    if (lane === undefined || this.hello === undefined) return;
+    if (lane === undefined || this.calls === undefined) return;
     writeEmptyFrame(lane.out, type, 0, 0);
     lane.flush(true);
   }
-
-  // Private: hello
 
   private onHello(lane: ServerLane, type: number, bytes: Buffer, start: number, end: number): boolean {
     if (type !== FRAME.HELLO || end - start > LIMITS.helloBytesMax) {
@@ -278,11 +171,9 @@ export class ServerConnection implements ConnectionHandler, CallHost {
       this.connection.close(CLOSE_CODES.UNAUTHENTICATED, 'the hello names another node than the certificate');
       return false;
     }
-    this.hello = hello;
-    this.messageBytesMax = hello.messageBytesMax;
-    this.readsCollections = readsCollections(hello);
-    this.peerCalls = this.server.places.join(peer.fingerprint);
-    this.helloTimer?.cancel();
+    this.calls = new ConnectionCalls(this.server, this.connection, peer, hello);
+    this.unary = new UnaryCalls(this.calls);
+    this.helloTimer.cancel();
     this.answerHello(lane, version, hello);
     for (const stream of this.heldStreams.splice(0)) stream.resume();
     return !this.closed;
@@ -305,91 +196,35 @@ export class ServerConnection implements ConnectionHandler, CallHost {
     endFrame(lane.out, mark);
     lane.flush(true);
   }
+}
 
-  // Private: bookkeeping
-
-  countHandler(by: 1 | -1, trafficClass: TrafficClass): void {
-    this.inProgress += by;
-    this.server.countHandler(by, trafficClass);
-  }
-
-  countPlace(by: 1 | -1, served: ServedMethod, trafficClass: TrafficClass): void {
-    if (served.isOfUsers) this.userCalls += by;
-    this.server.places.count(by, this.peerCalls, this.kindOf(served), trafficClass);
-  }
-
-  /** Counts memory for messages of a call: `bytes` more, or less. @throws RpcError `OVERLOADED` */
-  hold(call: ServerCall, bytes: number): void {
-    const { requestMemory: memory, identity, limits, counters } = this.server;
-    // What directors send each other has limits of its own, and the cluster cannot do without it.
-    if (memory === undefined || this.hello?.role === 'director') return;
-    const heldBytes = call.messageBytes + bytes;
-    const change = heldBytes - (heldBytes % COUNTED_BYTES) - call.countedBytes;
-    if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
-    else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
-      counters.refusedOverload++;
-      throw overloaded(`${identity.id} has no memory left for messages of this certificate`, limits.retryAfterMs);
-    }
-    call.messageBytes = heldBytes;
-    call.countedBytes += change;
-  }
-
-  private kindOf(served: ServedMethod): CallKind {
-    if (served.isOfUsers) return 'users';
-    return this.hello?.role === 'client' ? 'following' : 'cluster';
-  }
-
-  /**
-   * Lets the deadline, a cancellation and the end of the connection stop the call from now on.
-   *
-   * @throws RpcError `PEER_VIOLATION` when another call has the id, or when it is 0
-   */
-  watch(callId: number, call: StoppableCall): void {
-    if (this.isTaken(callId)) {
-      this.violation(ID_TAKEN);
-      throw RpcError.of('PEER_VIOLATION', ID_TAKEN);
-    }
-    this.calls.set(callId, call);
-    if (call.deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(call.deadlineMs);
-  }
-
-  /** Call it when the call has been answered, so that nothing can stop it any more. */
-  forget(callId: number, call: StoppableCall): void {
-    if (this.calls.get(callId) === call) this.calls.delete(callId);
-  }
-
-  /** The id 0 belongs to frames without a call. */
-  private isTaken(callId: number): boolean {
-    return callId === 0 || this.calls.has(callId);
-  }
-
-  private expire(nowMs: number): void {
-    let earliest = Number.POSITIVE_INFINITY;
-    for (const call of this.calls.values()) {
-      if (call.deadlineMs <= nowMs) call.stop(RpcError.of('DEADLINE', 'the call’s time ran out at the server'));
-      else if (call.deadlineMs < earliest) earliest = call.deadlineMs;
-    }
-    this.deadlines.fireBy(earliest);
-  }
+/** The part of the server that a connection uses, in addition to what its calls use. */
+interface ConnectionServer extends CallServer {
+  /** The methods named in the hello. */
+  readonly announcedMethods: readonly string[];
+  readonly bulkPort: () => number | undefined;
+  readonly stopper: CallStopper;
+  /** Returns how many connections use a certificate, without those that are still in 0-RTT. */
+  connectionsOf(fingerprint: string): number;
 }
 
 const CONTROL_STREAM_ID = 0;
-const NOBODY = newPeerCalls('');
 const LANES_MAX = 64;
-/** Memory for messages counts in steps of this size. */
-const COUNTED_BYTES = 16 * 1024;
-const ID_TAKEN = 'a call has the id 0, or that of another call in progress';
+
+type HandlerFor = (kind: number, classNumber: number) => StreamHandler | undefined;
 
 /** Reads the preamble of a stream from the client, and passes the stream on to the handler for its kind. */
 class IncomingStream implements StreamHandler {
-  private readonly owner: CallHost;
   private readonly stream: Stream;
+  private readonly server: CallServer;
+  private readonly handlerFor: HandlerFor;
   private kind = 0;
   private timer: Timer | undefined;
 
-  constructor(owner: CallHost, stream: Stream) {
-    this.owner = owner;
+  constructor(stream: Stream, server: CallServer, handlerFor: HandlerFor) {
     this.stream = stream;
+    this.server = server;
+    this.handlerFor = handlerFor;
   }
 
   onData(data: Buffer, fin: boolean): void {
@@ -426,20 +261,8 @@ class IncomingStream implements StreamHandler {
 
   onDrained(): void {}
 
-  private handlerFor(kind: number, classNumber: number): StreamHandler | undefined {
-    switch (kind) {
-      case STREAM_KIND.CONTROL_LANE:
-      case STREAM_KIND.DATA_LANE:
-        return this.owner.openLane(this.stream, kind);
-      case STREAM_KIND.CALL:
-        return new ServerStreamCall(this.owner, this.stream, classNumber);
-      default:
-        return undefined;
-    }
-  }
-
   private waitForMore(fin: boolean): void {
-    const { clock, limits } = this.owner.server;
+    const { clock, limits } = this.server;
     if (fin) this.refuse();
     else this.timer ??= clock.setTimer(limits.helloTimeoutMs, () => this.refuse(), { unref: true });
   }

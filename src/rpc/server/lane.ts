@@ -1,5 +1,11 @@
 import { LIMITS, RpcError, type SendBuffer } from '../../base/index.js';
-import { SILENT_STREAM_HANDLER, type Stream, type StreamHandler, type TrafficClass } from '../../transport/index.js';
+import {
+  type Connection,
+  SILENT_STREAM_HANDLER,
+  type Stream,
+  type StreamHandler,
+  type TrafficClass,
+} from '../../transport/index.js';
 import { appendMessage } from '../messages/payload.js';
 import { writeHeaders } from '../wire/call-head.js';
 import { writeErrorBody } from '../wire/error-body.js';
@@ -13,9 +19,8 @@ import {
   STREAM_KIND,
   writePreamble,
 } from '../wire/frame.js';
-import { FrameReader } from '../wire/frame-reader.js';
+import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
-import type { ServerConnection } from './connection.js';
 
 /** When this many bytes of replies are waiting, they are sent at the end of the turn, together with others. */
 const PROMPT_BYTES = 32 * 1024;
@@ -28,13 +33,13 @@ export class ServerLane implements StreamHandler {
   readonly out: SendBuffer;
   readonly trafficClass: TrafficClass;
   private readonly stream: Stream;
-  private readonly owner: ServerConnection;
+  private readonly owner: LaneOwner;
   private readonly reader: FrameReader;
   private isPaused = false;
   private isReading = false;
   private flushAfterReading = false;
 
-  constructor(stream: Stream, owner: ServerConnection) {
+  constructor(stream: Stream, owner: LaneOwner) {
     this.stream = stream;
     this.owner = owner;
     this.out = stream.out;
@@ -110,9 +115,9 @@ export class ServerLane implements StreamHandler {
     }
   }
 
-  error(callId: number, load: number, error: RpcError, now: boolean): void {
+  error(callId: number, load: number, error: RpcError, marksCollections: boolean, now: boolean): void {
     const mark = beginFrame(this.out, FRAME.ERROR, 0, callId);
-    writeErrorBody(this.out, load, error, this.owner.readsCollections);
+    writeErrorBody(this.out, load, error, marksCollections);
     endFrame(this.out, mark);
     this.flush(now);
   }
@@ -127,6 +132,15 @@ export class ServerLane implements StreamHandler {
     if (now && this.isReading) this.flushAfterReading = true;
     else this.stream.flush(now);
   }
+}
+
+/** The part of a connection that its lanes use. */
+export interface LaneOwner {
+  readonly connection: Pick<Connection, 'openStream'>;
+  readonly heartbeats: { hasSpoken: boolean };
+  /** Like `FrameSink.onFrame`, with the lane on which the frame has arrived. */
+  onLaneFrame(lane: ServerLane, ...frame: Parameters<FrameSink['onFrame']>): boolean;
+  onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;
 }
 
 /** The length of a reply's payload, which is a buffer if it is compressed or joined. */

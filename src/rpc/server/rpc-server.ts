@@ -7,12 +7,11 @@ import type { CompressionPolicy } from '../messages/payload.js';
 import { CallPlaces } from './call-places.js';
 import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
-import type { ServerHost } from './host.js';
 import { MethodTable } from './method-table.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
-export class RpcServer implements ServerHost {
+export class RpcServer {
   readonly identity: ServerOptions['identity'];
   readonly clock: Clock;
   readonly logger: Logger;
@@ -20,9 +19,9 @@ export class RpcServer implements ServerHost {
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
   readonly bulkPort: () => number | undefined;
-  readonly clientFor: ServerHost['clientFor'];
-  readonly compressor: ServerHost['compressor'];
-  readonly requestMemory: ServerHost['requestMemory'];
+  readonly clientFor: NonNullable<ServerOptions['clientFor']>;
+  readonly compressor: ServerOptions['compressor'];
+  readonly requestMemory: ServerOptions['requestMemory'];
   /** The methods named in the hello: as many as fit. */
   readonly announcedMethods: readonly string[];
   readonly counters: ServerCounters = {
@@ -137,6 +136,7 @@ export class RpcServer implements ServerHost {
     for (const { connection } of [...this.open]) connection.close(CLOSE_CODES.GOING_AWAY, 'the node is shutting down');
   }
 
+  /** @deprecated Use `clock.nowMs()`. */
   readonly nowMs = (): number => this.clock.nowMs();
 
   /** Calls of one class whose handler has not finished. */
@@ -154,11 +154,13 @@ export class RpcServer implements ServerHost {
     return count;
   }
 
+  /** Counts a call that was answered with an error. */
   countFailure(trafficClass: TrafficClass): void {
     this.counters.callsFailed++;
     this.counters[FAILED[trafficClass]]++;
   }
 
+  /** Counts a handler that starts (1) or has ended (-1). */
   countHandler(by: 1 | -1, trafficClass: TrafficClass): void {
     this.places.countHandler(by, trafficClass);
     if (by === 1) {

@@ -6,7 +6,7 @@ import {
   TRAFFIC_CLASSES,
   type TrafficClass,
 } from '../../transport/index.js';
-import { compressionOf, messageBytes, readPayload } from '../messages/payload.js';
+import { compressionOf, messageBytes } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { MethodKind } from '../service.js';
@@ -15,21 +15,27 @@ import { writeErrorBody } from '../wire/error-body.js';
 import { beginFrame, endFrame, FRAME, streamLengthMax, UNDECIDED_CLASS } from '../wire/frame.js';
 import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
 import { HEARTBEAT_FEATURE } from '../wire/hello.js';
-import { ServerCall } from './call.js';
 import { overloaded } from './call-places.js';
+import type { StoppableCall } from './call-stopper.js';
+import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { endedByCaller, handlerError, outputError } from './handler-error.js';
-import type { CallHost, StoppableCall } from './host.js';
+import type { Heartbeats } from './heartbeats.js';
 import { writeHeadersOf } from './lane.js';
-import { type ServedMethod, validated } from './method-table.js';
+import { validated } from './method-table.js';
 
 /**
  * The server's side of a call with a stream of its own: a streaming call, or a unary call whose message is too long for a
  * lane.
+ *
+ * The call takes its slot with its first message, so that calls without one take no slots from others. Until then it counts among
+ * the calls of its certificate that wait for their message. The handler of a method that reads a stream starts earlier. If it
+ * answers before the first message has arrived, the call takes its slot with that answer.
  */
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
   lastingRight: string | undefined;
-  private readonly owner: CallHost;
+  private readonly calls: ConnectionCalls;
+  private readonly heartbeats: Heartbeats;
   private readonly stream: Stream;
   private readonly trafficClass: TrafficClass;
   private readonly mayBecomeBulk: boolean;
@@ -43,14 +49,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private started = false;
   private answered = false;
   private headersSent = false;
-  private place: CallPlace | undefined;
-  /** Whether the call counts among the streams of its class. */
-  private hasStream = false;
+  /** Whether the call counts among those that wait for their first message. */
+  private isWaiting = false;
 
-  constructor(owner: CallHost, stream: Stream, classNumber: number) {
-    this.owner = owner;
+  constructor(calls: ConnectionCalls, heartbeats: Heartbeats, stream: Stream, classNumber: number) {
+    this.calls = calls;
+    this.heartbeats = heartbeats;
     this.stream = stream;
-    const { clock, limits } = owner.server;
+    const { clock, limits } = calls.server;
     this.trafficClass = TRAFFIC_CLASSES[classNumber] ?? 'data';
     this.mayBecomeBulk = classNumber === UNDECIDED_CLASS;
     stream.setClass(this.trafficClass);
@@ -69,7 +75,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       return;
     }
     if (fin) this.onInputsEnd();
-    else if (this.timer === undefined && this.awaitsMessage()) this.expectProgress(this.owner.server.clock.nowMs());
+    else if (this.timer === undefined && this.awaitsMessage()) this.expectProgress(this.calls.server.clock.nowMs());
   }
 
   onReset(code: number): void {
@@ -109,8 +115,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.answered) return;
     const { call } = this;
     if (call !== undefined) {
-      this.owner.server.counters.callsCancelled++;
-      this.owner.forget(call.callId, this);
+      this.calls.server.counters.callsCancelled++;
+      this.calls.forget(call.callId, this);
       call.abort(error);
     }
     this.inputs?.finish(error);
@@ -130,57 +136,53 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private open(flags: number, callId: number, bytes: Buffer, start: number, end: number): void {
     this.timer?.cancel();
     this.timer = undefined;
-    const { server, heartbeats, hello } = this.owner;
-    const head = readCallHead(flags, bytes, start, end);
-    const served = server.methods.find(head.methodName, head.methodNumber);
-    const refusal = this.owner.refusal(served, head.methodName, this.trafficClass);
-    if (refusal !== undefined || served === undefined) throw refusal;
-    if (served.isOfUsers) this.owner.takeStream(this.trafficClass);
-    this.hasStream = served.isOfUsers;
-    const place = new CallPlace(this.owner, served, this.trafficClass);
-    this.place = place;
+    const { server, peerCalls } = this.calls;
+    const call = this.calls.admit(readCallHead(flags, bytes, start, end), callId, this.trafficClass);
+    const { served } = call;
+    if (served.isOfUsers) this.calls.takeStream(call);
+    if (peerCalls.withoutMessage >= server.limits.callsPerPeerMax) {
+      this.calls.finish(call);
+      throw overloaded('too many calls of this certificate wait for their message', server.limits.retryAfterMs);
+    }
+    this.isWaiting = true;
+    server.places.countWaiting(1, peerCalls);
     if (served.definition.kind !== 'unary') this.lastingRight = served.right;
-    const nowMs = server.clock.nowMs();
-    if (head.timeoutMs > 0) this.deadlineMs = nowMs + head.timeoutMs;
-    const beats = hello?.features.includes(HEARTBEAT_FEATURE) === true ? heartbeats : undefined;
-    const call = new ServerCall(served, callId, this.deadlineMs, head.headers, this.owner, nowMs, server.nowMs, beats);
+    if (this.calls.supports(HEARTBEAT_FEATURE)) call.heartbeats = this.heartbeats;
+    this.deadlineMs = call.deadlineMs;
     this.reader.setLengthMax(streamLengthMax(server.limits.messageBytesMax));
     this.call = call;
-    const policy = this.owner.compression(served);
+    const policy = this.calls.compression(served);
     const compression = policy && compressionOf(policy, served.definition);
     this.writer = new MessageWriter(
       'output',
       this.stream,
       callId,
-      this.owner,
+      this.calls,
       compression,
       server.clock,
       this.mayBecomeBulk,
     );
-    this.owner.watch(callId, this);
+    this.calls.watch(callId, this);
     const { kind } = served.definition;
     if (kind === 'unary' || kind === 'serverStream') return;
-    place.startHandler();
+    this.calls.startHandler(call);
     const onLeave = (): void => this.stream.stop(CLOSE_CODES.CANCELLED);
     this.inputs = new MessageQueue(this.stream, onLeave, undefined, (freed) => {
-      if (place.isTaken) this.owner.hold(call, -freed);
+      if (call.hasSlot) this.calls.hold(call, -freed);
     });
     this.start(call, kind, this.inputs);
   }
 
   private onMessage(call: ServerCall, flags: number, bytes: Buffer, start: number, end: number): void {
     const { definition } = call.served;
-    const bytesMax = this.owner.server.limits.messageBytesMax;
-    const sizeBytes = messageBytes(flags, bytes, start, end);
-    this.takePlace();
-    if (sizeBytes <= bytesMax) this.owner.hold(call, sizeBytes);
-    const message = readPayload(flags, bytes, start, end, bytesMax);
+    this.takeSlot(call);
+    const message = this.calls.readMessage(call, flags, bytes, start, end);
     const checked = validated(definition.input, message, 'input');
     if (this.inputs !== undefined) {
       // With an asynchronous schema, a message could overtake an earlier one.
       if (checked instanceof Promise)
         throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot check the messages of a stream');
-      this.inputs.push(checked, sizeBytes);
+      this.inputs.push(checked, messageBytes(flags, bytes, start, end));
     } else if (!this.started) {
       if (checked instanceof Promise) {
         this.started = true;
@@ -199,20 +201,27 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   /** @throws RpcError `OVERLOADED` */
-  private takePlace(): void {
-    if (this.place?.isWaiting !== true) return;
+  private takeSlot(call: ServerCall): void {
+    if (!this.isWaiting) return;
     this.timer?.cancel();
-    this.place.take();
+    this.calls.demandSlot(call.served, this.trafficClass);
+    this.calls.takeSlot(call);
+    this.stopWaiting();
+  }
+
+  private stopWaiting(): void {
+    if (this.isWaiting) this.calls.server.places.countWaiting(-1, this.calls.peerCalls);
+    this.isWaiting = false;
   }
 
   /** Whether the call has no message yet, but should have: its method takes only one, or a part of the first has arrived. */
   private awaitsMessage(): boolean {
-    return this.place?.isWaiting === true && (this.inputs === undefined || this.reader.pendingBytes > 0);
+    return this.isWaiting && (this.inputs === undefined || this.reader.pendingBytes > 0);
   }
 
   /** Refuses the call when its first message stops to arrive, or takes too long since `startMs`. */
   private expectProgress(startMs: number): void {
-    const { clock } = this.owner.server;
+    const { clock } = this.calls.server;
     const enoughBytes = this.receivedBytes + LIMITS.messageProgressBytesMin;
     const check = (): void => {
       const isInTime = clock.nowMs() < startMs + LIMITS.messageMsMax;
@@ -240,14 +249,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       (error: unknown) => {
         this.measure(call, kind);
         this.finish();
-        this.answerError(handlerError(error, call.method, this.owner.server.logger));
+        this.answerError(handlerError(error, call.method, this.calls.server.logger));
       },
     );
   }
 
   /** Only unary calls are measured, because the duration of a stream depends on its reader. */
   private measure(call: ServerCall, kind: MethodKind): void {
-    const { clock, handlerLatency } = this.owner.server;
+    const { clock, handlerLatency } = this.calls.server;
     if (kind === 'unary') handlerLatency[this.trafficClass].record(clock.nowMs() - call.startedMs);
   }
 
@@ -274,11 +283,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private send(call: ServerCall, writer: MessageWriter, message: unknown): void {
-    this.takePlace();
+    this.takeSlot(call);
     try {
       this.writeReplyHeaders(call);
       writer.write(message);
-      this.owner.heartbeats.hasSpoken = true;
+      this.heartbeats.hasSpoken = true;
     } catch (error) {
       throw outputError(error);
     }
@@ -298,11 +307,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.answered) return;
     this.answered = true;
     call.done = true;
-    this.owner.server.counters.callsSucceeded++;
-    call.served.calls.succeeded(this.trafficClass, this.owner.server.clock.nowMs() - call.startedMs);
+    this.calls.server.counters.callsSucceeded++;
+    call.served.calls.succeeded(this.trafficClass, this.calls.server.clock.nowMs() - call.startedMs);
     const mark = beginFrame(this.stream.out, FRAME.END, 0, call.callId);
     const at = this.stream.out.reserve(2);
-    this.stream.out.bytes.writeUInt16BE(this.owner.server.load, at);
+    this.stream.out.bytes.writeUInt16BE(this.calls.server.load, at);
     this.stream.out.commit(2);
     endFrame(this.stream.out, mark);
     this.leaveStream();
@@ -315,15 +324,15 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.answered = true;
     const { call } = this;
     if (call !== undefined) {
-      this.owner.forget(call.callId, this);
-      if (!call.done) this.owner.server.countFailure(this.trafficClass);
-      call.served.calls.failed(this.trafficClass, error, this.owner.server.clock.nowMs() - call.startedMs);
-      this.owner.reportForbidden(call.method, error);
+      this.calls.forget(call.callId, this);
+      if (!call.done) this.calls.server.countFailure(this.trafficClass);
+      call.served.calls.failed(this.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
+      this.calls.reportForbidden(call.method, error);
       call.abort(error);
     }
     this.inputs?.finish(error);
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
-    writeErrorBody(this.stream.out, this.owner.server.load, error, this.owner.readsCollections);
+    writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.readsCollections);
     endFrame(this.stream.out, mark);
     this.leaveStream();
   }
@@ -338,7 +347,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   private faultError(fault: FrameFault): RpcError {
-    const { limits } = this.owner.server;
+    const { limits } = this.calls.server;
     switch (fault) {
       case 'tooLong':
         return RpcError.of('MESSAGE_TOO_LARGE', `a message is longer than ${limits.messageBytesMax} bytes`);
@@ -365,78 +374,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   /** Counts the call as ended. Its handler has finished, or has never started. */
   private finish(): void {
     const { call } = this;
-    if (this.hasStream) this.owner.returnStream(this.trafficClass);
-    this.hasStream = false;
-    this.place?.leave();
     if (call === undefined) return;
-    this.owner.forget(call.callId, this);
-    if (call.messageBytes > 0) this.owner.hold(call, -call.messageBytes);
-    this.owner.heartbeats.stopFor(call.callId);
-  }
-}
-
-/**
- * The place of a call that has a stream of its own. The call takes it with its first message, so that calls without one take
- * no places from others. Until then it counts among the calls of its certificate that wait for their message.
- *
- * The handler of a method that reads a stream starts earlier. If it answers before the first message has arrived, the call
- * takes its place with that answer.
- */
-class CallPlace {
-  private readonly owner: CallHost;
-  private readonly served: ServedMethod;
-  private readonly trafficClass: TrafficClass;
-  private state: 'waiting' | 'taken' | 'left' = 'waiting';
-  private hasHandler = false;
-
-  /** @throws RpcError `OVERLOADED` when too many calls of the certificate wait for their message */
-  constructor(owner: CallHost, served: ServedMethod, trafficClass: TrafficClass) {
-    this.owner = owner;
-    this.served = served;
-    this.trafficClass = trafficClass;
-    const { limits, places } = owner.server;
-    if (owner.peerCalls.withoutMessage >= limits.callsPerPeerMax) {
-      throw overloaded('too many calls of this certificate wait for their message', limits.retryAfterMs);
-    }
-    places.countWaiting(1, owner.peerCalls);
-  }
-
-  get isWaiting(): boolean {
-    return this.state === 'waiting';
-  }
-
-  get isTaken(): boolean {
-    return this.state === 'taken';
-  }
-
-  /** Counts the handler as running until {@link leave}. */
-  startHandler(): void {
-    if (this.hasHandler) return;
-    this.hasHandler = true;
-    this.owner.countHandler(1, this.trafficClass);
-  }
-
-  /** @throws RpcError `OVERLOADED` when there is no place */
-  take(): void {
-    if (this.state !== 'waiting') return;
-    const refusal = this.owner.noPlaceFor(this.served, this.trafficClass);
-    if (refusal !== undefined) throw refusal;
-    this.startHandler();
-    this.owner.countPlace(1, this.served, this.trafficClass);
-    this.stopWaiting('taken');
-  }
-
-  /** Call it when the handler has finished, or will not start. */
-  leave(): void {
-    if (this.state === 'taken') this.owner.countPlace(-1, this.served, this.trafficClass);
-    if (this.state === 'waiting') this.stopWaiting('left');
-    this.state = 'left';
-    if (this.hasHandler) this.owner.countHandler(-1, this.trafficClass);
-    this.hasHandler = false;
-  }
-
-  private stopWaiting(state: 'taken' | 'left'): void {
-    this.state = state;
-    this.owner.server.places.countWaiting(-1, this.owner.peerCalls);
+    this.stopWaiting();
+    this.calls.finish(call);
+    this.calls.forget(call.callId, this);
+    this.heartbeats.stopFor(call.callId);
   }
 }

@@ -1,54 +1,39 @@
 import { RpcError, type Settle } from '../../base/index.js';
-import {
-  type CompressionAlgorithm,
-  compressMessage,
-  messageBytes,
-  readPayload,
-  tooLarge,
-} from '../messages/payload.js';
+import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
 import { PendingAnswer } from '../pending-answer.js';
 import { readCallHead } from '../wire/call-head.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
-import { ServerCall } from './call.js';
+import type { StoppableCall } from './call-stopper.js';
+import type { ConnectionCalls, ServerCall } from './connection-calls.js';
 import { handlerError, outputError } from './handler-error.js';
-import type { CallHost, StoppableCall } from './host.js';
 import type { ServerLane } from './lane.js';
 import { type ServedMethod, validated } from './method-table.js';
 
 /** Runs the unary calls that arrive on a connection's lanes and answers each exactly once. */
 export class UnaryCalls {
-  private readonly host: CallHost;
+  private readonly calls: ConnectionCalls;
 
-  constructor(host: CallHost) {
-    this.host = host;
+  constructor(calls: ConnectionCalls) {
+    this.calls = calls;
   }
 
   /** Handles a REQUEST frame of a lane. */
   onRequest(lane: ServerLane, flags: number, callId: number, bytes: Buffer, start: number, end: number): void {
-    const { host } = this;
-    const { server } = host;
+    const { calls } = this;
+    if (!calls.checkId(callId)) return;
     let call: ServerCall | undefined;
     let input: unknown;
     try {
       const head = readCallHead(flags, bytes, start, end);
-      const served = server.methods.find(head.methodName, head.methodNumber);
-      const refusal = host.refusal(served, head.methodName, lane.trafficClass);
-      if (refusal !== undefined || served === undefined) throw refusal;
-      if (served.definition.kind !== 'unary') {
-        throw RpcError.of('KIND_MISMATCH', `${served.name} is of kind ${served.definition.kind}, not unary`);
-      }
-      const nowMs = server.clock.nowMs();
-      const deadlineMs = head.timeoutMs === 0 ? Number.POSITIVE_INFINITY : nowMs + head.timeoutMs;
-      call = new ServerCall(served, callId, deadlineMs, head.headers, host, nowMs, server.nowMs, undefined);
-      const bytesMax = server.limits.messageBytesMax;
-      const sizeBytes = messageBytes(flags, bytes, head.payloadStart, end);
-      if (sizeBytes <= bytesMax) host.hold(call, sizeBytes);
-      input = readPayload(flags, bytes, head.payloadStart, end, bytesMax);
+      call = calls.admit(head, callId, lane.trafficClass);
+      const { kind } = call.served.definition;
+      if (kind !== 'unary') throw RpcError.of('KIND_MISMATCH', `${call.method} is of kind ${kind}, not unary`);
+      input = calls.readMessage(call, flags, bytes, head.payloadStart, end);
     } catch (thrown) {
-      if (call !== undefined) host.hold(call, -call.messageBytes);
+      if (call !== undefined) calls.finish(call);
       const error = RpcError.from(thrown);
-      if (error.reason === 'MESSAGE_UNDECODABLE') server.counters.refusedUndecodable++;
-      lane.error(callId, server.load, error, host.inProgress === 0);
+      if (error.reason === 'MESSAGE_UNDECODABLE') calls.server.counters.refusedUndecodable++;
+      lane.error(callId, calls.server.load, error, calls.readsCollections, calls.isIdle);
       return;
     }
     this.run(lane, call, input);
@@ -56,8 +41,7 @@ export class UnaryCalls {
 
   private run(lane: ServerLane, call: ServerCall, input: unknown): void {
     const { definition, handler } = call.served;
-    this.host.countPlace(1, call.served, lane.trafficClass);
-    this.host.countHandler(1, lane.trafficClass);
+    this.calls.takeSlot(call);
     let output: unknown;
     try {
       const checked = definition.input === undefined ? input : validated(definition.input, input, 'input');
@@ -67,17 +51,17 @@ export class UnaryCalls {
           : handler(checked, call);
       if (definition.output !== undefined) output = checkOutput(definition.output, output);
     } catch (error) {
-      this.measureQuick(lane, call);
+      this.measureQuick(call);
       this.fail(lane, call, error);
       return;
     }
     if (!isThenable(output)) {
-      this.measureQuick(lane, call);
+      this.measureQuick(call);
       this.succeed(lane, call, output);
       return;
     }
     const stoppable = new WaitingCall(this, lane, call);
-    this.host.watch(call.callId, stoppable);
+    this.calls.watch(call.callId, stoppable);
     if (output instanceof PendingAnswer) {
       output.listen(stoppable);
       return;
@@ -89,46 +73,41 @@ export class UnaryCalls {
     );
   }
 
-  /** Sends the answer of a handler that did not answer at once. */
-  answered(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, value: unknown): void {
-    this.host.forget(call.callId, stoppable);
-    this.record(lane, call, this.host.server.clock.nowMs() - call.startedMs);
-    this.succeed(lane, call, value);
-  }
-
-  failed(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, error: unknown): void {
-    this.host.forget(call.callId, stoppable);
-    this.record(lane, call, this.host.server.clock.nowMs() - call.startedMs);
-    this.fail(lane, call, error);
+  /** Handles the outcome of a handler that did not answer immediately: its output, or with `hasFailed` what it has thrown. */
+  settle(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, outcome: unknown, hasFailed: boolean): void {
+    this.calls.forget(call.callId, stoppable);
+    this.record(call, this.calls.server.clock.nowMs() - call.startedMs);
+    if (hasFailed) this.fail(lane, call, outcome);
+    else this.succeed(lane, call, outcome);
   }
 
   /** Records the time of a handler that has answered at once. */
-  private measureQuick(lane: ServerLane, call: ServerCall): void {
-    this.record(lane, call, call.served.timer.durationMs(call.startedMs, this.host.server.clock));
+  private measureQuick(call: ServerCall): void {
+    this.record(call, call.served.timer.durationMs(call.startedMs, this.calls.server.clock));
   }
 
-  private record({ trafficClass }: ServerLane, call: ServerCall, durationMs: number): void {
+  private record(call: ServerCall, durationMs: number): void {
     call.durationMs = durationMs;
-    this.host.server.handlerLatency[trafficClass].record(durationMs);
+    this.calls.server.handlerLatency[call.trafficClass].record(durationMs);
   }
 
   private succeed(lane: ServerLane, call: ServerCall, output: unknown): void {
-    const { host } = this;
-    if (call.done || host.closed) {
-      this.finish(lane, call);
+    const { calls } = this;
+    if (call.done || calls.closed) {
+      this.calls.finish(call);
       return;
     }
     let body: EncodedMessage | Buffer;
     let isCompressed = false;
     try {
-      const encoded = encodeMessage(output, 'output', host.readsCollections);
+      const encoded = encodeMessage(output, 'output', calls.readsCollections);
       const size = encodedBytes(encoded);
-      const bytesMax = host.messageBytesMax;
+      const bytesMax = calls.messageBytesMax;
       if (size > bytesMax) throw tooLarge(size, bytesMax);
-      const policy = host.compression(call.served);
+      const policy = calls.compression(call.served);
       body = encoded;
       if (policy !== undefined && size > policy.aboveBytes) {
-        if (host.server.compressor?.accepts(size)) {
+        if (calls.server.compressor?.accepts(size)) {
           this.succeedLater(lane, call, encoded, policy.algorithm);
           return;
         }
@@ -137,7 +116,7 @@ export class UnaryCalls {
         body = packed ?? encoded;
       }
     } catch (thrown) {
-      this.finish(lane, call);
+      this.calls.finish(call);
       this.answerError(lane, call, outputError(thrown));
       return;
     }
@@ -151,93 +130,85 @@ export class UnaryCalls {
     encoded: EncodedMessage,
     algorithm: CompressionAlgorithm,
   ): void {
-    const { host } = this;
-    const { peerCalls } = host;
+    const { calls } = this;
+    const { peerCalls } = calls;
     const plain = encoded.tail === undefined ? Buffer.from(joinedMessage(encoded)) : joinedMessage(encoded);
     const waiting = new WaitingCall(this, lane, call);
-    host.watch(call.callId, waiting);
+    calls.watch(call.callId, waiting);
     peerCalls.compressedBytes += plain.length;
     const finish = (packed: Buffer | undefined): void => {
       peerCalls.compressedBytes -= plain.length;
-      host.forget(call.callId, waiting);
-      if (call.done || host.closed) this.finish(lane, call);
+      calls.forget(call.callId, waiting);
+      if (call.done || calls.closed) this.calls.finish(call);
       else this.reply(lane, call, packed ?? plain, packed !== undefined);
     };
-    host.server.compressor?.compress(plain, algorithm).then(finish, () => finish(undefined));
+    calls.server.compressor?.compress(plain, algorithm).then(finish, () => finish(undefined));
   }
 
   private reply(lane: ServerLane, call: ServerCall, body: EncodedMessage | Buffer, isCompressed: boolean): void {
-    const { host } = this;
-    this.finish(lane, call);
+    const { calls } = this;
+    this.calls.finish(call);
     try {
-      const isLast = host.inProgress === 0;
-      lane.reply(call.callId, host.server.load, body, isCompressed, call.replyHeaders, isLast);
+      lane.reply(call.callId, calls.server.load, body, isCompressed, call.replyHeaders, calls.isIdle);
     } catch (thrown) {
       this.answerError(lane, call, outputError(thrown));
       return;
     }
     call.done = true;
-    host.server.counters.callsSucceeded++;
+    calls.server.counters.callsSucceeded++;
     call.served.calls.succeeded(lane.trafficClass, call.durationMs);
   }
 
-  /** Counts the call as ended. */
-  private finish(lane: ServerLane, call: ServerCall): void {
-    if (call.messageBytes > 0) this.host.hold(call, -call.messageBytes);
-    this.host.countPlace(-1, call.served, lane.trafficClass);
-    this.host.countHandler(-1, lane.trafficClass);
-  }
-
   private fail(lane: ServerLane, call: ServerCall, thrown: unknown): void {
-    this.finish(lane, call);
-    if (call.done || this.host.closed) return;
-    this.answerError(lane, call, handlerError(thrown, call.method, this.host.server.logger));
+    this.calls.finish(call);
+    if (call.done || this.calls.closed) return;
+    this.answerError(lane, call, handlerError(thrown, call.method, this.calls.server.logger));
   }
 
   private answerError(lane: ServerLane, call: ServerCall, error: RpcError): void {
     call.done = true;
-    this.host.server.countFailure(lane.trafficClass);
+    this.calls.server.countFailure(lane.trafficClass);
     call.served.calls.failed(lane.trafficClass, error, call.durationMs);
-    this.host.reportForbidden(call.method, error);
-    lane.error(call.callId, this.host.server.load, error, this.host.inProgress === 0);
+    this.calls.reportForbidden(call.method, error);
+    lane.error(call.callId, this.calls.server.load, error, this.calls.readsCollections, this.calls.isIdle);
   }
 
   /** Ends a call that was cancelled or whose time is over. It is answered at once, and its handler is told. */
   stop(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, error: RpcError): void {
     // The client may use the id again as soon as the call is answered, even if the handler is still running.
-    this.host.forget(call.callId, stoppable);
+    this.calls.forget(call.callId, stoppable);
     if (call.done) return;
     call.abort(error);
-    this.host.server.counters.callsCancelled++;
-    call.served.calls.failed(lane.trafficClass, error, this.host.server.clock.nowMs() - call.startedMs);
-    if (!this.host.closed) lane.error(call.callId, this.host.server.load, error, false);
+    this.calls.server.counters.callsCancelled++;
+    call.served.calls.failed(lane.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
+    if (!this.calls.closed) lane.error(call.callId, this.calls.server.load, error, this.calls.readsCollections, false);
   }
 }
 
 /** A unary call whose handler has not answered yet. */
 class WaitingCall implements StoppableCall, Settle {
   readonly deadlineMs: number;
-  private readonly calls: UnaryCalls;
+  private readonly unary: UnaryCalls;
   private readonly lane: ServerLane;
   private readonly call: ServerCall;
 
-  constructor(calls: UnaryCalls, lane: ServerLane, call: ServerCall) {
-    this.calls = calls;
+  constructor(unary: UnaryCalls, lane: ServerLane, call: ServerCall) {
+    this.unary = unary;
     this.lane = lane;
     this.call = call;
     this.deadlineMs = call.deadlineMs;
   }
 
   stop(error: RpcError): void {
-    this.calls.stop(this.lane, this.call, this, error);
+    this.unary.stop(this.lane, this.call, this, error);
   }
 
   resolve(value: unknown): void {
-    this.calls.answered(this.lane, this.call, this, value);
+    this.unary.settle(this.lane, this.call, this, value, false);
   }
 
   reject(error: unknown): void {
-    this.calls.failed(this.lane, this.call, this, error);
+    this.unary.settle(this.lane, this.call, this, error, true);
   }
 }
 

@@ -1,7 +1,6 @@
 import { expect } from 'chai';
 import { SendBuffer } from '../../../../src/base/index.js';
-import type { ClientConnection } from '../../../../src/rpc/channel/connection.js';
-import { ClientLane } from '../../../../src/rpc/channel/lane.js';
+import { ClientLane, type LaneOwner } from '../../../../src/rpc/channel/lane.js';
 import type { Stream } from '../../../../src/transport/index.js';
 
 describe('the requests of one turn on a lane', () => {
@@ -40,7 +39,7 @@ function sentAtOnce(turn: { requests: number; underWay: number; elsewhere?: numb
     if (now && turn.isBlocked !== true) out.clear();
   };
   const stream = { out, trafficClass: 'data', flush, setHandler: () => undefined } as unknown as Stream;
-  const lane = new ClientLane(stream, {} as ClientConnection);
+  const lane = new ClientLane(stream, {} as LaneOwner);
   for (made = 1; made <= turn.requests; made += 1) {
     const mark = out.length;
     out.append(Buffer.of(1));

@@ -1,0 +1,417 @@
+import { CLOSE_CODES, DeadlineTimer, type PeerIdentity, RpcError, type SocketAddress } from '../../base/index.js';
+import type { CloseReason, Connection, TrafficClass } from '../../transport/index.js';
+import { type AccessPolicy, CallingPeer, type CallPeer, forbidden } from '../access-policy.js';
+import type { ClassLatency } from '../latency.js';
+import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
+import type { MessageReceiver } from '../messages/writer.js';
+import type { CallContext, Headers } from '../service.js';
+import type { CallHead } from '../wire/call-head.js';
+import { type Hello, readsCollections } from '../wire/hello.js';
+import { type CallKind, type CallPlaces, overloaded, type PeerCalls } from './call-places.js';
+import type { CallStopper, StoppableCall } from './call-stopper.js';
+import { endedByCaller } from './handler-error.js';
+import type { Heartbeats } from './heartbeats.js';
+import type { MethodTable, ServedMethod } from './method-table.js';
+import type { ServerCounters, ServerOptions } from './options.js';
+
+/**
+ * The calls of one connection whose hello was accepted. It decides which may start, counts the slots, streams and memory that they
+ * use, and stops them at their deadline, on a cancellation, and when the connection ends.
+ */
+export class ConnectionCalls implements MessageReceiver {
+  readonly server: CallServer;
+  readonly connection: Connection;
+  /** Who calls, with the permissions that the server's rules give. */
+  readonly peer: CallPeer;
+  /** What all connections with the certificate of this client use. */
+  readonly peerCalls: PeerCalls;
+  readonly messageBytesMax: number;
+  readonly readsCollections: boolean;
+  private readonly hello: Hello;
+  private readonly watched = new Map<number, StoppableCall>();
+  private readonly deadlines: DeadlineTimer;
+  private readonly streams = { control: 0, data: 0, bulk: 0 };
+  private runningHandlers = 0;
+  /** The slots that users' calls have taken. */
+  private userCalls = 0;
+  private hasEnded = false;
+
+  constructor(server: CallServer, connection: Connection, peer: PeerIdentity, hello: Hello) {
+    this.server = server;
+    this.connection = connection;
+    this.peer = new CallingPeer(peer, server.access);
+    this.peerCalls = server.places.join(peer.fingerprint);
+    this.messageBytesMax = hello.messageBytesMax;
+    this.readsCollections = readsCollections(hello);
+    this.hello = hello;
+    this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
+  }
+
+  /** Whether the connection has ended, so that no answer can be sent. */
+  get closed(): boolean {
+    return this.hasEnded;
+  }
+
+  /** Whether no handler is running. */
+  get isIdle(): boolean {
+    return this.runningHandlers === 0;
+  }
+
+  /** Whether the client has named a feature in its hello. */
+  supports(feature: string): boolean {
+    return this.hello.features.includes(feature);
+  }
+
+  /** The compression of a method's replies to this client. */
+  compression({ compression: policy }: ServedMethod): CompressionPolicy | undefined {
+    return this.supports(policy.algorithm) ? policy : undefined;
+  }
+
+  // Starting and finishing
+
+  /**
+   * Creates the call for the head of a REQUEST or OPEN frame. It uses no slot or memory yet.
+   *
+   * @throws RpcError with the reason why the call must not start, which is counted
+   */
+  admit(
+    { methodName, methodNumber, timeoutMs, headers }: CallHead,
+    callId: number,
+    trafficClass: TrafficClass,
+  ): ServerCall {
+    const { server } = this;
+    const served = server.methods.find(methodName, methodNumber);
+    if (served === undefined) {
+      server.counters.refusedUnknownMethod++;
+      const which = methodName === undefined ? 'of that number' : JSON.stringify(methodName);
+      throw RpcError.of('METHOD_UNKNOWN', `${server.identity.id} serves no method ${which}`);
+    }
+    if (server.draining) {
+      server.counters.refusedDraining++;
+      throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
+    }
+    if (served.right !== undefined && !this.peer.may(served.right)) throw this.withoutRight(served.name, served.right);
+    this.demandSlot(served, trafficClass);
+    if (this.connection.earlyData && served.definition.idempotent !== true) {
+      server.counters.refusedEarlyData++;
+      throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and came in 0-RTT data`);
+    }
+    return new ServerCall(this, served, callId, trafficClass, timeoutMs, headers);
+  }
+
+  /** @throws RpcError `OVERLOADED`, which is counted, when there is no slot for another call */
+  demandSlot(served: ServedMethod, trafficClass: TrafficClass): void {
+    const { places, counters, identity, limits } = this.server;
+    const { connectionCallsMax } = limits;
+    const reached =
+      connectionCallsMax !== undefined && served.isOfUsers && this.userCalls >= connectionCallsMax
+        ? `its limit connectionCallsMax (${connectionCallsMax}) of in-flight calls on one connection`
+        : places.reached(this.peerCalls, this.kindOf(served), trafficClass);
+    if (reached === undefined) return;
+    counters.refusedOverload++;
+    throw overloaded(`${identity.id} has ${reached}`, limits.retryAfterMs);
+  }
+
+  /** Counts the call's slot, and its handler as running, until {@link finish}. */
+  takeSlot(call: ServerCall): void {
+    call.hasSlot = true;
+    this.countSlot(1, call);
+    this.startHandler(call);
+  }
+
+  /** Counts the call's handler as running until {@link finish}. */
+  startHandler(call: ServerCall): void {
+    if (call.hasHandler) return;
+    call.hasHandler = true;
+    this.runningHandlers += 1;
+    this.server.countHandler(1, call.trafficClass);
+  }
+
+  /** Counts the stream of a user's call until {@link finish}. @throws RpcError `STREAM_LIMIT` */
+  takeStream(call: ServerCall): void {
+    const { limits, identity } = this.server;
+    const { trafficClass } = call;
+    const streamsMax = limits.classStreamsMax[trafficClass] ?? Number.POSITIVE_INFINITY;
+    if (this.streams[trafficClass] >= streamsMax) {
+      const limit = `network.${trafficClass}.streamsMax (${streamsMax})`;
+      throw RpcError.of('STREAM_LIMIT', `the limit ${limit} of ${identity.id} is reached`);
+    }
+    call.hasStream = true;
+    this.streams[trafficClass] += 1;
+  }
+
+  /**
+   * Decodes a message of a call, and counts its memory.
+   *
+   * @throws RpcError `OVERLOADED`, `MESSAGE_UNDECODABLE`, `MESSAGE_TOO_LARGE`
+   */
+  readMessage(call: ServerCall, flags: number, bytes: Buffer, start: number, end: number): unknown {
+    const bytesMax = this.server.limits.messageBytesMax;
+    const sizeBytes = messageBytes(flags, bytes, start, end);
+    if (sizeBytes <= bytesMax) this.hold(call, sizeBytes);
+    return readPayload(flags, bytes, start, end, bytesMax);
+  }
+
+  /**
+   * Counts memory for messages of a call: `bytes` more, or less. Small messages do not count, because the number of calls is
+   * limited.
+   *
+   * @throws RpcError `OVERLOADED` when the node has none left for this client
+   */
+  hold(call: ServerCall, bytes: number): void {
+    const { requestMemory: memory, identity, limits, counters } = this.server;
+    // What directors send each other has limits of its own, and the cluster cannot do without it.
+    if (memory === undefined || this.hello.role === 'director') return;
+    const heldBytes = call.messageBytes + bytes;
+    const change = heldBytes - (heldBytes % COUNTED_BYTES) - call.countedBytes;
+    if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
+    else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
+      counters.refusedOverload++;
+      throw overloaded(`${identity.id} has no memory left for messages of this certificate`, limits.retryAfterMs);
+    }
+    call.messageBytes = heldBytes;
+    call.countedBytes += change;
+  }
+
+  /** Frees all that a call uses. Call it when the handler has finished, or will not start. Idempotent. */
+  finish(call: ServerCall): void {
+    if (call.messageBytes > 0) this.hold(call, -call.messageBytes);
+    if (call.hasStream) this.streams[call.trafficClass] -= 1;
+    if (call.hasSlot) this.countSlot(-1, call);
+    if (call.hasHandler) {
+      this.runningHandlers -= 1;
+      this.server.countHandler(-1, call.trafficClass);
+    }
+    call.hasStream = false;
+    call.hasSlot = false;
+    call.hasHandler = false;
+  }
+
+  /** Reports the error with which a call was answered, if the peer had no permission to make the call. */
+  reportForbidden(method: string, error: RpcError): void {
+    if (error.reason !== 'FORBIDDEN') return;
+    this.server.access.onForbidden?.({ peer: this.peer, remote: this.connection.remote, method, error });
+  }
+
+  // Stopping
+
+  /** Closes the connection, and returns false, if the id is that of another call, or 0, which belongs to frames without a call. */
+  checkId(callId: number): boolean {
+    if (callId !== 0 && !this.watched.has(callId)) return true;
+    if (!this.hasEnded) closeForViolation(this.server, this.connection, ID_TAKEN);
+    return false;
+  }
+
+  /**
+   * Lets the deadline, a cancellation and the end of the connection stop the call from now on.
+   *
+   * @throws RpcError `PEER_VIOLATION` when another call has the id, or when it is 0
+   */
+  watch(callId: number, call: StoppableCall): void {
+    if (!this.checkId(callId)) throw RpcError.of('PEER_VIOLATION', ID_TAKEN);
+    this.watched.set(callId, call);
+    if (call.deadlineMs !== Number.POSITIVE_INFINITY) this.deadlines.fireBy(call.deadlineMs);
+  }
+
+  /** Call it when the call has been answered, so that nothing can stop it any more. */
+  forget(callId: number, call: StoppableCall): void {
+    if (this.watched.get(callId) === call) this.watched.delete(callId);
+  }
+
+  /** Handles a CANCEL frame. */
+  cancel(callId: number, isLate: boolean): void {
+    this.watched.get(callId)?.stop(endedByCaller(isLate));
+  }
+
+  /** Ends the streams for which the peer has lost its permission. Calls with one answer may finish. */
+  stopForbidden(stopper: CallStopper): void {
+    for (const call of this.watched.values()) {
+      const { lastingRight: right } = call;
+      if (right !== undefined && !this.peer.may(right)) stopper.stop([call], forbidden(this.peer, right));
+    }
+  }
+
+  /** Stops all calls, because the connection has ended. */
+  close(stopper: CallStopper, reason: CloseReason): void {
+    this.hasEnded = true;
+    this.deadlines.stop();
+    const error = RpcError.of('CONNECTION_LOST', `the caller's connection ended (${reason.message})`);
+    stopper.stop(this.watched.values(), error);
+    this.watched.clear();
+    this.server.places.leave(this.peerCalls);
+  }
+
+  // Private
+
+  private countSlot(by: 1 | -1, { served, trafficClass }: ServerCall): void {
+    if (served.isOfUsers) this.userCalls += by;
+    this.server.places.count(by, this.peerCalls, this.kindOf(served), trafficClass);
+  }
+
+  private kindOf(served: ServedMethod): CallKind {
+    if (served.isOfUsers) return 'users';
+    return this.hello.role === 'client' ? 'following' : 'cluster';
+  }
+
+  private withoutRight(method: string, right: string): RpcError {
+    const { access, counters, identity } = this.server;
+    if (access.may(this.peer, right) === undefined) {
+      return RpcError.of('STARTING', `${identity.id} has not been told yet who may call it`);
+    }
+    counters.refusedForbidden++;
+    const error = forbidden(this.peer, right);
+    this.reportForbidden(method, error);
+    return error;
+  }
+
+  private expire(nowMs: number): void {
+    let earliest = Number.POSITIVE_INFINITY;
+    for (const call of this.watched.values()) {
+      if (call.deadlineMs <= nowMs) call.stop(RpcError.of('DEADLINE', 'the call’s time ran out at the server'));
+      else if (call.deadlineMs < earliest) earliest = call.deadlineMs;
+    }
+    this.deadlines.fireBy(earliest);
+  }
+}
+
+/** The part of the server that the calls of its connections use. */
+export interface CallServer
+  extends Pick<ServerOptions, 'identity' | 'clock' | 'logger' | 'limits' | 'compressor' | 'requestMemory'> {
+  readonly access: AccessPolicy;
+  readonly methods: MethodTable;
+  readonly places: CallPlaces;
+  readonly counters: ServerCounters;
+  /** How long the handlers of unary calls took. */
+  readonly handlerLatency: ClassLatency;
+  readonly clientFor: NonNullable<ServerOptions['clientFor']>;
+  readonly draining: boolean;
+  /** The number of in-flight calls, but at most 65,535, as it is sent with every reply. */
+  readonly load: number;
+  /** Counts a call that was answered with an error. */
+  countFailure(trafficClass: TrafficClass): void;
+  /** Counts a handler that starts (1) or has ended (-1). */
+  countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
+}
+
+/** Closes a connection whose client has broken the protocol, and counts it. */
+export function closeForViolation({ counters }: CallServer, connection: Connection, what: string): void {
+  counters.violations++;
+  connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, what);
+}
+
+/**
+ * A call at the server, and the context of its handler. The parts that few handlers use (signal, values, reply headers)
+ * are created at their first use.
+ */
+export class ServerCall implements CallContext {
+  readonly served: ServedMethod;
+  readonly callId: number;
+  readonly trafficClass: TrafficClass;
+  /** On the server's clock; `Infinity` for a call without a deadline. */
+  readonly deadlineMs: number;
+  readonly headers: Headers;
+  /** When the call arrived, on the server's clock. */
+  readonly startedMs: number;
+  /** How long the handler took; 0 while it runs. */
+  durationMs = 0;
+  readonly earlyData: boolean;
+  readonly peer: CallPeer;
+  replyHeaders: Record<string, string> | undefined = undefined;
+  /** Bytes of its messages that the handler has, or that wait for it. `countedBytes` of them count as memory of the node. */
+  messageBytes = 0;
+  countedBytes = 0;
+  /** The call has been answered, or nobody waits for the answer any more. */
+  done = false;
+  /** What the call uses until its connection finishes it. */
+  hasSlot = false;
+  hasHandler = false;
+  hasStream = false;
+  /** Set for a call with a stream whose client accepts heartbeats. */
+  heartbeats: Heartbeats | undefined = undefined;
+  private readonly calls: ConnectionCalls;
+  private controller: AbortController | undefined = undefined;
+  private contextValues: Map<unknown, unknown> | undefined = undefined;
+  private abortReason: RpcError | undefined = undefined;
+
+  constructor(
+    calls: ConnectionCalls,
+    served: ServedMethod,
+    callId: number,
+    trafficClass: TrafficClass,
+    timeoutMs: number,
+    headers: Headers | undefined,
+  ) {
+    const nowMs = calls.server.clock.nowMs();
+    this.calls = calls;
+    this.served = served;
+    this.callId = callId;
+    this.trafficClass = trafficClass;
+    this.deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : nowMs + timeoutMs;
+    this.headers = headers ?? NO_HEADERS;
+    this.peer = calls.peer;
+    this.startedMs = nowMs;
+    this.earlyData = calls.connection.earlyData;
+  }
+
+  get method(): string {
+    return this.served.name;
+  }
+
+  get remote(): SocketAddress {
+    return this.calls.connection.remote;
+  }
+
+  get unsentBytes(): number {
+    const { connection, peerCalls } = this.calls;
+    return connection.unsentBytes + peerCalls.compressedBytes;
+  }
+
+  get client(): CallContext['client'] {
+    return this.calls.server.clientFor(this);
+  }
+
+  get deadline(): number | undefined {
+    return this.deadlineMs === Number.POSITIVE_INFINITY ? undefined : this.deadlineMs;
+  }
+
+  get signal(): AbortSignal {
+    if (this.controller === undefined) {
+      this.controller = new AbortController();
+      if (this.abortReason !== undefined) this.controller.abort(this.abortReason);
+    }
+    return this.controller.signal;
+  }
+
+  get values(): Map<unknown, unknown> {
+    this.contextValues ??= new Map();
+    return this.contextValues;
+  }
+
+  remainingMs(): number | undefined {
+    if (this.deadlineMs === Number.POSITIVE_INFINITY) return undefined;
+    return Math.max(0, this.deadlineMs - this.calls.server.clock.nowMs());
+  }
+
+  setHeader(name: string, value: string): void {
+    this.replyHeaders ??= {};
+    this.replyHeaders[name.toLowerCase()] = value;
+  }
+
+  heartbeat(intervalMs: number): boolean {
+    if (!this.done) this.heartbeats?.startFor(this.callId, intervalMs);
+    return this.heartbeats !== undefined;
+  }
+
+  /** Tells the handler that nobody waits any more. */
+  abort(reason: RpcError): void {
+    if (this.done) return;
+    this.done = true;
+    this.abortReason = reason;
+    this.controller?.abort(reason);
+  }
+}
+
+const NO_HEADERS: Headers = Object.freeze({});
+/** Memory for messages counts in steps of this size. */
+const COUNTED_BYTES = 16 * 1024;
+const ID_TAKEN = 'a call has the id 0, or that of another call in progress';
