@@ -31,9 +31,9 @@ export interface Connection {
   readonly peer: PeerIdentity | undefined;
   /**
    * When a packet of the peer last arrived, in time of the node's clock; until then, when the connection was made. A peer
-   * that sends packets is alive, however long its answers take.
+   * that sends packets is alive, however long its answers take. Without it, only the data of streams counts as a sign of life.
    */
-  readonly heardMs: number;
+  readonly heardMs?: number;
   /** The smoothed round-trip time in milliseconds; 0 before the first sample. */
   rttMs(): number;
   /**
@@ -89,19 +89,21 @@ export interface Stream {
   stop(code: number): void;
   /**
    * Whether the time is used up that the connection may read in this turn of the event loop. A handler asks when it has done
-   * something that took long. If so, it calls {@link putBack} and returns.
+   * something that took long. If so, it calls {@link putBack} and returns. A transport has both methods or neither; without
+   * them, handlers process each chunk whole.
    */
-  isTurnOver(): boolean;
+  isTurnOver?(): boolean;
   /**
    * Called within `onData`, with the end of the data and its `fin`. The handler gets them again in a later turn, before
    * anything else of the stream. The data is copied.
    */
-  putBack(rest: Buffer, fin: boolean): void;
+  putBack?(rest: Buffer, fin: boolean): void;
   /**
    * Counts memory that the handler uses for a message which has arrived in part, or frees it with a negative number. The end
-   * of the stream frees the rest. Returns false, and counts nothing, when the connection may not use so much.
+   * of the stream frees the rest. Returns false, and counts nothing, when the connection may not use so much. Without it, only
+   * the maximum size of a message limits this memory.
    */
-  keep(bytes: number): boolean;
+  keep?(bytes: number): boolean;
   /**
    * Called within `onData` when the data has completed a message of some kilobytes and ends with a whole message. The sender then
    * does not wait for room, so the acknowledgement may leave with the answer.

@@ -1,3 +1,5 @@
+import type { TrafficClass } from './connection.js';
+
 /** What an endpoint has counted since it was made. The numbers change in place and may be read at any time. */
 export interface EndpointCounters {
   datagramsReceived: number;
@@ -51,6 +53,16 @@ export interface EndpointCounters {
   handshakesEarlyData: number;
   handshakesFailed: number;
 }
+
+/** The counters that a custom endpoint may omit. */
+export type OptionalCounter =
+  | `${TrafficClass}Bytes${'Sent' | 'Received'}`
+  | `${'fragments' | 'resets'}${'Sent' | 'Received'}`
+  | 'packetsLost'
+  | 'datagramsCut'
+  | 'datagramsJoined'
+  | 'droppedOverBudget'
+  | 'droppedUnreadable';
 
 export function newEndpointCounters(): EndpointCounters {
   return {

@@ -1,14 +1,14 @@
 import type { NodeId, NodeRole, PeerIdentity, SocketAddress } from '../base/index.js';
 import type { Connection, ConnectionHandler } from './connection.js';
-import type { EndpointCounters } from './endpoint-counters.js';
+import type { EndpointCounters, OptionalCounter } from './endpoint-counters.js';
 
 /**
  * A UDP socket with client and server connections on it. `transport/quic` implements it for production and
  * `transport/memory` for tests and simulations. All implementations pass `transportContract`.
  */
 export interface Endpoint extends StreamEndpoint {
-  /** `denied` has the SHA-256 fingerprints of the certificates that the node's own deny list or the cluster refuses. */
-  readonly trust: { readonly denied: ReadonlySet<string> };
+  /** `denied` has the SHA-256 fingerprints of the certificates that the node's own deny list or the cluster rejects. */
+  readonly trust?: { readonly denied: ReadonlySet<string> } | undefined;
   /**
    * Shares the port with another protocol. Its datagrams begin with a byte below 0x40, which QUIC never sends because
    * of its fixed bit (RFC 9000, section 17; RFC 9443). They go to `receive` from this call on. Datagrams that arrive
@@ -31,7 +31,7 @@ export interface NodeEndpoint extends Endpoint {
 export interface StreamEndpoint {
   /** The bound address, with the real port. */
   readonly address: SocketAddress;
-  readonly counters: Readonly<EndpointCounters>;
+  readonly counters: Readonly<Omit<EndpointCounters, OptionalCounter> & Partial<EndpointCounters>>;
   /** The identity in this node's certificate, which may be renewed. Missing where there is no certificate. */
   readonly identity?: PeerIdentity;
   /** `on` if the kernel cuts and joins datagrams; otherwise the reason why not. Missing if there is no kernel. */
@@ -44,9 +44,9 @@ export interface StreamEndpoint {
   setTicketKey(key: Uint8Array): void;
   /**
    * Refuses the certificates with these SHA-256 fingerprints from now on, in addition to those of the node's own deny list,
-   * and closes their connections. The next call replaces the list.
+   * and closes their connections. The next call replaces the list. Missing if the endpoint cannot enforce a deny list.
    */
-  denyCertificates(fingerprints: readonly string[]): void;
+  denyCertificates?(fingerprints: readonly string[]): void;
   /** The connections that are not closed, accepted ones and made ones. */
   connections(): Iterable<Connection>;
   /** Closes every connection with `reason` and then the socket. Idempotent. */

@@ -7,6 +7,7 @@ import {
   SILENT_CONNECTION_HANDLER,
   type Stream,
   type StreamHandler,
+  type StreamsLeft,
   type TrafficClass,
 } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
@@ -161,6 +162,11 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   readonly rttMs = (): number => this.native?.pathStats()[0]?.rtt ?? 0;
+
+  readonly streamsLeft = (): StreamsLeft => ({
+    bidirectional: this.native?.peerStreamsLeftBidi() ?? 0,
+    unidirectional: this.native?.peerStreamsLeftUni() ?? 0,
+  });
 
   openStream(
     trafficClass: TrafficClass,

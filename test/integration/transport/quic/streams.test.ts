@@ -170,6 +170,7 @@ describe('a QUIC stream', () => {
     const [connection] = await pair(undefined, { streamsMax: 8 });
     const first = Array.from({ length: 8 }, () => openStream(connection));
     expect(connection.openStream('data', first[0] as WatchedStream)).to.equal(undefined);
+    expect(connection.streamsLeft?.()).to.deep.equal({ bidirectional: 0, unidirectional: 8 });
     for (const watched of first) {
       write(watched, 'x');
       watched.stream?.end();
