@@ -1,27 +1,17 @@
-import {
-  CLOSE_CODES,
-  LIMITS,
-  type PeerIdentity,
-  type Reason,
-  type SocketAddress,
-  type Timer,
-} from '../../base/index.js';
-import {
-  type CloseReason,
-  type Connection,
-  type ConnectionHandler,
-  type ConnectionState,
-  SILENT_STREAM_HANDLER,
-  type StreamHandler,
-  type TrafficClass,
+import { CLOSE_CODES, type PeerIdentity, type Reason, type SocketAddress, type Timer } from '../../base/index.js';
+import type {
+  CloseReason,
+  Connection,
+  ConnectionHandler,
+  ConnectionState,
+  Stream,
+  StreamHandler,
+  TrafficClass,
 } from '../connection.js';
-
-import type { MemoryEndpoint } from './endpoint.js';
-import { type Frame, type StreamKind, sizeOf } from './frame.js';
-import type { MemoryNetworkOptions } from './options.js';
+import type { EndpointCounters } from '../endpoint-counters.js';
+import { type Frame, sizeOf } from './frame.js';
 import type { Path } from './path.js';
-import { MemoryStream } from './stream.js';
-import { StreamSender } from './stream-sender.js';
+import { type StreamCarrier, type StreamContext, StreamSet } from './stream-set.js';
 
 /** One side of the handshake of a connection; see `handshake.ts`. */
 export interface Handshake {
@@ -36,12 +26,11 @@ export interface Handshake {
 /**
  * One side of a connection. Its endpoint makes it, a {@link Handshake} opens it, and the other side sends it frames.
  */
-export class MemoryConnection implements Connection {
+export class MemoryConnection implements Connection, StreamCarrier {
   readonly initiator: boolean;
-  readonly endpoint: MemoryEndpoint;
+  readonly endpoint: ConnectionHost;
   readonly remote: SocketAddress;
-  readonly sender: StreamSender;
-  readonly streams = new Map<number, MemoryStream>();
+  private readonly streams: StreamSet;
   state: ConnectionState = 'connecting';
   resumed = false;
   peer: PeerIdentity | undefined;
@@ -53,9 +42,6 @@ export class MemoryConnection implements Connection {
   /** The other side, from the time when the server has received the client's hello. */
   other: MemoryConnection | undefined;
   private wasOpen = false;
-  private keptBytes = 0;
-  private readonly nextIds: { bidirectional: number; unidirectional: number };
-  private readonly streamsOpen = { bidirectional: 0, unidirectional: 0 };
   /** The way of this side's packets. */
   readonly path: Path;
   /** The idle timeout. It runs while the peer cannot be heard. */
@@ -66,28 +52,18 @@ export class MemoryConnection implements Connection {
   /** Whether the connection was closed during a cut. Its packets that wait for the end of the cut are then dropped. */
   private isLost = false;
 
-  constructor(endpoint: MemoryEndpoint, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler) {
+  constructor(endpoint: ConnectionHost, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler) {
     this.endpoint = endpoint;
     this.remote = remote;
     this.initiator = initiator;
     this.heardMs = endpoint.clock.nowMs();
     this.handler = handler;
-    this.nextIds = initiator ? { bidirectional: 0, unidirectional: 2 } : { bidirectional: 1, unidirectional: 3 };
-    this.sender = new StreamSender(this);
-    this.path = endpoint.openPath(remote);
+    this.streams = new StreamSet(this, endpoint);
+    this.path = endpoint.network.openPath(endpoint.address, remote);
   }
 
   get local(): SocketAddress {
     return this.endpoint.address;
-  }
-
-  get options(): MemoryNetworkOptions {
-    return this.endpoint.options;
-  }
-
-  /** Calls `run` in the next turn. */
-  defer(run: () => void): void {
-    this.endpoint.defer(run);
   }
 
   get earlyData(): boolean {
@@ -100,29 +76,29 @@ export class MemoryConnection implements Connection {
   }
 
   get unsentBytes(): number {
-    return this.sender.unsentBytes;
+    return this.streams.unsentBytes;
   }
 
   rttMs(): number {
-    return this.wasOpen ? 2 * this.options.latencyMs : 0;
+    return this.wasOpen ? 2 * this.endpoint.options.latencyMs : 0;
   }
 
   openStream(
     trafficClass: TrafficClass,
     handler: StreamHandler,
     options?: { readonly unidirectional?: boolean },
-  ): MemoryStream | undefined {
-    const kind = kindOf(options?.unidirectional === true);
-    if (!this.usable || this.streamsOpen[kind] >= this.options.streamsMax) return undefined;
-    const id = this.nextIds[kind];
-    this.nextIds[kind] += 4;
-    this.streamsOpen[kind] += 1;
-    return this.adopt(id, trafficClass, handler);
+  ): Stream | undefined {
+    const kind = options?.unidirectional === true ? 'unidirectional' : 'bidirectional';
+    return this.usable ? this.streams.open(kind, trafficClass, handler) : undefined;
+  }
+
+  onStream(stream: Stream): StreamHandler {
+    return this.handler.onStream(this, stream);
   }
 
   close(code: number, reason: string): void {
     if (this.state === 'closed') return;
-    this.sender.turn();
+    this.streams.turn();
     this.sendClose(code, reason);
     this.end('local', code, reason, 'CLOSED');
   }
@@ -149,10 +125,10 @@ export class MemoryConnection implements Connection {
     counters.bytesSent += sizeOf(frames);
     this.path.send(() => {
       // A connection that has ended sends nothing again after a cut.
-      const isLost = this.isLost || (this.state === 'closed' && this.endpoint.isCut(this.local, this.remote));
+      const isLost = this.isLost || (this.state === 'closed' && this.endpoint.network.isCut(this.local, this.remote));
       if (isLost) return;
       if (this.other === undefined) this.unread.push(frames);
-      else if (this.initiator && this.silentBecause.has('gone')) this.endpoint.unknownAt(this);
+      else if (this.initiator && this.silentBecause.has('gone')) this.endpoint.network.reset(this);
       else this.other.receive(frames);
     });
   }
@@ -189,10 +165,10 @@ export class MemoryConnection implements Connection {
       this.onFrame(frame);
       if (frame.type === 'stream') acknowledgedBytes += frame.data.length;
     }
-    if (acknowledgedBytes > 0 && this.usable) this.sender.credits.acknowledge(acknowledgedBytes);
+    if (acknowledgedBytes > 0 && this.usable) this.streams.credits.acknowledge(acknowledgedBytes);
   }
 
-  /** The peer cannot be heard from now on, so the idle timeout begins. {@link peerIsBack} stops it, unless he is gone. */
+  /** The peer cannot be heard from now on, so the idle timeout begins. {@link peerIsBack} stops it, unless the peer is gone. */
   peerFellSilent(because: Silence): void {
     if (this.state === 'closed') return;
     this.silentBecause.add(because);
@@ -204,20 +180,6 @@ export class MemoryConnection implements Connection {
   peerIsBack(from: Exclude<Silence, 'gone'>): void {
     this.silentBecause.delete(from);
     if (this.silentBecause.size === 0) this.endSilence();
-  }
-
-  /** Counts memory for messages that have arrived in part. Returns false, and counts nothing, if it would be too much. */
-  keep(bytes: number): boolean {
-    if (bytes > 0 && this.keptBytes + bytes > LIMITS.reassemblyBytesMax) return false;
-    this.keptBytes += bytes;
-    return true;
-  }
-
-  /** Forgets a stream if both of its directions have ended. */
-  retire(stream: MemoryStream): void {
-    if (!stream.localDone || !stream.remoteDone || !this.streams.delete(stream.id)) return;
-    stream.keep(Number.NEGATIVE_INFINITY);
-    if (!stream.isLocal) this.sender.credits.endStream(stream.id, kindOf(stream.unidirectional));
   }
 
   /** Ends the connection without telling the peer, who finds out by its idle timeout. */
@@ -240,7 +202,7 @@ export class MemoryConnection implements Connection {
 
   /** A close is not repeated (RFC 9000, section 10.2). If a cut loses it, the peer finds out by its idle timeout. */
   private sendClose(code: number, message: string): void {
-    this.isLost = this.endpoint.isCut(this.local, this.remote);
+    this.isLost = this.endpoint.network.isCut(this.local, this.remote);
     if (this.isLost) this.other?.peerFellSilent('gone');
     else this.transmit([{ type: 'close', code, message }]);
   }
@@ -248,26 +210,6 @@ export class MemoryConnection implements Connection {
   private onFrame(frame: Frame): void {
     if (this.state === 'closed') return;
     switch (frame.type) {
-      case 'stream':
-        this.streamOf(frame)?.receiveData(frame.data, frame.fin);
-        break;
-      case 'reset':
-        this.streamOf(frame)?.receiveReset(frame.code);
-        break;
-      case 'stop':
-        this.streamOf(frame)?.receiveStop(frame.code);
-        break;
-      case 'acknowledged':
-        this.sender.acknowledged(frame.bytes);
-        break;
-      case 'consumed': {
-        const stream = this.streams.get(frame.id);
-        if (stream !== undefined) this.sender.consumed(stream, frame.bytes);
-        break;
-      }
-      case 'streamsEnded':
-        this.streamsOpen[frame.kind] -= frame.count;
-        break;
       case 'close':
         this.end('peer', frame.code, frame.message, this.reasonOf(frame.code));
         break;
@@ -277,22 +219,10 @@ export class MemoryConnection implements Connection {
       case 'serverHello':
       case 'finished':
         this.handshake.onFrame(frame);
+        break;
+      default:
+        this.streams.onFrame(frame);
     }
-  }
-
-  /** Returns the stream of a frame. The first frame of a stream opens it on this side. An ended stream is not found. */
-  private streamOf(frame: { readonly id: number; readonly opens: boolean }): MemoryStream | undefined {
-    if (!frame.opens) return this.streams.get(frame.id);
-    const stream = this.adopt(frame.id, 'data', SILENT_STREAM_HANDLER);
-    stream.setHandler(this.handler.onStream(this, stream));
-    return stream;
-  }
-
-  private adopt(id: number, trafficClass: TrafficClass, handler: StreamHandler): MemoryStream {
-    const stream = new MemoryStream(this, id, trafficClass, handler);
-    this.streams.set(id, stream);
-    this.sender.add(stream);
-    return stream;
   }
 
   private reasonOf(code: number): Reason {
@@ -312,11 +242,12 @@ export class MemoryConnection implements Connection {
 
   private dispose(): void {
     this.state = 'closed';
-    this.streams.clear();
+    this.streams.close();
     this.handshake.cancel();
     this.resend?.cancel();
     this.endSilence();
     this.endpoint.ended(this);
+    this.endpoint.network.closePath(this.local, this.remote, this.path);
   }
 
   private endSilence(): void {
@@ -328,8 +259,24 @@ export class MemoryConnection implements Connection {
 /** Why the peer cannot be heard: packets do not arrive, its process stands still, or its side has ended. */
 export type Silence = 'cut' | 'standstill' | 'gone';
 
-function kindOf(unidirectional: boolean): StreamKind {
-  return unidirectional ? 'unidirectional' : 'bidirectional';
+/** What a connection needs of its endpoint. */
+export interface ConnectionHost extends StreamContext {
+  readonly address: SocketAddress;
+  readonly counters: EndpointCounters;
+  readonly denied: ReadonlySet<string>;
+  readonly network: PacketNetwork;
+  /** Calls `run` when the process reads what has arrived. */
+  whenRead(run: () => void): void;
+  ended(connection: MemoryConnection): void;
+}
+
+/** What a connection needs of the network. */
+export interface PacketNetwork {
+  isCut(from: SocketAddress, to: SocketAddress): boolean;
+  openPath(from: SocketAddress, to: SocketAddress): Path;
+  closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
+  /** A packet of a client has arrived where nobody knows its connection. */
+  reset(client: MemoryConnection): void;
 }
 
 /** The reasons for close codes, which are the same as those of the QUIC transport. */

@@ -5,18 +5,15 @@ import {
   type DatagramChannel,
   type DatagramOptions,
   type DatagramReceiver,
-  type Endpoint,
   isQuicByte,
+  type NodeEndpoint,
 } from '../endpoint.js';
 import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
 import type { SessionStore } from '../session-store.js';
-
-import { addressKey } from './address-key.js';
-import { MemoryConnection } from './connection.js';
+import { type ConnectionHost, MemoryConnection, type PacketNetwork } from './connection.js';
 import { ClientHandshake, type ClientHello, objectionTo, ServerHandshake } from './handshake.js';
-import type { MemoryNetwork } from './network.js';
 import type { MemoryNetworkOptions } from './options.js';
-import type { Path } from './path.js';
+import { addressKey } from './path.js';
 
 export interface MemoryEndpointOptions {
   /** The address of the endpoint. Port 0 takes a free one. Default: 127.0.0.1 and a free port. */
@@ -39,12 +36,12 @@ export interface EndpointProcess extends Clock {
   receive(run: () => void): void;
 }
 
-/** An {@link Endpoint} in a {@link MemoryNetwork}, which makes it by `createEndpoint`. */
-export class MemoryEndpoint implements Endpoint {
+/** An endpoint in a `MemoryNetwork`, which makes it by `createEndpoint`. */
+export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   readonly address: SocketAddress;
   readonly identity: PeerIdentity;
   readonly counters: EndpointCounters = newEndpointCounters();
-  private readonly network: MemoryNetwork;
+  readonly network: EndpointNetwork;
   private readonly sessions: SessionStore;
   private readonly process: EndpointProcess | undefined;
   private ticketKey: string;
@@ -54,7 +51,7 @@ export class MemoryEndpoint implements Endpoint {
   private closed = false;
   denied: ReadonlySet<string> = new Set();
 
-  constructor(network: MemoryNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array) {
+  constructor(network: EndpointNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array) {
     this.network = network;
     this.address = address;
     this.identity = options.identity;
@@ -190,13 +187,11 @@ export class MemoryEndpoint implements Endpoint {
     for (const connection of this.live) connection.other?.peerIsBack('standstill');
   }
 
-  /** Calls `run` in the next turn. */
   defer(run: () => void): void {
     if (this.process === undefined) this.network.defer(run);
     else this.process.defer(run);
   }
 
-  /** Calls `run` when the process reads what has arrived. */
   whenRead(run: () => void): void {
     if (this.process === undefined) run();
     else this.process.receive(run);
@@ -206,23 +201,8 @@ export class MemoryEndpoint implements Endpoint {
     return this.acceptHandler !== undefined;
   }
 
-  /** A packet of a client has arrived where nobody knows its connection. */
-  unknownAt(client: MemoryConnection): void {
-    this.network.reset(client);
-  }
-
-  openPath(to: SocketAddress): Path {
-    return this.network.openPath(this.address, to);
-  }
-
-  isCut(from: SocketAddress, to: SocketAddress): boolean {
-    return this.network.isCut(from, to);
-  }
-
-  /** The connection has ended. */
   ended(connection: MemoryConnection): void {
     this.live.delete(connection);
-    this.network.closePath(this.address, connection.remote, connection.path);
   }
 
   private sendForeign(bytes: Uint8Array, to: SocketAddress, bytesMax: number): void {
@@ -240,6 +220,17 @@ export class MemoryEndpoint implements Endpoint {
   *connectionsTo(remote: SocketAddress): Iterable<MemoryConnection> {
     for (const connection of this.live) if (addressKey(connection.remote) === addressKey(remote)) yield connection;
   }
+}
+
+/** What an endpoint needs of its `MemoryNetwork`. */
+interface EndpointNetwork extends PacketNetwork {
+  readonly clock: Clock;
+  readonly options: MemoryNetworkOptions;
+  defer(run: () => void): void;
+  resolve(address: SocketAddress): SocketAddress;
+  hello(client: MemoryConnection, hello: ClientHello): void;
+  datagram(from: SocketAddress, to: SocketAddress, bytes: Uint8Array): void;
+  remove(endpoint: MemoryEndpoint): void;
 }
 
 export const TICKET_KEY_BYTES = 48;

@@ -1,10 +1,10 @@
-import { certifies, type PeerIdentity, type Timer } from '../../base/index.js';
+import { certifies, nodeId, nodeRole, type PeerIdentity, type Timer } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget } from '../endpoint.js';
 import type { SessionStore } from '../session-store.js';
-import type { Handshake, MemoryConnection } from './connection.js';
+import type { ConnectionHost, Handshake, MemoryConnection } from './connection.js';
 import type { Frame } from './frame.js';
-import { decodeTicket, encodeTicket, sessionKey, type Ticket } from './ticket.js';
+import { addressKey } from './path.js';
 
 /**
  * The client's side of a handshake. It has the flights of TLS 1.3 (RFC 8446, section 2), so that resumption and 0-RTT
@@ -44,7 +44,7 @@ export class ClientHandshake implements Handshake {
     if (connection.state !== 'connecting') return;
     const session = this.sessions.get(this.sessionKey);
     const ticket = session === undefined ? undefined : decodeTicket(session);
-    this.earlyData = ticket !== undefined && this.target.earlyData !== false && connection.options.earlyData;
+    this.earlyData = ticket !== undefined && this.target.earlyData !== false && connection.endpoint.options.earlyData;
     connection.endpoint.counters.datagramsSent += 1;
     hello({ identity, ticket, offersEarlyData: this.earlyData });
     if (!this.earlyData) return;
@@ -166,7 +166,7 @@ export interface ClientHello {
 }
 
 /** What a server's handshake needs of its endpoint. */
-export interface ServerSide {
+interface ServerSide {
   readonly identity: PeerIdentity;
   readonly ticketKey: string;
   accept(connection: Connection): ConnectionHandler;
@@ -175,7 +175,7 @@ export interface ServerSide {
 /** Why an endpoint does not accept a certificate; `undefined` when it does. */
 export function objectionTo(
   { role, id, notAfterMs, fingerprint }: PeerIdentity,
-  { clock, denied }: Pick<MemoryConnection['endpoint'], 'clock' | 'denied'>,
+  { clock, denied }: Pick<ConnectionHost, 'clock' | 'denied'>,
 ): string | undefined {
   if (denied.has(fingerprint)) return `the certificate of ${role} ${id} is on the deny list`;
   return clock.wallMs() > notAfterMs ? `the certificate of ${role} ${id} has expired` : undefined;
@@ -186,4 +186,43 @@ function count(connection: MemoryConnection): void {
   if (connection.resumed) counters.handshakesResumed += 1;
   else counters.handshakesFull += 1;
   if (connection.resumed && connection.earlyData) counters.handshakesEarlyData += 1;
+}
+
+/** What a session ticket keeps of the handshake that made it. */
+interface Ticket {
+  /** The server's ticket key in hexadecimal. A server with another key does not accept the ticket. */
+  readonly key: string;
+  readonly client: PeerIdentity;
+  readonly server: PeerIdentity;
+}
+
+/** Encodes a ticket. It is not encrypted, because it does not leave the process. */
+export function encodeTicket(ticket: Ticket): Uint8Array {
+  return Buffer.from(JSON.stringify(ticket));
+}
+
+/** Decodes a ticket. Returns `undefined` for bytes that {@link encodeTicket} has not made. */
+export function decodeTicket(bytes: Uint8Array): Ticket | undefined {
+  try {
+    const value = JSON.parse(Buffer.from(bytes).toString()) as Ticket;
+    return { key: String(value.key), client: checked(value.client), server: checked(value.server) };
+  } catch {
+    return undefined;
+  }
+}
+
+/** The key of the sessions with a peer. Like the QUIC transport, it keeps them by role and address. */
+function sessionKey(target: ConnectTarget): string {
+  return `${target.role}@${addressKey(target.address)}`;
+}
+
+function checked(identity: PeerIdentity): PeerIdentity {
+  // JSON writes `Infinity`, for a certificate that does not expire, as null.
+  const notAfterMs = identity.notAfterMs ?? Number.POSITIVE_INFINITY;
+  return {
+    id: nodeId(identity.id),
+    role: nodeRole(identity.role),
+    notAfterMs,
+    fingerprint: String(identity.fingerprint),
+  };
 }

@@ -1,10 +1,9 @@
 import { type Clock, FlotillaError, formatAddress, type SocketAddress } from '../../base/index.js';
-import { addressKey } from './address-key.js';
 import type { MemoryConnection } from './connection.js';
 import { MemoryEndpoint, type MemoryEndpointOptions, TICKET_KEY_BYTES } from './endpoint.js';
 import type { ClientHello } from './handshake.js';
 import type { MemoryNetworkOptions } from './options.js';
-import { Path } from './path.js';
+import { addressKey, Path } from './path.js';
 
 /**
  * A network within one process, for simulations and for users' tests of their services. Its endpoints behave like those
@@ -68,7 +67,8 @@ export class MemoryNetwork {
 
   /** Ends a {@link cut}, and {@link cutOneWay} in either direction. */
   heal(a: SocketAddress, b: SocketAddress): void {
-    for (const [from, to] of bothWays(a, b)) this.healOneWay(from, to);
+    this.healOneWay(a, b);
+    this.healOneWay(b, a);
   }
 
   /** Ends a {@link cutOneWay}. The other direction is not affected. */
@@ -186,13 +186,6 @@ const PROBE_MS = 50;
 
 function pathName(from: SocketAddress, to: SocketAddress): string {
   return `${addressKey(from)}>${addressKey(to)}`;
-}
-
-function bothWays(a: SocketAddress, b: SocketAddress): readonly (readonly [SocketAddress, SocketAddress])[] {
-  return [
-    [a, b],
-    [b, a],
-  ];
 }
 
 /** A simulated clock has its own `defer`, because turns of the event loop are not related to its time. */

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../base/index.js';
+import { type Clock, formatAddress, type SocketAddress, type Timer } from '../../base/index.js';
 
 export interface PathOptions {
   readonly clock: Clock;
@@ -98,4 +98,9 @@ export class Path {
 interface Departure {
   atMs: number;
   readonly deliver: () => void;
+}
+
+/** Returns the same text for all forms of an address; `localhost` means 127.0.0.1. */
+export function addressKey(address: SocketAddress): string {
+  return formatAddress(address.host === 'localhost' ? { host: '127.0.0.1', port: address.port } : address);
 }

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
 import { nodeId } from '../../../src/base/index.js';
-import { decodeTicket, encodeTicket } from '../../../src/transport/memory/ticket.js';
+import { decodeTicket, encodeTicket } from '../../../src/transport/memory/handshake.js';
 import { parseSessions } from '../../../src/transport/tls/file-session-store.js';
 
 const client = { id: nodeId('c'), role: 'client', fingerprint: 'ab', notAfterMs: 5 } as const;
