@@ -1,5 +1,5 @@
+import nacl from 'tweetnacl';
 import { RpcError } from '../base/index.js';
-import { CLUSTER_TAG_BYTES, clusterTag } from './core/sealing/cluster-tag.js';
 
 /** Puts the {@link clusterTag} before each gossip message for a lane, and checks it on each that arrives. */
 export class ClusterEnvelope {
@@ -34,4 +34,15 @@ export class ClusterEnvelope {
     if (typeof decoded === 'string') throw RpcError.of('INPUT_INVALID', `gossip: ${decoded}`);
     return decoded;
   }
+}
+
+/** Length of {@link clusterTag}. */
+const CLUSTER_TAG_BYTES = 8;
+
+/**
+ * The first bytes of every gossip message on a lane: a hash of the cluster's id. It keeps the members of two clusters
+ * apart even when they accept each other's certificates.
+ */
+export function clusterTag(clusterId: string): Uint8Array {
+  return nacl.hash(Buffer.from(`flotilla gossip lane 1\n${clusterId}`)).slice(0, CLUSTER_TAG_BYTES);
 }

@@ -1,5 +1,5 @@
 import { FlotillaError, NODE_ROLES, type NodeId, type NodeRole, type SocketAddress } from '../base/index.js';
-import { checkTags } from './core/check-tags.js';
+import { checkTags } from './core/codec/fields.js';
 import type { ConflictEvent, Member, MemberEventType, PartitionEvent } from './core/effects.js';
 import type { MemberState, Tags } from './core/messages.js';
 

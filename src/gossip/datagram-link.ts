@@ -5,47 +5,49 @@ import type { OutgoingDatagram } from './core/effects.js';
 import type { Datagram } from './core/messages.js';
 import { DatagramSealer, SEAL_PREFIX_BYTES } from './core/sealing/datagram-sealer.js';
 import type { Keyring } from './core/sealing/keyring.js';
-import { DatagramLimiter } from './datagram-limiter.js';
+import { RateLimiter } from './rate-limiter.js';
 
-export interface DatagramLinkOptions {
+/** The part of a node's options that its datagrams need. */
+interface DatagramLinkOptions {
   readonly endpoint: Pick<Endpoint, 'datagrams'>;
-  readonly self: NodeId;
+  readonly id: NodeId;
   readonly keyring: Keyring;
   readonly clock: Clock;
   readonly random: Random;
-  readonly datagramBytesMax: number;
+  readonly options: { readonly datagramBytesMax: number };
   readonly clockToleranceMs: number;
-  receive(datagram: Datagram, from: SocketAddress): void;
 }
 
 /** Sends and receives sealed datagrams on the UDP port of the node. Invalid ones are dropped and counted. */
 export class DatagramLink {
   readonly counters = { sent: 0, received: 0, bytesSent: 0, bytesReceived: 0, undecodable: 0, overLimit: 0 };
   readonly sealer: DatagramSealer;
-  private readonly options: DatagramLinkOptions;
+  private readonly node: DatagramLinkOptions;
+  private readonly deliver: (datagram: Datagram, from: SocketAddress) => void;
   private readonly channel: DatagramChannel;
   private readonly limiter: DatagramLimiter;
   private isClosed = false;
 
-  constructor(options: DatagramLinkOptions) {
-    this.options = options;
-    this.limiter = new DatagramLimiter(options.clock, FAILURES_PER_SECOND_MAX);
+  constructor(node: DatagramLinkOptions, deliver: DatagramLink['deliver']) {
+    this.deliver = deliver;
+    this.node = node;
+    this.limiter = new DatagramLimiter(node.clock, FAILURES_PER_SECOND_MAX);
     this.sealer = new DatagramSealer({
-      keyring: options.keyring,
-      self: options.self,
-      session: options.random.bytes(SESSION_BYTES),
-      toleranceMs: options.clockToleranceMs,
+      keyring: node.keyring,
+      self: node.id,
+      session: node.random.bytes(SESSION_BYTES),
+      toleranceMs: node.clockToleranceMs,
     });
-    this.channel = options.endpoint.datagrams((bytes, from) => this.receive(bytes, from), {
-      bytesMax: options.datagramBytesMax,
+    this.channel = node.endpoint.datagrams((bytes, from) => this.receive(bytes, from), {
+      bytesMax: node.options.datagramBytesMax,
       prefixBytes: SEAL_PREFIX_BYTES,
     });
   }
 
   send({ to, receiver, messages }: OutgoingDatagram): void {
     if (this.isClosed) return;
-    const { self, clock } = this.options;
-    const sealed = this.sealer.seal(receiver, encodeDatagram(self, messages), clock.wallMs());
+    const { id, clock } = this.node;
+    const sealed = this.sealer.seal(receiver, encodeDatagram(id, messages), clock.wallMs());
     this.counters.sent += 1;
     this.counters.bytesSent += sealed.length;
     this.channel.send(sealed, to);
@@ -63,7 +65,7 @@ export class DatagramLink {
       this.counters.overLimit += 1;
       return;
     }
-    const payload = this.sealer.open(bytes, this.options.clock.wallMs());
+    const payload = this.sealer.open(bytes, this.node.clock.wallMs());
     if (typeof payload === 'string') {
       this.limiter.onFailed();
       return;
@@ -71,10 +73,47 @@ export class DatagramLink {
     this.limiter.onOpened(from);
     const datagram = decodeDatagram(payload);
     if (typeof datagram === 'string') this.counters.undecodable += 1;
-    else this.options.receive(datagram, from);
+    else this.deliver(datagram, from);
   }
 }
 
 const SESSION_BYTES = 16;
 /** Decrypting this many datagrams of the default size takes about two percent of a processor. */
 const FAILURES_PER_SECOND_MAX = 1_000;
+
+/**
+ * Limits the processor time that a node spends on datagrams it cannot decrypt. Each attempt costs about ten
+ * microseconds. Above `failuresPerSecond` failed attempts, datagrams from addresses that have never sent a valid one
+ * are tried at most at that rate. New members can join all the same, because they do so over lanes.
+ */
+class DatagramLimiter {
+  private readonly failures: RateLimiter;
+  private readonly trusted = new Set<string>();
+  private isFlooded = false;
+
+  constructor(clock: Clock, failuresPerSecond: number) {
+    this.failures = new RateLimiter(clock, failuresPerSecond);
+  }
+
+  /** Whether to try to decrypt a datagram from this address. */
+  admits(from: SocketAddress): boolean {
+    if (!this.isFlooded || this.trusted.has(keyOf(from))) return true;
+    this.isFlooded = !this.failures.admit();
+    return !this.isFlooded;
+  }
+
+  onOpened(from: SocketAddress): void {
+    if (this.trusted.size >= TRUSTED_MAX) this.trusted.clear();
+    this.trusted.add(keyOf(from));
+  }
+
+  onFailed(): void {
+    this.isFlooded = !this.failures.admit();
+  }
+}
+
+function keyOf({ host, port }: SocketAddress): string {
+  return `${host} ${port}`;
+}
+
+const TRUSTED_MAX = 65_536;

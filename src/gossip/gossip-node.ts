@@ -5,11 +5,15 @@ import {
   formatAddress,
   type Logger,
   type NodeId,
+  type NodeRole,
+  type Random,
   RpcError,
   type SocketAddress,
   sameAddress,
 } from '../base/index.js';
-import type { Implementation } from '../rpc/index.js';
+import { countersOf, type Metric, single } from '../observability/index.js';
+import type { ChannelPool, Implementation } from '../rpc/index.js';
+import type { Endpoint } from '../transport/index.js';
 import { ClusterEnvelope } from './cluster-envelope.js';
 import {
   type ClusterMember,
@@ -21,13 +25,13 @@ import {
 } from './cluster-member.js';
 import type { GossipEvent, Member } from './core/effects.js';
 import { GossipCore } from './core/gossip-core.js';
-import type { Datagram, Tags } from './core/messages.js';
+import type { Alive, Datagram, Tags } from './core/messages.js';
 import type { GossipOptions } from './core/options.js';
+import type { Keyring } from './core/sealing/keyring.js';
 import { DatagramLink } from './datagram-link.js';
 import { EventHub } from './event-hub.js';
 import { implementGossip } from './handlers.js';
 import { MemberCalls } from './member-calls.js';
-import type { EventOptions, GossipNodeOptions, JoinOptions } from './node-options.js';
 
 /**
  * A member of the cluster's gossip. It connects a {@link GossipCore} to the clock, to sealed datagrams on the node's
@@ -57,7 +61,7 @@ export class GossipNode {
 
   /** @throws FlotillaError `OPTION_INVALID` */
   constructor(init: GossipNodeOptions) {
-    const { id, address, clusterId, clock, logger, random, keyring, clockToleranceMs } = init;
+    const { id, address, clusterId, clock, logger, random, keyring } = init;
     this.init = init;
     this.clock = clock;
     this.logger = logger;
@@ -72,21 +76,27 @@ export class GossipNode {
     this.timer = new DeadlineTimer(clock, () => this.tick());
     const envelope = new ClusterEnvelope(clusterId);
     const pump = (): void => this.pump();
-    const { datagramBytesMax, probeIntervalMs } = this.options;
-    this.link = new DatagramLink({
-      ...{ endpoint: init.endpoint, self: id, keyring, clock, random, datagramBytesMax, clockToleranceMs },
-      receive: (datagram, from) => this.receive(datagram, from),
-    });
+    this.link = new DatagramLink(init, (datagram, from) => this.receive(datagram, from));
     this.calls = new MemberCalls({
-      ...{ core: this.core, self: id, envelope, channels: init.channels, clock, pump },
-      exchangeTimeoutMs: Math.max(EXCHANGE_TIMEOUT_MS_MIN, 2 * probeIntervalMs),
+      core: this.core,
+      self: id,
+      envelope,
+      channels: init.channels,
+      clock,
+      pump,
+      exchangeTimeoutMs: Math.max(EXCHANGE_TIMEOUT_MS_MIN, 2 * this.options.probeIntervalMs),
       roleOf: (peer) => {
         const member = this.core.member(peer);
         return member === undefined ? undefined : roleOf(member);
       },
     });
     this.service = implementGossip({
-      ...{ core: this.core, envelope, clock, pump, clusterId, keyring },
+      core: this.core,
+      envelope,
+      clock,
+      pump,
+      clusterId,
+      keyring,
       knowsDenied: init.knowsDenied ?? (() => true),
       checkOpen: () => {
         if (this.isClosed) throw new RpcError('UNAVAILABLE', 'gossip is closed at this node');
@@ -315,3 +325,74 @@ type EventOf<T extends MembershipEventType> = MembershipEvent extends infer E
 
 const EXCHANGE_TIMEOUT_MS_MIN = 10_000;
 const EVENTS_QUEUED_MAX = 4_096;
+
+/** Options and dependencies of a {@link GossipNode}. */
+export interface GossipNodeOptions {
+  readonly id: NodeId;
+  /** The role in this node's certificate. Others expect it when they connect. */
+  readonly role: NodeRole;
+  /** Where other members reach this node. It must be a specific address, not `0.0.0.0`. */
+  readonly address: SocketAddress;
+  /** Labels that all members see. Names that begin with `~` are reserved. */
+  readonly tags?: Tags | undefined;
+  /** The same for all members of a cluster. Messages from other clusters are rejected. */
+  readonly clusterId: string;
+  /** The keys of the cluster, with the same cluster id. They may be changed while the node runs. */
+  readonly keyring: Keyring;
+  readonly options: GossipOptions;
+  /**
+   * Largest difference between the clocks of two members, and largest age of a datagram, in milliseconds. With a larger
+   * value, a node has to remember datagrams for longer to detect replays. With a smaller one, a member whose clock is
+   * wrong cannot exchange datagrams.
+   */
+  readonly clockToleranceMs: number;
+  /** The endpoint of the node. Gossip datagrams use its port from the construction on. */
+  readonly endpoint: Pick<Endpoint, 'datagrams'>;
+  /** Channels to other nodes, for push-pull exchanges and fallback probes. Its owner closes it. */
+  readonly channels: ChannelPool;
+  readonly clock: Clock;
+  /** In production, `bytes` must come from the operating system. Otherwise nonces could repeat. */
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Whether the node has the deny list of the cluster yet. Until then it tells nobody the keys. Default: it has. */
+  readonly knowsDenied?: (() => boolean) | undefined;
+  /** Members known from an earlier run. They count as alive until probes fail, and cause no `joined` events. */
+  readonly known?: readonly Alive[] | undefined;
+}
+
+export interface JoinOptions {
+  /** How long to wait until another member is known, in milliseconds. Default 30,000. With 0, `join` does not wait. */
+  readonly timeoutMs?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface EventOptions {
+  /** Number of events that may wait to be read. Default 4,096. With more, `next()` rejects with `EVENTS_MISSED`. */
+  readonly queueMax?: number | undefined;
+  /** Ends the iteration. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** What the gossip of a node has counted, and its view of the cluster. */
+export function gossipMetrics(gossip: GossipNode | undefined): Metric[] {
+  if (gossip === undefined) return [];
+  const { core, datagrams } = gossip.counters;
+  return [
+    single('gauge', 'gossip_members', 'Members that are alive or suspected, with this node.', gossip.liveCount),
+    single('gauge', 'gossip_awareness', 'How slow this node seems to be itself; 0 is healthy.', gossip.awareness),
+    ...countersOf(core, 'gossip_'),
+    ...countersOf(datagrams, 'gossip_datagrams_'),
+  ];
+}
+
+/** How datagrams get from this node to each other member that is alive: directors first, because all see them. */
+export function pathsOf(
+  gossip: Pick<GossipNode, 'members'> | undefined,
+): { readonly to: NodeId; readonly roundTripMs?: number; readonly missed: number }[] {
+  const others = gossip?.members().filter(({ isSelf, state }) => !isSelf && state !== 'dead' && state !== 'left') ?? [];
+  return others
+    .sort((a, b) => Number(b.role === 'director') - Number(a.role === 'director'))
+    .map(({ id, roundTripMs, missedProbes }) => {
+      return { to: id, ...(roundTripMs === undefined ? {} : { roundTripMs }), missed: missedProbes };
+    });
+}

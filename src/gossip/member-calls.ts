@@ -1,6 +1,8 @@
 import {
   type Clock,
+  FlotillaError,
   formatAddress,
+  messageOf,
   type NodeId,
   type NodeRole,
   REASONS,
@@ -15,7 +17,7 @@ import { decodeExchangeReply, encodeExchangePush, encodeExchangeRequest } from '
 import type { Exchange, Fallback } from './core/effects.js';
 import type { GossipCore } from './core/gossip-core.js';
 import { mergeEntries, newTo } from './merge-entries.js';
-import { GossipService } from './service.js';
+import { type GossipSecrets, GossipService } from './service.js';
 
 export interface MemberCallsOptions {
   readonly core: GossipCore;
@@ -143,7 +145,7 @@ export class MemberCalls {
 }
 
 /** Whether a call failed before it reached a node. Any other error comes from a node with the right role. */
-export function didNotArrive(error: unknown): boolean {
+function didNotArrive(error: unknown): boolean {
   return error instanceof RpcError && REASONS[error.reason].arrived === 'no';
 }
 
@@ -151,8 +153,53 @@ const EXCHANGE = methodRef(GossipService, 'exchange');
 const PUSH = methodRef(GossipService, 'push');
 const PROBE = methodRef(GossipService, 'probe');
 /** Roles that a member at a seed address can have. */
-export const SEED_ROLES: readonly NodeRole[] = ['director', 'worker'];
+const SEED_ROLES: readonly NodeRole[] = ['director', 'worker'];
 /** Calls at the same time. A node has only one probe under way, so most of them are exchanges. */
 const RUNNING_MAX = 32;
 /** Enough to transfer the largest possible state: 16,384 members with the longest tags take 14 MiB. */
 const EXCHANGE_ROUNDS_MAX = 8;
+
+interface FetchSecretsOptions {
+  readonly channels: ChannelPool;
+  readonly seeds: readonly SocketAddress[];
+  /** Timeout of each call, in milliseconds. Default 10,000. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/**
+ * Asks the members at these addresses, one after another, for the id and the gossip keys of the cluster. They answer
+ * only directors and workers, which they recognize by their certificates.
+ *
+ * @throws FlotillaError `JOIN_FAILED` when no member answers
+ */
+export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<GossipSecrets> {
+  const { channels, seeds, timeoutMs = 10_000 } = options;
+  let why = 'no address was given';
+  for (const address of seeds) {
+    for (const role of SEED_ROLES) {
+      try {
+        const options = { priority: 'control', timeoutMs } as const;
+        return await channels.use({ address, role, id: undefined }, async (channel) =>
+          checkSecrets(await channel.unary(SECRETS, {}, options)),
+        );
+      } catch (error) {
+        why = `${formatAddress(address)}: ${messageOf(error)}`;
+        if (!didNotArrive(error)) break;
+      }
+    }
+  }
+  throw new FlotillaError('JOIN_FAILED', `no member gave the keys of the cluster: ${why}`);
+}
+
+function checkSecrets(answer: unknown): GossipSecrets {
+  const { clusterId, keys, observed } = (answer ?? {}) as Readonly<Record<string, unknown>>;
+  const isFit = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
+  if (!isFit || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
+    throw RpcError.of('PEER_VIOLATION', 'the answer does not have the id and the keys of a cluster');
+  }
+  const copies = keys.map((key: Uint8Array) => key.slice());
+  return { clusterId, keys: copies, ...(typeof observed === 'string' ? { observed } : {}) };
+}
+
+const SECRETS = methodRef(GossipService, 'secrets');
+const KEY_BYTES = 32;

@@ -1,7 +1,6 @@
 import { type NodeId, Prng } from '../../base/index.js';
 import { GOSSIP_BOUNDS } from './bounds.js';
 import { BroadcastQueue } from './broadcast-queue.js';
-import { Awareness } from './detection/awareness.js';
 import { PhiAccrual } from './detection/phi-accrual.js';
 import { ProbeOrder } from './detection/probe-order.js';
 import type { Member } from './effects.js';
@@ -131,5 +130,34 @@ export class GossipContext {
     const { id, address, tags, incarnation } = this.table.factsOf(slot);
     const otherAddress = this.table.otherAddressOf(slot);
     return { id, address, otherAddress, tags, incarnation, state: stateName(this.table.stateOf(slot)) };
+  }
+}
+
+/**
+ * This node's estimate of its own health (the local health multiplier of Lifeguard, section IV-A). 0 is healthy. It
+ * rises with events that suggest that this node is the slow one: a probe without ack or nack, an accusation of this
+ * node, a stall of its process.
+ */
+export class Awareness {
+  private readonly max: number;
+  private current = 0;
+
+  /** `max` is the largest `factor`, at least 1. */
+  constructor(max: number) {
+    this.max = max;
+  }
+
+  /** From 0 to `max - 1`. */
+  get score(): number {
+    return this.current;
+  }
+
+  /** The factor for probe timeouts and the probe interval. */
+  get factor(): number {
+    return this.current + 1;
+  }
+
+  change(by: number): void {
+    this.current = Math.min(this.max - 1, Math.max(0, this.current + by));
   }
 }

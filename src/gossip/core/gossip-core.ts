@@ -13,8 +13,11 @@
  * - A member that datagrams do not reach is probed over a control lane before it is suspected, as by the TCP ping of
  *   memberlist. If its answer comes after it was suspected, it is told so over the lane and can refute.
  */
+
 import type { NodeId, SocketAddress } from '../../base/index.js';
-import { checkTags } from './check-tags.js';
+import { GOSSIP_BOUNDS } from './bounds.js';
+import { aliveSize } from './codec/datagram-codec.js';
+import { checkTags } from './codec/fields.js';
 import { GossipContext } from './context.js';
 import { healthScoreOf } from './detection/phi-accrual.js';
 import { Prober } from './detection/prober.js';
@@ -36,7 +39,6 @@ import type {
   Tags,
 } from './messages.js';
 import type { GossipOptions } from './options.js';
-import { PushPull } from './push-pull.js';
 
 export interface GossipCoreInit {
   readonly id: NodeId;
@@ -91,7 +93,6 @@ export class GossipCore {
   private readonly prober: Prober;
   private readonly relays: Relays;
   private readonly dissemination: Dissemination;
-  private readonly pushPull: PushPull;
   private leaveEndMs = Number.POSITIVE_INFINITY;
 
   /** @throws FlotillaError `OPTION_INVALID` when the tags are too many or too long */
@@ -105,7 +106,6 @@ export class GossipCore {
     this.prober = new Prober(this.context, this.membership);
     this.relays = new Relays(this.context);
     this.dissemination = new Dissemination(this.context, this.membership);
-    this.pushPull = new PushPull(this.context, this.membership);
   }
 
   /** This node's id, address, tags and incarnation, as it announces them. */
@@ -291,13 +291,20 @@ export class GossipCore {
 
   /** The first message of a push-pull exchange that this node starts. */
   beginExchange(): ExchangeRequest {
-    return this.pushPull.begin();
+    return { self: this.context.self, digest: this.context.table.digest.slice() };
   }
 
   /** The answer to the other node's `beginExchange`: all members in the buckets in which the digests differ. */
   answerExchange(request: ExchangeRequest, nowMs: number): ExchangeReply {
     this.advanceTime(nowMs);
-    return this.pushPull.answer(request);
+    const { table, selfId } = this.context;
+    this.membership.applyNews(request.self);
+    const buckets = table.bucketsWithin(
+      table.differingBuckets(request.digest),
+      GOSSIP_BOUNDS.exchangeBytesMax,
+      aliveSize,
+    );
+    return { sender: selfId, buckets, entries: table.entriesIn(buckets) };
   }
 
   /**
@@ -305,14 +312,17 @@ export class GossipCore {
    * differ.
    */
   finishExchange(reply: ExchangeReply, nowMs: number): ExchangePush | undefined {
-    this.advanceTime(nowMs);
-    return this.pushPull.finish(reply);
+    this.acceptPush(reply, nowMs);
+    if (reply.buckets.length === 0) return undefined;
+    const { table, selfId } = this.context;
+    const buckets = table.bucketsWithin(reply.buckets, GOSSIP_BOUNDS.exchangeBytesMax, aliveSize);
+    return { sender: selfId, entries: table.entriesIn(buckets) };
   }
 
   /** Merges what `finishExchange` returned at the node that started the exchange. */
   acceptPush(push: ExchangePush, nowMs: number): void {
     this.advanceTime(nowMs);
-    this.pushPull.acceptPush(push);
+    for (const entry of push.entries) this.membership.mergeEntry(entry, push.sender);
   }
 
   private onMessage(message: GossipMessage, sender: NodeId, from: SocketAddress): void {

@@ -8,8 +8,8 @@ import {
   type Timer,
 } from '../../../src/base/index.js';
 import { gossipNodeOptions, parseOptions } from '../../../src/config/index.js';
+import type { GossipNodeOptions } from '../../../src/gossip/gossip-node.js';
 import { GossipNode, Keyring } from '../../../src/gossip/index.js';
-import type { GossipNodeOptions } from '../../../src/gossip/node-options.js';
 import { RpcChannel, RpcServer } from '../../../src/node/standalone.js';
 import { ChannelPool, type Implementation } from '../../../src/rpc/index.js';
 import { testIdentity } from '../../../src/testing/index.js';

@@ -1,9 +1,9 @@
 import { expect } from 'chai';
 import { FlotillaError, nodeId, Prng, type RpcError, silentLogger } from '../../../src/base/index.js';
+import { clusterTag } from '../../../src/gossip/cluster-envelope.js';
 import { encodeExchangePush, encodeExchangeRequest } from '../../../src/gossip/core/codec/exchange-codec.js';
-import { clusterTag } from '../../../src/gossip/core/sealing/cluster-tag.js';
+import type { GossipNodeOptions } from '../../../src/gossip/gossip-node.js';
 import { fetchGossipSecrets, GossipService, Keyring, type MembershipEvent } from '../../../src/gossip/index.js';
-import type { GossipNodeOptions } from '../../../src/gossip/node-options.js';
 import { RpcChannel } from '../../../src/node/standalone.js';
 import { ChannelPool, type OpenChannel, serviceClient } from '../../../src/rpc/index.js';
 import { createMemoryNetwork, SimulatedClock, testIdentity } from '../../../src/testing/index.js';

@@ -2,6 +2,7 @@
 import {
   type ByteReader,
   type ByteWriter,
+  FlotillaError,
   MalformedBytes,
   type NodeId,
   type SocketAddress,
@@ -112,4 +113,23 @@ export function tagsSize(tags: Tags): number {
   let size = 1;
   for (const name of Object.keys(tags)) size += 2 + Buffer.byteLength(name) + Buffer.byteLength(tags[name] ?? '');
   return size;
+}
+
+/**
+ * Checks that the tags fit into gossip messages.
+ *
+ * @throws FlotillaError `OPTION_INVALID` when they are too many or too long
+ */
+export function checkTags(tags: Tags): void {
+  const count = Object.keys(tags).length;
+  if (count > GOSSIP_BOUNDS.tagsMax) {
+    throw new FlotillaError('OPTION_INVALID', `there are ${count} tags; at most ${GOSSIP_BOUNDS.tagsMax} are allowed`);
+  }
+  const sizeBytes = tagsSize(tags);
+  if (sizeBytes > GOSSIP_BOUNDS.tagsBytesMax) {
+    throw new FlotillaError(
+      'OPTION_INVALID',
+      `the tags take ${sizeBytes} bytes encoded; at most ${GOSSIP_BOUNDS.tagsBytesMax} are allowed`,
+    );
+  }
 }

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { nodeId, Prng } from '../../../../src/base/index.js';
 import { BroadcastQueue, retransmitLimit } from '../../../../src/gossip/core/broadcast-queue.js';
 import { messageSize } from '../../../../src/gossip/core/codec/datagram-codec.js';
-import { Awareness } from '../../../../src/gossip/core/detection/awareness.js';
+import { Awareness } from '../../../../src/gossip/core/context.js';
 import { PartitionDetector } from '../../../../src/gossip/core/detection/partition-detector.js';
 import { PhiAccrual, phiOf } from '../../../../src/gossip/core/detection/phi-accrual.js';
 import { ProbeOrder } from '../../../../src/gossip/core/detection/probe-order.js';
