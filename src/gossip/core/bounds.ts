@@ -1,4 +1,4 @@
-/** Upper bounds of the gossip protocol. Messages and options beyond them are rejected. */
+/** Upper bounds of the gossip protocol. Messages beyond them are rejected. */
 export const GOSSIP_BOUNDS = {
   /** Incarnations are unsigned 32-bit numbers. */
   incarnationMax: 0xffff_ffff,
@@ -6,8 +6,6 @@ export const GOSSIP_BOUNDS = {
   tagsMax: 32,
   /** Encoded size of the tags of one member. An `alive` with this many still fits into a datagram. */
   tagsBytesMax: 512,
-  /** Longest host name or literal in an address, in UTF-8 bytes. */
-  hostBytesMax: 255,
   /** Number of messages in one datagram. */
   datagramMessagesMax: 1_024,
   /**
@@ -19,8 +17,6 @@ export const GOSSIP_BOUNDS = {
   membersMax: 16_384,
   /** Number of probes that one node relays for others at the same time. */
   relaysMax: 1_024,
-  /** Lowest value of `datagramBytesMax`: the longest probe message and the longest piece of news fit together. */
-  datagramBytesMin: 1_200,
   /**
    * Encoded size of a probe over a lane and of its answer. With 8 bytes or more per message it stays within
    * `datagramMessagesMax`.

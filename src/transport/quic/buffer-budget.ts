@@ -23,14 +23,8 @@ export class BufferBudget {
     this.requests = new Quota(bytesMax * REQUESTS_SHARE);
   }
 
-  /**
-   * Counts a message whose call begins. Returns false when there is no memory left for messages of this peer.
-   *
-   * @param isOptional the caller can do without. It is refused long before others are, and when there is no room. Here, too, no
-   * peer gets more than is left
-   */
-  take(fingerprint: string, bytes: number, isOptional = false): boolean {
-    if (isOptional && !this.hasSpare(fingerprint, bytes)) return false;
+  /** Counts a message whose call begins. Returns false when there is no memory left for messages of this peer. */
+  take(fingerprint: string, bytes: number): boolean {
     if (!this.requests.take(fingerprint, bytes)) return false;
     this.makeRoom();
     return true;
@@ -59,12 +53,6 @@ export class BufferBudget {
 
   get isFull(): boolean {
     return this.usedBytes + this.requests.total > this.bytesMax;
-  }
-
-  private hasSpare(fingerprint: string, bytes: number): boolean {
-    const total = this.requests.total + bytes;
-    const isFair = total + this.requests.of(fingerprint) <= this.bytesMax * OPTIONAL_SHARE;
-    return isFair && this.usedBytes + total <= this.bytesMax;
   }
 
   private largest(): BufferAccount | undefined {
@@ -163,5 +151,3 @@ export class BufferAccount {
 const HIDDEN_BYTES_MIN = 1024 * 1024;
 /** The part of the budget that messages of calls in progress may use. */
 const REQUESTS_SHARE = 0.75;
-/** Optional messages are counted while all messages use less than this part of the budget. */
-const OPTIONAL_SHARE = REQUESTS_SHARE / 4;

@@ -27,18 +27,6 @@ describe('the memory that the connections of a node hold for their peers', () =>
     expect(budget.usedBytes).to.equal(650);
   });
 
-  it('grants optional messages only while much is left, and closes no connection for them', () => {
-    expect([budget.take('a', 150, true), budget.take('b', 50, true), budget.take('a', 200)]).to.deep.equal([
-      true,
-      false,
-      true,
-    ]);
-    budget.give('a', 350);
-    open('large', 'b').change(950);
-    expect(budget.take('a', 100, true)).to.equal(false);
-    expect(closed).to.deep.equal([]);
-  });
-
   it('counts what is freed, and nothing after the end of a connection', () => {
     const account = open('one', 'a');
     account.change(900);
