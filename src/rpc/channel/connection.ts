@@ -113,7 +113,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     options: CallOptions | undefined,
     deadlineMs: number,
     settle: Settle,
-  ): 'tooLarge' | 'needsHello' | undefined {
+  ): 'needsStream' | 'needsHello' | undefined {
     let encoded: EncodedMessage;
     try {
       encoded = encodeMessage(input, 'input', this.readsCollections);
@@ -122,7 +122,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
       return undefined;
     }
     if (encoded.hasCollections && this.ack === undefined) return 'needsHello';
-    if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) return 'tooLarge';
+    if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) return 'needsStream';
     this.send(method, encoded, options, deadlineMs, settle);
     return undefined;
   }

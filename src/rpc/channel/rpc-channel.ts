@@ -321,12 +321,11 @@ export class RpcChannel implements Caller {
   ): void {
     const current = this.connections.current;
     if (current !== undefined && usable(current, method, options)) {
-      if (this.isTransfer(method, options))
-        return void this.transfer(current, method, input, options, deadlineMs, settle);
-      options?.onCarrier?.(current);
-      const obstacle = current.start(method, input, options, deadlineMs, settle);
-      if (obstacle === undefined) return;
-      if (obstacle === 'tooLarge') return void this.transfer(current, method, input, options, deadlineMs, settle);
+      const isTransfer = this.isTransfer(method, options);
+      if (!isTransfer) options?.onCarrier?.(current);
+      const obstacle = isTransfer ? 'needsStream' : current.start(method, input, options, deadlineMs, settle);
+      if (obstacle === 'needsStream') this.transfer(current, method, input, options, deadlineMs, settle);
+      if (obstacle !== 'needsHello') return;
     }
     const go = () => this.startUnary(method, input, options, deadlineMs, settle);
     this.admission.waitOrFail(method, options, deadlineMs, go, (error) => settle.reject(error));

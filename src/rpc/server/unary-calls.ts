@@ -94,7 +94,7 @@ export class UnaryCalls {
   private succeed(lane: ServerLane, call: ServerCall, output: unknown): void {
     const { calls } = this;
     if (call.done || calls.closed) {
-      this.calls.finish(call);
+      calls.finish(call);
       return;
     }
     let body: EncodedMessage | Buffer;
@@ -102,8 +102,7 @@ export class UnaryCalls {
     try {
       const encoded = encodeMessage(output, 'output', calls.readsCollections);
       const size = encodedBytes(encoded);
-      const bytesMax = calls.messageBytesMax;
-      if (size > bytesMax) throw tooLarge(size, bytesMax);
+      if (size > calls.messageBytesMax) throw tooLarge(size, calls.messageBytesMax);
       const policy = calls.compression(call.served);
       body = encoded;
       if (policy !== undefined && size > policy.aboveBytes) {
@@ -116,7 +115,7 @@ export class UnaryCalls {
         body = packed ?? encoded;
       }
     } catch (thrown) {
-      this.calls.finish(call);
+      calls.finish(call);
       this.answerError(lane, call, outputError(thrown));
       return;
     }
@@ -139,7 +138,7 @@ export class UnaryCalls {
     const finish = (packed: Buffer | undefined): void => {
       peerCalls.compressedBytes -= plain.length;
       calls.forget(call.callId, waiting);
-      if (call.done || calls.closed) this.calls.finish(call);
+      if (call.done || calls.closed) calls.finish(call);
       else this.reply(lane, call, packed ?? plain, packed !== undefined);
     };
     calls.server.compressor?.compress(plain, algorithm).then(finish, () => finish(undefined));
@@ -147,7 +146,7 @@ export class UnaryCalls {
 
   private reply(lane: ServerLane, call: ServerCall, body: EncodedMessage | Buffer, isCompressed: boolean): void {
     const { calls } = this;
-    this.calls.finish(call);
+    calls.finish(call);
     try {
       lane.reply(call.callId, calls.server.load, body, isCompressed, call.replyHeaders, calls.isIdle);
     } catch (thrown) {

@@ -384,6 +384,14 @@ describe('a server in virtual time', () => {
     expect(framesOf(lane.data)[0]).to.include({ type: FRAME.REPLY, callId: 1 });
   });
 
+  it('starts no call on the stream that should carry the hello', async () => {
+    const client = await RawClient.connect(world);
+    client.send(client.control, open('target.echo', 1), frame(FRAME.MESSAGE, 0, 1, message('early')));
+    await world.until('the end of the connection', () => client.closed !== undefined);
+    expect(world.rpc.counters.callsStarted).to.equal(0);
+    expect(client.control.sizeBytes).to.equal(0);
+  });
+
   it('refuses streams whose beginning does not come in time', async () => {
     const client = await RawClient.greet(world);
     const [half, headless] = [client.open(), client.open()];
