@@ -25,7 +25,9 @@ import {
 import { systemMemoryBytes } from '../system/index.js';
 import {
   ClassScheduler as CompleteClassScheduler,
+  type Endpoint,
   type SchedulerOptions,
+  type StreamEndpoint,
   type TrafficClass,
 } from '../transport/index.js';
 import {
@@ -66,8 +68,10 @@ export class ClassScheduler extends CompleteClassScheduler {
 export interface ChannelOptions
   extends Pick<
     CompleteChannelOptions,
-    'endpoint' | 'bulkEndpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'
+    'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'
   > {
+  /** A second endpoint for bulk traffic. Without it, bulk streams share the connection at the lowest priority. */
+  readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
   /** Deadline in milliseconds of unary and client-streaming calls that set none; 0 for none. */
   readonly timeoutMs?: number | undefined;
   /** The same for calls of one `priority` (`data` for those without). Default: `timeoutMs`. */

@@ -21,7 +21,7 @@ describe('option groups of other roles', () => {
       raft: { electionTimeoutMs: '2s' },
     });
     await directors.metadata.put('key', 'value');
-    expect((await client.metadata.get('key'))?.text).to.equal('value');
+    expect((await client.metadata.get('key'))?.text()).to.equal('value');
   });
 
   it('are validated', async () => {

@@ -130,7 +130,9 @@ describe('the options page', () => {
         // Sockets get all their options as one object. A test with real sockets says which they read.
         return !RESOLVED.has(key) && (readers.includes(role as OptionRole) || key.startsWith('transport.'));
       });
-      expect([...reads].sort(), role).to.deep.equal(promised.map(({ key }) => key).sort());
+      // The deprecated `factor` of a backoff exists only in the options of an `RpcChannel`.
+      const read = [...reads].filter((key) => !key.endsWith('.factor'));
+      expect(read.sort(), role).to.deep.equal(promised.map(({ key }) => key).sort());
     }
   });
 
