@@ -1,0 +1,6435 @@
+import type { Config } from '@matrixai/quic/native/index.js';
+import type { Connection as Connection_2 } from '@matrixai/quic/native/index.js';
+import { IncomingMessage } from 'node:http';
+import { KeyObject } from 'node:crypto';
+import type { Quiche as Quiche_2 } from '@matrixai/quic/native/index.js';
+import { ServerResponse } from 'node:http';
+import type { StandardSchemaV1 } from '@standard-schema/spec';
+import * as v from 'valibot';
+import { X509Certificate } from 'node:crypto';
+
+interface AccessPolicy {
+    may(peer: PeerIdentity, right: string): boolean | undefined;
+    onChange?(listener: () => void): () => void;
+    onForbidden?(call: ForbiddenCall): void;
+    readonly version: number;
+}
+
+interface AccessRule {
+    readonly rights: readonly string[];
+    readonly who: string;
+}
+
+class AccessRules {
+    constructor(rules: readonly AccessRule[]);
+    readonly all: readonly AccessRule[];
+    may(holder: Holder, right: string): boolean;
+    ruleFor(input: Holder): AccessRule | undefined;
+}
+
+class AckDelay {
+    isOverdue(): boolean;
+    get isWaiting(): boolean;
+    next(hasUnsent?: boolean, isInMessage?: boolean): 'nothing' | 'wait' | 'again' | 'send';
+    onDatagram(bytes: number, mayWait: boolean): void;
+    onNothingDelivered(): void;
+    onSent(isInMessage?: boolean): void;
+    onWholeMessage(): void;
+    requestSend(): void;
+}
+
+const activitySchema: v.ObjectSchema<{
+    readonly stats: v.ObjectSchema<{
+        readonly id: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>;
+        readonly role: v.PicklistSchema<["director", "worker"], undefined>;
+        readonly uptimeMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly isDraining: v.BooleanSchema<undefined>;
+        readonly connections: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly calls: v.ObjectSchema<{
+            readonly control: v.ObjectSchema<{
+                readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly started: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly handlerMs: v.ObjectSchema<{
+                    readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                }, undefined>;
+                readonly recentHandlerMs: v.ObjectSchema<{
+                    readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                }, undefined>;
+            }, undefined>;
+            readonly data: v.ObjectSchema<{
+                readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly started: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly handlerMs: v.ObjectSchema<{
+                    readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                }, undefined>;
+                readonly recentHandlerMs: v.ObjectSchema<{
+                    readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                }, undefined>;
+            }, undefined>;
+            readonly bulk: v.ObjectSchema<{
+                readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly started: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly handlerMs: v.ObjectSchema<{
+                    readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                }, undefined>;
+                readonly recentHandlerMs: v.ObjectSchema<{
+                    readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                    readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                }, undefined>;
+            }, undefined>;
+        }, undefined>;
+        readonly loopDelayMs: v.OptionalSchema<v.ObjectSchema<{
+            readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly maxMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        }, undefined>, undefined>;
+    }, undefined>;
+    readonly startedWallMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+    readonly certificateNotAfterMs: v.OptionalSchema<v.NumberSchema<undefined>, undefined>;
+    readonly history: v.ObjectSchema<{
+        readonly stepMs: v.SchemaWithPipe<readonly [v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, v.MinValueAction<number, 1, undefined>]>;
+        readonly ageMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly control: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly data: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly bulk: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly failed: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly p50Ms: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly p99Ms: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly load: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly delayMs: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly controlBytes: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly dataBytes: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+        readonly bulkBytes: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 240, undefined>, v.ReadonlyAction<number[]>]>;
+    }, undefined>;
+    readonly methods: v.SchemaWithPipe<readonly [v.ArraySchema<v.ObjectSchema<{
+        readonly method: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 255, undefined>]>;
+        readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly buckets: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>, v.MaxLengthAction<number[], 256, undefined>, v.ReadonlyAction<number[]>]>;
+    }, undefined>, undefined>, v.MaxLengthAction<{
+        method: string;
+        failed: number;
+        readonly buckets: readonly number[];
+    }[], 2048, undefined>, v.ReadonlyAction<{
+        method: string;
+        failed: number;
+        readonly buckets: readonly number[];
+    }[]>]>;
+    readonly groups: v.SchemaWithPipe<readonly [v.ArraySchema<v.ObjectSchema<{
+        readonly group: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 255, undefined>]>;
+        readonly work: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>;
+        readonly durations: v.ObjectSchema<{
+            readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        }, undefined>;
+    }, undefined>, undefined>, v.MaxLengthAction<{
+        group: string;
+        work: string;
+        durations: {
+            count: number;
+            p50Ms: number;
+            p99Ms: number;
+        };
+    }[], 1024, undefined>, v.ReadonlyAction<{
+        group: string;
+        work: string;
+        durations: {
+            count: number;
+            p50Ms: number;
+            p99Ms: number;
+        };
+    }[]>]>;
+    readonly paths: v.SchemaWithPipe<readonly [v.ArraySchema<v.ObjectSchema<{
+        readonly to: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>;
+        readonly roundTripMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, undefined>;
+        readonly missed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+    }, undefined>, undefined>, v.MaxLengthAction<{
+        to: string;
+        roundTripMs?: number | undefined;
+        missed: number;
+    }[], 256, undefined>, v.ReadonlyAction<{
+        to: string;
+        roundTripMs?: number | undefined;
+        missed: number;
+    }[]>]>;
+}, undefined>;
+
+function addToDenyList(dir: string, fingerprint: string, note?: string): boolean;
+
+interface AdminOptions extends Pick<CallOptions, 'signal'> {
+    readonly group?: number | undefined;
+    readonly timeoutMs?: number | undefined;
+}
+
+interface Alive {
+    readonly address: SocketAddress;
+    readonly id: NodeId;
+    readonly incarnation: number;
+    readonly tags: Tags;
+    readonly type: 'alive';
+}
+
+const ANSWERS: {
+    readonly put: 'put';
+    readonly delete: 'delete';
+    readonly range: 'range';
+    readonly txn: 'txn';
+    readonly grantLease: 'lease';
+    readonly openLease: 'lease';
+    readonly createLease: 'lease';
+    readonly keepAlive: 'lease';
+    readonly timeToLive: 'lease';
+    readonly revokeLease: 'revoked';
+    readonly expireLeases: 'expired';
+    readonly compact: 'compacted';
+};
+
+type AnyMethod = MethodDefinition;
+
+type Arrival = 'no' | 'unknown' | 'atNode' | 'atHandler';
+
+interface Arrived {
+    readonly connection: QuicConnection;
+    readonly datagram: Buffer;
+    readonly isLast: boolean;
+    readonly isWhole: boolean;
+}
+
+type AskedConsistency = Consistency | 'default';
+
+type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;
+
+type AskOthers = (leaderless: readonly SocketAddress[]) => Promise<readonly string[]>;
+
+interface AuditEntry {
+    readonly fingerprint: string;
+    readonly from: string;
+    readonly input?: unknown;
+    readonly node: string;
+    readonly result: string;
+    readonly right?: unknown;
+    readonly time: string;
+    readonly times?: number;
+    readonly what: string;
+    readonly who: string;
+}
+
+class BackgroundCompressor {
+    accepts(sizeBytes: number): boolean;
+    compress(plain: Buffer, algorithm: CompressionAlgorithm): Promise<Buffer | undefined>;
+}
+
+interface BackoffOptions {
+    readonly baseMs: number;
+    readonly maxMs: number;
+}
+
+interface BackupHeader {
+    readonly clusterId: string;
+    readonly release?: string | undefined;
+    readonly revision: number;
+}
+
+interface BackupStatus {
+    readonly failure?: {
+        readonly director: string;
+        readonly atMs: number;
+        readonly message: string;
+    };
+    readonly intervalMs: number;
+    readonly last?: {
+        readonly director: string;
+        readonly atMs: number;
+        readonly sizeBytes: number;
+    };
+}
+
+function bidiStream<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'bidiStream', In, Out>;
+
+type Brand<T, Name extends string> = T & {
+    readonly __brand: Name;
+};
+
+class BufferAccount {
+    constructor(budget: BufferBudget, owner: BufferOwner, onClose: () => void);
+    bytes: number;
+    change(bytes: number): void;
+    close(): void;
+    countHidden(receivedBytes: number, readBytes: number, sentBytes: number): void;
+    evict(bytesMax: number): void;
+    keep(bytes: number): boolean;
+    keptBytes: number;
+    get peer(): string;
+}
+
+class BufferBudget {
+    constructor(bytesMax: number);
+    readonly bytesMax: number;
+    evictions: number;
+    give(fingerprint: string, bytes: number): void;
+    get isFull(): boolean;
+    makeRoom(): void;
+    open(owner: BufferOwner): BufferAccount;
+    take(fingerprint: string, bytes: number, isOptional?: boolean): boolean;
+    usedBytes: number;
+}
+
+interface BufferOwner {
+    readonly peer: {
+        readonly fingerprint: string;
+    } | undefined;
+    refuse(reason: CloseReason): void;
+}
+
+class ByteWriter {
+    constructor(initialBytes?: number);
+    append(value: Uint8Array): void;
+    byte(value: number): void;
+    clear(): void;
+    copyOut(): Buffer;
+    data(value: Uint8Array): void;
+    latin1(value: string): void;
+    get length(): number;
+    restart(): void;
+    setUint32LE(at: number, value: number): void;
+    text(value: string): void;
+    truncate(length: number): void;
+    uint(value: number): void;
+    uint16BE(value: number): void;
+    uint32BE(value: number): void;
+    uint32LE(value: number): void;
+    utf8(value: string, sizeBytes: number): void;
+    view(): Buffer;
+}
+
+interface CallContext {
+    readonly deadline: number | undefined;
+    readonly earlyData: boolean;
+    readonly headers: Headers_2;
+    heartbeat(intervalMs: number): boolean;
+    readonly method: string;
+    readonly peer: CallPeer;
+    remainingMs(): number | undefined;
+    readonly remote: SocketAddress;
+    setHeader(name: string, value: string): void;
+    readonly signal: AbortSignal;
+    readonly unsentBytes: number;
+    readonly values: Map<unknown, unknown>;
+}
+
+interface CallCount {
+    count: number;
+}
+
+interface CallCounters {
+    hedges: number;
+    rescues: number;
+    retries: number;
+    retriesDenied: number;
+}
+
+interface Caller<Options extends CallOptions = CallOptions> {
+    bidiStream(method: MethodRef, inputs: AsyncIterable<unknown> | Iterable<unknown>, options?: Options): AsyncIterable<unknown>;
+    clientStream(method: MethodRef, inputs: AsyncIterable<unknown> | Iterable<unknown>, options?: Options): Promise<unknown>;
+    serverStream(method: MethodRef, input: unknown, options?: Options): AsyncIterable<unknown>;
+    unary(method: MethodRef, input: unknown, options?: Options): Promise<unknown>;
+}
+
+interface CallHost {
+    readonly closed: boolean;
+    compression(served: ServedMethod): CompressionPolicy | undefined;
+    readonly connection: Connection;
+    countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
+    countPlace(by: 1 | -1, served: ServedMethod, trafficClass: TrafficClass): void;
+    forget(callId: number, call: StoppableCall): void;
+    readonly heartbeats: Heartbeats;
+    heldBytes: number;
+    readonly hello: Hello | undefined;
+    hold(call: ServerCall, bytes: number): void;
+    readonly inProgress: number;
+    noPlaceFor(served: ServedMethod, trafficClass: TrafficClass): RpcError | undefined;
+    openLane(stream: Stream, kind: number): ServerLane | undefined;
+    readonly peer: CallPeer;
+    readonly peerCalls: PeerCalls;
+    refusal(served: ServedMethod | undefined, name: string | undefined, trafficClass: TrafficClass): RpcError | undefined;
+    reportForbidden(method: string, error: RpcError): void;
+    returnStream(trafficClass: TrafficClass): void;
+    readonly server: ServerHost;
+    takeStream(trafficClass: TrafficClass): void;
+    watch(callId: number, call: StoppableCall): void;
+}
+
+type CallKind = 'users' | 'cluster' | 'following';
+
+interface CallOptions {
+    readonly compress?: boolean | number | undefined;
+    readonly context?: CallContext | undefined;
+    readonly headers?: Headers_2 | undefined;
+    readonly idempotent?: boolean | undefined;
+    readonly onHeaders?: ((headers: Headers_2) => void) | undefined;
+    readonly priority?: TrafficClass | undefined;
+    readonly signal?: AbortSignal | undefined;
+    readonly timeoutMs?: number | undefined;
+    readonly waitForReady?: boolean | undefined;
+}
+
+interface CallPeer extends PeerIdentity {
+    demand(right: string): void;
+    may(right: string): boolean;
+}
+
+class CallPlaces {
+    constructor(limits: ServerLimits);
+    count(by: 1 | -1, peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): void;
+    countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
+    countWaiting(by: 1 | -1, peer: PeerCalls): void;
+    join(fingerprint: string): PeerCalls;
+    leave(peer: PeerCalls): void;
+    of(trafficClass: TrafficClass): number;
+    reached(peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): string | undefined;
+    total: number;
+}
+
+class CallStopper {
+    constructor(clock: Clock);
+    stop(calls: Iterable<StoppableCall>, error: RpcError): void;
+}
+
+interface CampaignOptions {
+    readonly signal?: AbortSignal | undefined;
+    readonly timeoutMs?: number | undefined;
+    readonly ttlMs?: number | undefined;
+}
+
+interface Candidate {
+    readonly capacity: number;
+    readonly hash: number;
+    readonly latencyMs: number;
+    readonly othersLoad: number;
+    readonly outstanding: number;
+    readonly usability: Usability;
+    readonly weight: number;
+    readonly zone: string | undefined;
+}
+
+interface CertificateInfo {
+    readonly addresses: readonly string[];
+    readonly authority: boolean;
+    readonly dnsNames: readonly string[];
+    readonly fingerprint: string;
+    readonly identity: {
+        readonly role: NodeRole;
+        readonly id: NodeId;
+    } | undefined;
+    readonly issuer: string;
+    readonly notAfterMs: number;
+    readonly notBeforeMs: number;
+    readonly organizations: readonly string[];
+    readonly subject: string;
+}
+
+type CertificatePurpose = 'server' | 'client';
+
+interface CertificateTemplate {
+    readonly authority: boolean;
+    readonly key: KeyObject;
+    readonly names: readonly SubjectName[];
+    readonly notAfterMs: number;
+    readonly notBeforeMs: number;
+    readonly organizations?: readonly string[];
+    readonly subject: string;
+}
+
+const changeReplySchema: v.ObjectSchema<{
+    readonly groups: v.ArraySchema<v.ObjectSchema<{
+        readonly group: v.NumberSchema<undefined>;
+        readonly leader: v.OptionalSchema<v.StringSchema<undefined>, undefined>;
+        readonly index: v.OptionalSchema<v.NumberSchema<undefined>, undefined>;
+        readonly unchanged: v.OptionalSchema<v.StringSchema<undefined>, undefined>;
+    }, undefined>, undefined>;
+}, undefined>;
+
+interface ChannelCounters {
+    connectFailures: number;
+    connects: number;
+    earlyData: number;
+    resumed: number;
+    retries: number;
+    rotations: number;
+}
+
+interface ChannelLease {
+    readonly channel: NodeChannel;
+    release(): void;
+}
+
+interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'bulkEndpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'> {
+    readonly classTimeoutsMs?: Partial<Record<TrafficClass, number>> | undefined;
+    readonly compression?: Partial<CompressionPolicy> | undefined;
+    readonly connectionAgeMsMax?: number | undefined;
+    readonly connectionStreamsMax?: number | undefined;
+    readonly lanes?: number | undefined;
+    readonly messageBytesMax?: number | undefined;
+    readonly reconnect?: BackoffOptions | undefined;
+    readonly retry?: Partial<RetryOptions> | undefined;
+    readonly silenceMs?: number | undefined;
+    readonly timeoutMs?: number | undefined;
+}
+
+interface ChannelOptions_2 {
+    readonly allCalls?: CallCount | undefined;
+    readonly bulkEndpoint?: StreamEndpoint | undefined;
+    readonly classTimeoutsMs: Readonly<Record<TrafficClass, number>>;
+    readonly clock: Clock;
+    readonly compression: CompressionPolicy;
+    readonly connectionAgeMsMax: number;
+    readonly connectionStreamsMax: number;
+    readonly endpoint: Endpoint;
+    readonly identity: {
+        readonly id: NodeId;
+        readonly role: NodeRole;
+    };
+    readonly interceptors?: readonly ClientInterceptor[] | undefined;
+    readonly lanes: number;
+    readonly logger: Logger;
+    readonly messageBytesMax: number;
+    readonly random: Random;
+    readonly reconnect: BackoffOptions;
+    readonly retry: RetryOptions;
+    readonly silenceMs: number;
+    readonly target: ConnectTarget;
+    readonly unreadStreamsMax: {
+        readonly main: number;
+        readonly bulk: number;
+    };
+}
+
+class ChannelPool {
+    constructor(open: OpenChannel, clock: Clock);
+    acquire(target: ChannelTarget): ChannelLease;
+    ask(target: ChannelTarget, method: MethodRef, input: unknown, options: CallOptions): Promise<unknown>;
+    close(): Promise<void>;
+    isConnected(target: ChannelTarget): boolean;
+    use<Result>(target: ChannelTarget, work: (channel: NodeChannel) => Promise<Result>): Promise<Result>;
+}
+
+type ChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'closed';
+
+interface ChannelTarget {
+    readonly address: SocketAddress;
+    readonly id: NodeId | undefined;
+    readonly role: NodeRole;
+}
+
+function checkKvHistory(history: readonly KvOperation[], options?: LinearizabilityOptions): KvHistoryResult;
+
+function checkLinearizable<State, Input, Output>(operations: readonly Operation<Input, Output>[], model: SequentialModel<State, Input, Output>, options?: LinearizabilityOptions): LinearizabilityResult<Input, Output>;
+
+class ClassLatency {
+    readonly bulk: LatencyHistogram;
+    readonly control: LatencyHistogram;
+    readonly data: LatencyHistogram;
+    merge(other: ClassLatency): void;
+    snapshot(): ClassLatencySummary;
+    subtract(earlier: ClassLatency): void;
+}
+
+interface ClassLatencySummary {
+    readonly bulk: LatencySummary;
+    readonly control: LatencySummary;
+    readonly data: LatencySummary;
+}
+
+class ClassScheduler extends ClassScheduler_2 {
+    constructor(options?: Partial<SchedulerOptions>);
+}
+
+class ClassScheduler_2 implements SendScheduler {
+    constructor(options: SchedulerOptions);
+    add(streamId: number, trafficClass: TrafficClass): void;
+    beginTurn(): void;
+    blocked(streamId: number): void;
+    markReady(streamId: number, bytesWaiting: number): void;
+    pick(capacityBytes: number): SendPick | null;
+    remove(streamId: number): void;
+    sent(streamId: number, bytes: number, bytesWaiting: number): void;
+    setClass(streamId: number, trafficClass: TrafficClass): void;
+    setWindow(windowBytes: number, datagramBytes?: number): void;
+    turnLimited: boolean;
+}
+
+type ClientGroups = Omit<Options, 'lease' | 'raft' | 'gossip' | 'metadata' | 'backup'>;
+
+interface ClientHello {
+    readonly identity: PeerIdentity;
+    readonly offersEarlyData: boolean;
+    readonly ticket: Ticket | undefined;
+}
+
+type ClientInterceptor<Options extends CallOptions = CallOptions> = (next: ClientInvoke<Options>) => ClientInvoke<Options>;
+
+type ClientInvoke<Options extends CallOptions = CallOptions> = (request: ClientRequest<Options>) => Promise<unknown> | AsyncIterable<unknown>;
+
+type ClientMethod<D, Options> = D extends MethodDefinition<'unary', infer In, infer Out> ? (input: In, options?: Options) => Promise<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out> ? (input: In, options?: Options) => AsyncIterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out> ? (inputs: AsyncIterable<In> | Iterable<In>, options?: Options) => Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out> ? (inputs: AsyncIterable<In> | Iterable<In>, options?: Options) => AsyncIterable<Out> : never;
+
+interface ClientOfNode {
+    readonly client: ClusterClient;
+    readonly isReady: boolean;
+    ready(): Promise<ClusterClient>;
+}
+
+interface ClientRequest<Options extends CallOptions = CallOptions> {
+    readonly input: unknown;
+    readonly method: MethodRef;
+    readonly options: Options;
+}
+
+interface ClientStats extends CallCounters {
+    readonly directorConnected: boolean;
+    readonly latencyMs: ClassLatencySummary;
+    readonly waiting: number;
+    readonly workers: readonly WorkerStats[];
+}
+
+function clientStream<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'clientStream', In, Out>;
+
+interface Clock {
+    nowMs(): number;
+    setTimer(delayMs: number, fire: () => void, options?: {
+        readonly unref?: boolean;
+    }): Timer;
+    wallMs(): number;
+}
+
+interface CloseReason {
+    readonly by: 'local' | 'peer' | 'timeout' | 'transport';
+    readonly code: number;
+    readonly message: string;
+    readonly reason: Reason;
+    readonly wasOpen: boolean;
+}
+
+class Cluster implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    get addresses(): readonly string[];
+    addWorker(options?: Partial<WorkerOptions>): Promise<Worker>;
+    client(options?: Partial<ClusterClientOptions>): Promise<ClusterClient>;
+    close(): Promise<void>;
+    readonly directors: readonly Director[];
+    static local(options: LocalClusterOptions): Promise<Cluster>;
+    tls(role: NodeRole, id: string): Promise<NodeTls>;
+    get workers(): readonly Worker[];
+}
+
+class ClusterAdmin {
+    constructor(director: DirectorCaller);
+    accessRules(options?: RequestOptions): Promise<AccessRules>;
+    addDirector(id: string, address?: string, options?: AdminOptions): Promise<MembershipChange>;
+    backup(options?: Pick<CallOptions, 'signal' | 'timeoutMs'>): AsyncIterable<Uint8Array>;
+    demoteDirector(id: string, options?: AdminOptions): Promise<MembershipChange>;
+    deniedCertificates(options?: RequestOptions): Promise<readonly DeniedCertificate[]>;
+    denyCertificate(fingerprint: string, note?: string, options?: RequestOptions): Promise<void>;
+    keyLimits(options?: RequestOptions): Promise<readonly KeyLimitUse[]>;
+    promoteDirector(id: string, options?: AdminOptions): Promise<MembershipChange>;
+    reach(options?: RequestOptions): Promise<readonly Reach[]>;
+    readmitCertificate(fingerprint: string, options?: RequestOptions): Promise<void>;
+    removeDirector(id: string, options?: AdminOptions): Promise<MembershipChange>;
+    rotateGossipKeys(options?: RequestOptions): Promise<{
+        readonly version: number;
+    }>;
+    rotateTicketKeys(options?: RequestOptions): Promise<void>;
+    setAccess(who: string, rights: readonly string[] | undefined, options?: RequestOptions): Promise<void>;
+    setKeyLimit(prefix: string, input: Pick<KeyLimitUse, 'bytesMax' | 'keysMax'>, options?: RequestOptions): Promise<void>;
+    transferLeadership(id: string, options?: AdminOptions): Promise<MembershipChange>;
+    tune(changes: Readonly<Record<string, number | string | boolean | null>>, options?: RequestOptions): Promise<void>;
+    tuned(options?: RequestOptions): Promise<Readonly<Record<string, unknown>>>;
+}
+
+interface ClusterCallOptions extends CallOptions {
+    readonly filter?: string | undefined;
+    readonly hashKey?: string | undefined;
+    readonly hedgeAfterMs?: number | undefined;
+}
+
+class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    readonly admin: ClusterAdmin;
+    bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncIterable<unknown>;
+    callAllWorkers(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<WorkerResult[]>;
+    callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown>;
+    clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown>;
+    close(): Promise<void>;
+    static connect(options: ClusterClientOptions): Promise<ClusterClient>;
+    drain(options: {
+        readonly timeoutMs: number;
+    }): Promise<boolean>;
+    members(options?: ClusterCallOptions): Promise<readonly ClusterMember_2[]>;
+    get metadata(): Metadata;
+    metrics(): readonly Metric[];
+    readonly registry: WorkerRegistry;
+    serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown>;
+    service<M extends Methods>(service: Service<M>): ServiceClient<M, ClusterCallOptions>;
+    stats(): ClientStats;
+    status(options?: ClusterCallOptions): Promise<ClusterStatus>;
+    unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown>;
+    workers(filter?: string): readonly WorkerRecord[];
+}
+
+interface ClusterClientOptions extends DirectoryOptions {
+    readonly interceptors?: readonly ClientInterceptor<ClusterCallOptions>[] | undefined;
+    readonly slowStartMs?: number | undefined;
+    readonly timeoutMs?: number | undefined;
+    readonly warmConnections?: boolean | number | undefined;
+}
+
+interface ClusterKey {
+    readonly hint: number;
+    readonly secret: Uint8Array;
+}
+
+interface ClusterMember {
+    readonly address: SocketAddress;
+    readonly health: number;
+    readonly id: NodeId;
+    readonly incarnation: number;
+    readonly isSelf: boolean;
+    readonly missedProbes: number;
+    readonly otherAddress: SocketAddress | undefined;
+    readonly phi: number;
+    readonly role: NodeRole | undefined;
+    readonly roundTripMs: number | undefined;
+    readonly state: MemberState;
+    readonly tags: Tags;
+}
+
+interface ClusterMember_2 {
+    readonly address: string;
+    readonly health?: number | undefined;
+    readonly id: string;
+    readonly liveness?: 'alive' | 'suspected' | 'failed' | undefined;
+    readonly methods: readonly string[];
+    readonly role: NodeRole;
+    readonly state: WorkerState;
+    readonly tags: Readonly<Record<string, string>>;
+    readonly version?: string | undefined;
+}
+
+interface ClusterMemberEvent {
+    readonly atMs: number;
+    readonly member: ClusterMember;
+    readonly type: MemberEventType;
+}
+
+interface ClusterStatus {
+    readonly address: string;
+    readonly backups?: BackupStatus | undefined;
+    readonly certificateNotAfterMs?: number | undefined;
+    readonly clusterId?: string | undefined;
+    readonly counters: Readonly<Record<string, number>>;
+    readonly disk?: {
+        readonly freeBytes: number;
+        readonly sizeBytes: number;
+    } | undefined;
+    readonly ejections?: readonly {
+        readonly worker: string;
+        readonly client: string;
+        readonly atMs: number;
+    }[] | undefined;
+    readonly expiredWorkers?: readonly string[] | undefined;
+    readonly featureLevel?: number | undefined;
+    readonly groups: readonly GroupStatus[];
+    readonly id: string;
+    readonly inFlight: number;
+    readonly leaseMs: number;
+    readonly longPackets?: LongPacketsStatus | undefined;
+    readonly lostWorkers?: readonly {
+        readonly id: string;
+        readonly address: string;
+        readonly agoMs: number;
+    }[] | undefined;
+    readonly metadata?: MetadataStatus | undefined;
+    readonly missing?: readonly {
+        readonly method: string;
+        readonly calls: number;
+    }[] | undefined;
+    readonly registry: {
+        readonly epoch: string;
+        readonly revision: number;
+        readonly watchers: number;
+    };
+    readonly segmentation?: string | undefined;
+    readonly uptimeMs: number;
+    readonly version: string;
+    readonly waitingGroups?: readonly WaitingGroup[] | undefined;
+    readonly wallMs?: number | undefined;
+    readonly workers: {
+        readonly active: number;
+        readonly draining: number;
+    };
+}
+
+type CommandPriority = 'urgent' | 'high' | 'normal' | 'low';
+
+type CommandSettle = Settle<Uint8Array>;
+
+type Comparison = {
+    readonly range?: KeyRange;
+} & ({
+    readonly target: 'version' | 'createRevision' | 'modRevision' | 'lease';
+    readonly key: string;
+    readonly operator: Operator;
+    readonly operand: number;
+} | {
+    readonly target: 'value';
+    readonly key: string;
+    readonly operator: Operator;
+    readonly operand: Uint8Array;
+} | {
+    readonly target: 'exists';
+    readonly key: string;
+    readonly operand: boolean;
+});
+
+interface Compression {
+    readonly aboveBytes: number;
+    readonly algorithm: CompressionAlgorithm;
+}
+
+type CompressionAlgorithm = 'deflate-raw' | 'gzip';
+
+interface CompressionPolicy extends Compression {
+    readonly streamsAboveBytes: number;
+}
+
+interface ConfigFile {
+    readonly options: Options;
+    readonly preset: PresetName | undefined;
+}
+
+interface ConflictEvent {
+    readonly atMs: number;
+    readonly id: NodeId;
+    readonly kind: 'id' | 'address';
+    readonly known: SocketAddress;
+    readonly other: SocketAddress;
+    readonly otherId: NodeId;
+    readonly type: 'conflict';
+}
+
+function connectDirectors(options: DirectoryOptions): Promise<DirectorClient>;
+
+interface Connection {
+    close(code: number, reason: string): void;
+    readonly earlyData: boolean;
+    readonly heardMs: number;
+    readonly initiator: boolean;
+    readonly local: SocketAddress;
+    openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
+        readonly unidirectional?: boolean;
+    }): Stream | undefined;
+    readonly peer: PeerIdentity | undefined;
+    readonly remote: SocketAddress;
+    readonly resumed: boolean;
+    rttMs(): number;
+    readonly state: ConnectionState;
+    streamsLeft?(): StreamsLeft;
+    readonly unsentBytes: number;
+}
+
+interface ConnectionHandler {
+    onClosed(connection: Connection, reason: CloseReason): void;
+    onOpen(connection: Connection): void;
+    onStream(connection: Connection, stream: Stream): StreamHandler;
+}
+
+type ConnectionState = 'connecting' | 'early' | 'open' | 'closed';
+
+class ConnectionUpkeep {
+    constructor(options: TransportOptions, counters: EndpointCounters, clock: Clock);
+    get isSilent(): boolean;
+    isStopScanDue(connection: QuicConnection): boolean;
+    lastReceivedMs: number;
+    onReceived(nowMs: number, bytes: number): void;
+    reasonToEnd(connection: QuicConnection, nowMs: number): CloseReason | undefined;
+    receivedBytes: number;
+    readonly startedMs: number;
+    readonly stopped: StoppedStreams;
+    wantsToSend(native: NativeConnection, nowMs: number, input: QuicConnection): boolean;
+}
+
+interface ConnectTarget {
+    readonly address: SocketAddress;
+    readonly earlyData?: boolean | undefined;
+    readonly id?: NodeId | undefined;
+    readonly role: NodeRole;
+}
+
+function connectWorkerRegistry(options: DirectoryOptions): Promise<WorkerRegistry>;
+
+type Consistency = 'linearizable' | 'lease' | 'eventual';
+
+class ContextClient implements Caller<ClusterCallOptions> {
+    constructor(node: ClientOfNode, context: CallContext);
+    bidiStream(method: MethodRef, inputs: Inputs_2, options?: ClusterCallOptions): AsyncGenerator<unknown>;
+    callAllWorkers(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<WorkerResult[]>;
+    callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown>;
+    clientStream(method: MethodRef, inputs: Inputs_2, options?: ClusterCallOptions): Promise<unknown>;
+    get metadata(): Metadata;
+    serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncGenerator<unknown>;
+    service<M extends Methods>(service: Service<M>): ServiceClient<M, ClusterCallOptions>;
+    unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown>;
+}
+
+class CostAccount {
+    constructor(clock: Clock, processor: ProcessorTime);
+    begin(): number;
+    end(startMs: number, bytes: number): boolean;
+}
+
+function createFileSessionStore(file: string, options: FileSessionStoreOptions): FileSessionStore;
+
+function createMemoryNetwork(options?: Partial<MemoryNetworkOptions>): MemoryNetwork;
+
+function createMemorySessionStore(): SessionStore;
+
+function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint>;
+
+class Credits {
+    constructor(connection: MemoryConnection);
+    acknowledge(bytes: number): void;
+    consume(streamId: number, bytes: number): void;
+    endStream(id: number, kind: StreamKind): void;
+    moveTo(frames: Frame[]): void;
+}
+
+type DataDirUser = Pick<ProcessName, 'pid' | 'host'>;
+
+class DatagramBatch {
+    constructor(socket: DatagramBatch['socket'], counters: EndpointCounters);
+    add(size: number): boolean;
+    flush(): boolean;
+    next(host: string, port: number, segmentBytes: number): Buffer;
+}
+
+interface DatagramChannel {
+    send(bytes: Uint8Array, to: SocketAddress): void;
+}
+
+type DatagramHandler = (connection: QuicConnection, datagram: Buffer, isLast: boolean) => void;
+
+type DatagramListener = (datagram: Buffer, host: string, port: number, isLast: boolean) => boolean;
+
+interface DatagramOptions {
+    readonly bytesMax: number;
+    readonly prefixBytes?: number | undefined;
+}
+
+type DatagramReceiver = (bytes: Uint8Array, from: SocketAddress) => void;
+
+class DatagramSender {
+    constructor(connection: QuicConnection);
+    allowBurst(): void;
+    limitDatagrams(bytes: number): void;
+    limitToReceived(): void;
+    onReceived(bytes: number): void;
+    onTimeout(): void;
+    send(native: NativeConnection): SendOutcome;
+    sentBytes: number;
+    unlimit(): void;
+}
+
+class DatagramSocket {
+    readonly address: SocketAddress;
+    static bind(listen: SocketAddress, bufferBytes: number, wantsSegmentation: boolean): Promise<DatagramSocket>;
+    readonly buffers: SocketBuffers;
+    close(): Promise<void>;
+    readonly family: 4 | 6;
+    isBlocked(): boolean;
+    readonly joined: JoinedDatagrams;
+    literal(host: string): string | undefined;
+    onDatagram(listener: DatagramListener, onError: (error: Error) => void): void;
+    get queuedBytes(): number;
+    resolve(host: string): Promise<string>;
+    segmentation: 'on' | string;
+    send(size: number, host: string, port: number, segmentBytes?: number): boolean;
+    sendBuffer: Buffer<ArrayBuffer>;
+    sendBytes(bytes: Uint8Array, host: string, port: number, sent: (error: Error | null) => void): void;
+    unref(): void;
+}
+
+function defineService<const M extends Methods>(name: string, methods: M): Service<M>;
+
+interface DeleteOp {
+    readonly range: KeyRange;
+    readonly returnPrevious: boolean;
+    readonly type: 'delete';
+}
+
+interface DeleteOptions extends WriteOptions {
+    readonly returnPrevious?: boolean | undefined;
+}
+
+interface DeleteReply {
+    readonly deleted: number;
+    readonly previous: readonly KeyValue[];
+    readonly type: 'delete';
+}
+
+interface DeleteResult {
+    readonly deleted: number;
+    readonly previous: readonly MetadataEntry[];
+    readonly revision: number;
+}
+
+type DeniedCertificate = v.InferOutput<typeof deniedSchema>;
+
+const deniedSchema: v.ObjectSchema<{
+    readonly fingerprint: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.RegexAction<string, "a SHA-256 fingerprint in lower case">]>;
+    readonly note: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 1024, undefined>]>;
+}, undefined>;
+
+class DevelopmentCa {
+    readonly certPem: string;
+    static create(options: {
+        readonly dir: string;
+        readonly days?: number;
+        readonly replace?: boolean;
+    }): Promise<DevelopmentCa>;
+    static ephemeral(days?: number, keyPem?: string): Promise<DevelopmentCa>;
+    issue(options: IssueOptions): Promise<IssuedCertificate>;
+    issued(certificate: X509Certificate): boolean;
+    readonly keyPem: string;
+    static load(dir: string): DevelopmentCa;
+    get notAfterMs(): number;
+    sign(template: CertificateTemplate): Promise<string>;
+}
+
+class Director implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    get address(): SocketAddress;
+    close(): Promise<void>;
+    get clusterId(): string;
+    get dashboardUrl(): string | undefined;
+    drain(options: {
+        readonly timeoutMs: number;
+    }): Promise<boolean>;
+    get etcdAddress(): SocketAddress | undefined;
+    readonly failed: Promise<FlotillaError>;
+    group(id: number): ReplicatedGroup;
+    groupStarted(id: number, options?: {
+        readonly timeoutMs?: number;
+    }): Promise<ReplicatedGroup>;
+    get httpAddress(): string | undefined;
+    get id(): NodeId;
+    isDenied(fingerprint: string): boolean;
+    get keyring(): GossipNode['keyring'] | undefined;
+    membership(): Promise<GossipNode | undefined>;
+    get metadata(): Metadata;
+    metadataHash(): {
+        readonly appliedIndex: number;
+        readonly hash: string;
+    };
+    metrics(): readonly Metric[];
+    nodeStats(): NodeStats;
+    notReady(): string | undefined;
+    static start(options: DirectorOptions): Promise<Director>;
+    status(): ClusterStatus;
+    workers(): readonly WorkerRecord[];
+}
+
+type DirectorAnswer = {
+    readonly address: string;
+} & ({
+    readonly ok: true;
+    readonly status: ClusterStatus;
+} | {
+    readonly ok: false;
+    readonly error: RpcError;
+});
+
+interface DirectorCaller extends Pick<Caller, 'unary' | 'serverStream'> {
+    repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown>;
+}
+
+class DirectorClient implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(deps: DirectorClientDependencies);
+    admin(address: string): ClusterAdmin;
+    close(): Promise<void>;
+    members(options: AskOptions): Promise<readonly ClusterMember_2[]>;
+    get metadata(): Metadata;
+    nodes(options: AskOptions): Promise<NodeAnswer[]>;
+    reach(members: readonly ClusterMember_2[], timeoutMs: number): Promise<readonly Reach[]>;
+    reports(members: readonly ClusterMember_2[], options: AskOptions): Promise<NodeReport[]>;
+    status(address: string, options: AskOptions): Promise<ClusterStatus>;
+    statuses(input: StatusesOptions): Promise<DirectorAnswer[]>;
+}
+
+interface DirectorClientDependencies {
+    readonly channels: ChannelPool;
+    readonly clock: Clock;
+    readonly directors: readonly SocketAddress[];
+    readonly dispose: () => Promise<void>;
+    readonly openMetadata: () => Metadata;
+}
+
+type DirectorHttpOption = string | (Exclude<HttpOption, string> & {
+    readonly metadata?: MetadataAccess | undefined;
+});
+
+class DirectorList {
+    constructor(seeds: readonly SocketAddress[], first?: number);
+    get current(): SocketAddress | undefined;
+    learn(named: readonly string[]): void;
+    list(): readonly SocketAddress[];
+    named(): readonly SocketAddress[];
+    next(): SocketAddress;
+    get size(): number;
+    suggest(named: readonly string[]): number;
+    toString(): string;
+}
+
+interface DirectorOptions extends Options {
+    readonly advertise?: string | undefined;
+    readonly audit?: ((entry: AuditEntry) => void) | undefined;
+    readonly bulkPort?: number | undefined;
+    readonly dataDir?: string | undefined;
+    readonly etcd?: string | undefined;
+    readonly etcdHttpWrites?: boolean | undefined;
+    readonly groups?: readonly UserGroup[] | undefined;
+    readonly heartbeatMs?: number | undefined;
+    readonly http?: DirectorHttpOption | undefined;
+    readonly id?: string | undefined;
+    readonly interceptors?: readonly ServerInterceptor[] | undefined;
+    readonly join?: string | readonly string[] | undefined;
+    readonly listen: string;
+    readonly logger?: Logger | undefined;
+    readonly operators?: readonly string[] | undefined;
+    readonly peers?: Peers | ((own: string) => Promise<Peers>) | undefined;
+    readonly services?: readonly Implementation[] | undefined;
+    readonly ticketRotationMs?: number | undefined;
+    readonly tls: TlsOptions;
+}
+
+interface DirectoryOptions extends ClientGroups {
+    readonly connectTimeoutMs?: number | undefined;
+    readonly directors: string | readonly string[];
+    readonly listen?: string | undefined;
+    readonly logger?: Logger | undefined;
+    readonly sessions?: string | SessionStore | undefined;
+    readonly strategy?: StrategyName | Strategy | undefined;
+    readonly tls: TlsOptions;
+    readonly zone?: string | undefined;
+}
+
+interface DiskFile {
+    close(): Promise<void>;
+    read(position: number, size: number): Promise<Buffer>;
+    readInto(bytes: Uint8Array, position: number): Promise<number>;
+    sizeBytes(): Promise<number>;
+    sync(done: Done): void;
+    truncate(sizeBytes: number): Promise<void>;
+    write(bytes: Uint8Array, position: number, done: Done): void;
+    writeDurably(bytes: Uint8Array, position: number, done: Done): void;
+}
+
+type Done = (error: Error | undefined) => void;
+
+type Duration = number | `${number}${'ms' | 's' | 'm' | 'h'}`;
+
+function eligible(candidate: Candidate, context: PickContext): boolean;
+
+interface EncodedMessage {
+    readonly bytes: Buffer;
+    readonly end: number;
+    readonly start: number;
+    readonly tail: Uint8Array | undefined;
+}
+
+interface Endpoint extends StreamEndpoint {
+    datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel;
+    readonly trust: {
+        readonly denied: ReadonlySet<string>;
+    };
+}
+
+interface EndpointCounters {
+    bulkBytesReceived: number;
+    bulkBytesSent: number;
+    bytesReceived: number;
+    bytesSent: number;
+    connectionsAccepted: number;
+    connectionsClosed: number;
+    connectionsOpened: number;
+    connectionsRefused: number;
+    controlBytesReceived: number;
+    controlBytesSent: number;
+    dataBytesReceived: number;
+    dataBytesSent: number;
+    datagramsCut: number;
+    datagramsJoined: number;
+    datagramsReceived: number;
+    datagramsSent: number;
+    droppedAddressMismatch: number;
+    droppedMalformed: number;
+    droppedOverBudget: number;
+    droppedOverLimit: number;
+    droppedSmallInitial: number;
+    droppedUnknownConnection: number;
+    droppedUnreadable: number;
+    foreignDropped: number;
+    foreignReceived: number;
+    foreignSent: number;
+    fragmentsReceived: number;
+    fragmentsSent: number;
+    handshakesEarlyData: number;
+    handshakesFailed: number;
+    handshakesFull: number;
+    handshakesResumed: number;
+    packetsLost: number;
+    resetsReceived: number;
+    resetsSent: number;
+    retriesSent: number;
+    versionNegotiationsSent: number;
+}
+
+interface EndpointParts {
+    readonly buffers: BufferBudget;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    readonly options: TransportOptions;
+    readonly peerCosts: PeerCosts;
+    readonly quiche: Quiche;
+    readonly random: Random;
+    readonly scheduler: SendSchedulerFactory;
+    readonly sessions: SessionCache;
+    readonly socket: DatagramSocket;
+    readonly tls: TlsContext;
+}
+
+interface EndpointProcess extends Clock {
+    defer(run: () => void): void;
+    receive(run: () => void): void;
+}
+
+function ensureNodeCertificate(options: NodeCertificateOptions): Promise<NodeCertificateFiles>;
+
+interface EntryRange {
+    readonly firstIndex: number;
+    readonly firstTerm: number;
+    readonly lastIndex: number;
+    readonly lastTerm: number;
+}
+
+type EventOf<T extends MembershipEventType> = MembershipEvent extends infer E ? E extends {
+    readonly type: infer Types;
+} ? T extends Types ? E : never : never : never;
+
+interface EventOptions {
+    readonly queueMax?: number | undefined;
+    readonly signal?: AbortSignal | undefined;
+}
+
+class EventTrace {
+    constructor(keptMax?: number);
+    count: number;
+    hash(): string;
+    record(line: string): void;
+    tail(): string[];
+}
+
+interface FieldMetadata extends FieldText {
+    readonly allowed: string;
+    readonly kind: 'duration' | 'size' | 'integer' | 'ratio' | 'choice' | 'flag' | 'text';
+}
+
+interface FieldText {
+    readonly defaultText?: string;
+    readonly larger?: string;
+    readonly smaller?: string;
+    readonly what: string;
+}
+
+class FileSessionStore implements SessionStore {
+    constructor(file: string, options: FileSessionStoreOptions);
+    delete(key: string): void;
+    flush(): void;
+    get(key: string): Uint8Array | undefined;
+    set(key: string, session: Uint8Array): void;
+}
+
+interface FileSessionStoreOptions {
+    readonly clock: Clock;
+    readonly logger: Logger;
+    readonly writeDelayMs?: number;
+}
+
+interface FileSystem {
+    create(name: string): Promise<DiskFile>;
+    link(from: string, to: string): Promise<void>;
+    list(): Promise<readonly string[]>;
+    open(name: string): Promise<DiskFile>;
+    openToRead(name: string): Promise<ReadableFile>;
+    readonly path: string;
+    read(name: string): Promise<Buffer>;
+    remove(name: string): Promise<void>;
+    rename(from: string, to: string): Promise<void>;
+    syncDirectory(): Promise<void>;
+}
+
+type Filter = (tags: Tags_2) => boolean;
+
+function fixedLatency(ms: number): Latency;
+
+class FixedQueue<T> {
+    constructor();
+    clear(): void;
+    get length(): number;
+    peek(): T | undefined;
+    push(item: T): void;
+    shift(): T | undefined;
+}
+
+class FlotillaError extends Error {
+    constructor(code: Reason, message: string, options?: {
+        cause?: unknown;
+    });
+    readonly code: Reason;
+    readonly name: string;
+}
+
+interface ForbiddenCall {
+    readonly error: RpcError;
+    readonly method: string;
+    readonly peer: PeerIdentity;
+    readonly remote: SocketAddress;
+}
+
+function formatAddress(address: SocketAddress): string;
+
+function formatInitializedFile(result: InitializedFile): string;
+
+function formatMetrics(...nodes: readonly MeasuredNode[]): Promise<string>;
+
+type Frame =
+/** STREAM. `opens` is true for the first frame of a stream. The receiver owns `data`. */
+    {
+    readonly type: 'stream';
+    readonly id: number;
+    readonly opens: boolean;
+    readonly data: Buffer;
+    readonly fin: boolean;
+}
+/** RESET_STREAM. */
+| {
+    readonly type: 'reset';
+    readonly id: number;
+    readonly opens: boolean;
+    readonly code: number;
+}
+/** STOP_SENDING. */
+| {
+    readonly type: 'stop';
+    readonly id: number;
+    readonly opens: boolean;
+    readonly code: number;
+}
+/** ACK. So many bytes of stream data are no longer in flight. */
+| {
+    readonly type: 'acknowledged';
+    readonly bytes: number;
+}
+/** MAX_STREAM_DATA. The handler has got so many bytes. */
+| {
+    readonly type: 'consumed';
+    readonly id: number;
+    readonly bytes: number;
+}
+/** MAX_STREAMS. So many streams of the receiver of this frame have ended. */
+| {
+    readonly type: 'streamsEnded';
+    readonly kind: StreamKind;
+    readonly count: number;
+}
+/** CONNECTION_CLOSE. */
+| {
+    readonly type: 'close';
+    readonly code: number;
+    readonly message: string;
+}
+/** The first flight of the server. `resumed` tells whether it has accepted the ticket. */
+| {
+    readonly type: 'serverHello';
+    readonly resumed: boolean;
+    readonly ticket: Uint8Array;
+}
+/** The last flight of the client. */
+| {
+    readonly type: 'finished';
+}
+/** The server does not accept the connection. */
+| {
+    readonly type: 'refused';
+    readonly message: string;
+    readonly reason: Reason;
+};
+
+type FrameFault = 'tooLong' | 'tooShort' | 'truncated' | 'overBudget';
+
+class GossipNode {
+    constructor(init: GossipNodeOptions);
+    get awareness(): number;
+    close(): void;
+    get counters(): {
+        core: Readonly<{
+            probes: number;
+            probesFailed: number;
+            indirectProbes: number;
+            relayed: number;
+            relaysRefused: number;
+            nacksSent: number;
+            suspicions: number;
+            refutations: number;
+            conflicts: number;
+            membersRefused: number;
+            incarnationsRefused: number;
+            stalls: number;
+        }> & {
+            datagrams: number;
+            bytes: number;
+            exchanges: number;
+            fallbacks: number;
+        };
+        datagrams: {
+            sent: number;
+            received: number;
+            bytesSent: number;
+            bytesReceived: number;
+            undecodable: number;
+            overLimit: number;
+            malformed: number;
+            misdirected: number;
+            opened: number;
+            replayed: number;
+            sealed: number;
+            stale: number;
+            unopened: number;
+        };
+        lanes: {
+            exchanges: number;
+            exchangesFailed: number;
+            probes: number;
+            probesFailed: number;
+            overLimit: number;
+        };
+    };
+    events(input?: EventOptions): AsyncIterableIterator<MembershipEvent>;
+    get id(): NodeId;
+    get isPartitionSuspected(): boolean;
+    join(seeds: readonly SocketAddress[], input?: JoinOptions): Promise<void>;
+    readonly keyring: GossipNodeOptions['keyring'];
+    leave(): Promise<void>;
+    get liveCount(): number;
+    meet(workers: readonly NodePlace[]): void;
+    member(id: NodeId): ClusterMember | undefined;
+    members(): ClusterMember[];
+    on<T extends MembershipEventType>(type: T, listener: (event: EventOf<T>) => void): () => void;
+    onEvent(listener: (event: MembershipEvent) => void): () => void;
+    readonly options: GossipOptions;
+    readonly service: Implementation;
+    setTags(tags: Tags): void;
+}
+
+interface GossipNodeOptions {
+    readonly address: SocketAddress;
+    readonly channels: ChannelPool;
+    readonly clock: Clock;
+    readonly clockToleranceMs: number;
+    readonly clusterId: string;
+    readonly endpoint: Pick<Endpoint, 'datagrams'>;
+    readonly id: NodeId;
+    readonly keyring: Keyring;
+    readonly known?: readonly Alive[] | undefined;
+    readonly knowsDenied?: (() => boolean) | undefined;
+    readonly logger: Logger;
+    readonly options: GossipOptions;
+    readonly random: Random;
+    readonly role: NodeRole;
+    readonly tags?: Tags | undefined;
+}
+
+interface GossipOptions {
+    readonly awarenessMax: number;
+    readonly datagramBytesMax: number;
+    readonly fallbackProbes: boolean;
+    readonly forgetAfterMs: number;
+    readonly gossipIntervalMs: number;
+    readonly gossipNodes: number;
+    readonly gossipToTheDeadMs: number;
+    readonly indirectChecks: number;
+    readonly leaveTimeoutMs: number;
+    readonly nacks: boolean;
+    readonly partitionHoldMs: number;
+    readonly partitionMembersMin: number;
+    readonly partitionPolicy: PartitionPolicy;
+    readonly partitionShare: number;
+    readonly partitionWindowMs: number;
+    readonly phiThreshold: number;
+    readonly probeIntervalMs: number;
+    readonly probeTimeoutMs: number;
+    readonly pushPullIntervalMs: number;
+    readonly reclaimAfterMs: number;
+    readonly reconnectIntervalMs: number;
+    readonly retransmitMult: number;
+    readonly stallToleranceMs: number;
+    readonly suspicionMaxTimeoutMult: number;
+    readonly suspicionMult: number;
+}
+
+type GroupId = Brand<number, 'GroupId'>;
+
+interface GroupInspection {
+    readonly directory: string;
+    readonly entries: EntryRange | undefined;
+    readonly group: number;
+    readonly hardState: HardState | undefined;
+    readonly problems: readonly LogProblem[];
+    readonly segments: readonly SegmentInspection[];
+    readonly snapshots: readonly SnapshotInspection[];
+    readonly spare: {
+        readonly files: number;
+        readonly sizeBytes: number;
+    };
+}
+
+interface GroupMember {
+    readonly address?: string | undefined;
+    readonly id: number;
+    readonly isCaughtUp?: boolean | undefined;
+    readonly match?: number | undefined;
+    readonly node: string;
+    readonly role: 'voter' | 'learner' | 'joining' | 'leaving';
+    readonly silentMs?: number | undefined;
+}
+
+interface GroupRepair {
+    readonly action: 'none' | 'cut' | 'discarded' | 'refused';
+    readonly directory: string;
+    readonly group: number;
+    readonly movedTo?: string;
+    readonly problems: readonly LogProblem[];
+}
+
+interface GroupStatus {
+    readonly appliedIndex: number;
+    readonly commitIndex: number;
+    readonly counters: Readonly<Record<string, number>>;
+    readonly durableLag: number;
+    readonly id: number;
+    readonly isDiskFull: boolean;
+    readonly lastIndex: number;
+    readonly leader?: string | undefined;
+    readonly members: readonly GroupMember[];
+    readonly name: string;
+    readonly role: string;
+    readonly snapshotIndex: number;
+    readonly term: number;
+}
+
+type Handler<D> = D extends MethodDefinition<'unary', infer In, infer Out> ? (input: In, context: CallContext) => Out | PromiseLike<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out> ? (input: In, context: CallContext) => AsyncIterable<Out> | Iterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out> ? (inputs: AsyncIterable<In>, context: CallContext) => Out | Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out> ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Out> : never;
+
+type Handlers<M extends Methods> = {
+    readonly [Name in keyof M]: Handler<M[Name]>;
+};
+
+class HandlerTimer {
+    durationMs(startedMs: number, clock: Pick<Clock, 'nowMs'>): number;
+}
+
+interface Handshake {
+    cancel(): void;
+    readonly earlyData: boolean;
+    onFrame(frame: Frame): void;
+    putsOff(frames: readonly Frame[]): boolean;
+}
+
+interface HardState {
+    readonly commit: LogIndex;
+    readonly term: Term;
+    readonly vote: MemberId | undefined;
+}
+
+type Headers_2 = Readonly<Record<string, string>>;
+
+interface Heap {
+    collectYoung(): void;
+    externalBytes(): number;
+}
+
+class Heartbeats {
+    constructor(clock: Clock, send: () => void);
+    hasSpoken: boolean;
+    startFor(callId: number, intervalMs: number): void;
+    stop(): void;
+    stopFor(callId: number): void;
+}
+
+class HeldReplies {
+    constructor(random: Random);
+    add(reply: HeldReply): void;
+    claim(token: Buffer, fingerprint: string): HeldReply | undefined;
+    free(host: CallHost, bytes: number): void;
+    giveWay(bytes: number, take: () => boolean): boolean;
+    isWanted(input: CallHost): boolean;
+    newToken(): Buffer;
+    remove(reply: HeldReply): void;
+    reserve(host: CallHost, bytes: number): boolean;
+    sendUnclaimed(): void;
+}
+
+class HeldReply implements StoppableCall {
+    constructor(host: CallHost, lane: ServerLane, input: ServerCall, frame: Buffer);
+    announce(): void;
+    readonly deadlineMs: number;
+    readonly fingerprint: string;
+    sendHere(): void;
+    sendOn(stream: Stream): void;
+    readonly sizeBytes: number;
+    stop(error: RpcError): void;
+    readonly token: Buffer;
+    writeMore(): void;
+}
+
+interface Hello {
+    readonly features: readonly string[];
+    readonly id: NodeId;
+    readonly messageBytesMax: number;
+    readonly role: NodeRole;
+    readonly versions: readonly number[];
+}
+
+interface HelloAck {
+    readonly bulkPort: number | undefined;
+    readonly draining: boolean;
+    readonly features: readonly string[];
+    readonly id: NodeId;
+    readonly messageBytesMax: number;
+    readonly methods: readonly string[];
+    readonly role: NodeRole;
+    readonly version: number;
+}
+
+interface Holder {
+    readonly id: string;
+    readonly organizations?: readonly string[];
+    readonly role: NodeRole;
+}
+
+interface HttpAccess {
+    readonly host: string;
+    readonly isDenied?: ((fingerprint: string) => boolean) | undefined;
+    readonly token?: string | undefined;
+}
+
+interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
+    readonly listen: string;
+    readonly logger: Logger;
+    readonly node: NodeView;
+    readonly pages?: HttpPages | undefined;
+    readonly tls?: {
+        readonly caFile: string;
+        readonly certFile: string;
+        readonly keyFile: string;
+    } | undefined;
+}
+
+type HttpOption = string | Pick<HttpEndpointOptions, 'listen' | 'token' | 'isDenied'>;
+
+interface HttpPages {
+    answer(request: IncomingMessage, response: ServerResponse, path: string): Promise<void>;
+    has(path: string): boolean;
+    isPublic(path: string): boolean;
+}
+
+function implement<M extends Methods>(service: Service<M>, handlers: Handlers<M>): Implementation;
+
+interface Implementation {
+    readonly handlers: Readonly<Record<string, UntypedHandler>>;
+    readonly service: Service;
+}
+
+class Inbox {
+    constructor(clock: Clock, handle: DatagramHandler);
+    add(connection: QuicConnection, datagram: Buffer, isLast: boolean): boolean;
+    isShortTurn: boolean;
+    placeOf(fingerprint: string): InboxPlace;
+    readonly strangers: InboxPlace;
+}
+
+class InboxPlace {
+    bytes: number;
+    readonly datagrams: FixedQueue<Arrived>;
+    sendMs: number;
+    sendTurn: number;
+    spentMs: number;
+    turn: number;
+}
+
+declare namespace index {
+    export {
+        bidiStream,
+        CallContext,
+        CallPeer,
+        ClientMethod,
+        clientStream,
+        defineService,
+        Handler,
+        Handlers,
+        Headers_2 as Headers,
+        Implementation,
+        InputOf,
+        implement,
+        MethodDefinition,
+        MethodKind,
+        MethodOptions,
+        Methods,
+        OutputOf,
+        Service,
+        ServiceClient,
+        serverStream,
+        unary,
+        Cluster,
+        LocalClusterOptions,
+        BackupHeader,
+        Director,
+        DirectorOptions,
+        Peers,
+        RecoveredGroup,
+        RecoveryOptions,
+        RecoveryReport,
+        recoverCluster,
+        restoreBackup,
+        UserGroup,
+        verifyBackup,
+        Worker,
+        WorkerCounters,
+        WorkerOptions,
+        AccessRule,
+        AccessRules,
+        DeniedCertificate,
+        KeyLimitUse,
+        OPERATOR,
+        AdminOptions,
+        BackupStatus,
+        MetadataStatus,
+        ClusterAdmin,
+        ClusterMember_2 as ClusterMember,
+        ClusterStatus,
+        DirectorAnswer,
+        DirectorClient,
+        GroupMember,
+        GroupStatus,
+        MembershipChange,
+        NodeAnswer,
+        WaitingGroup,
+        ClusterClient,
+        ClusterClientOptions,
+        ClientStats,
+        connectDirectors,
+        ContextClient,
+        WorkerResult,
+        WorkerStats,
+        AuditEntry,
+        HttpOption,
+        LongPacketsStatus,
+        NodeStats,
+        VERSION,
+        formatMetrics,
+        MeasuredNode,
+        Metric,
+        Sample as MetricSample,
+        connectWorkerRegistry,
+        DirectoryOptions,
+        SelectOptions,
+        WorkerRegistry,
+        WorkerChange,
+        WorkerMethod,
+        WorkerRecord,
+        WorkerState,
+        ClusterMember as GossipMember,
+        ClusterMemberEvent as GossipMemberEvent,
+        EventOptions as MembershipEventOptions,
+        GossipNode,
+        MembershipEvent,
+        MembershipEventType,
+        CampaignOptions,
+        DeleteOptions,
+        DeleteResult,
+        KeySelector,
+        LockOptions,
+        Metadata,
+        MetadataCallOptions,
+        MetadataElection,
+        MetadataEntry,
+        MetadataEvent,
+        MetadataEventBatch,
+        MetadataLeadership,
+        MetadataLease,
+        MetadataLock,
+        MetadataValue,
+        MetadataWatch,
+        PutOptions,
+        PutResult,
+        RangeKeysOptions,
+        RangeResult,
+        ReadOptions,
+        Transaction,
+        TransactionResult,
+        TxnCondition,
+        TxnOperation,
+        TxnOperationResult,
+        WatchKeysOptions,
+        WriteOptions,
+        Consistency,
+        Caller,
+        CallOptions,
+        ClientInterceptor,
+        ClientInvoke,
+        ClientRequest,
+        ClusterCallOptions,
+        MethodRef,
+        ServerInterceptor,
+        UntypedHandler,
+        FlotillaError,
+        Reason,
+        REASONS,
+        RPC_CODES,
+        RpcCode,
+        RpcError,
+        RpcErrorOptions,
+        RpcReason,
+        SetupReason,
+        Candidate,
+        eligible,
+        Filter,
+        PickContext,
+        parseFilter,
+        Strategy,
+        Tags_2 as Tags,
+        Usability,
+        STRATEGY_NAMES,
+        StrategyName,
+        ConfigFile,
+        Duration,
+        loadConfigFile,
+        mergeOptions,
+        OPTION_DOCS,
+        OptionDoc,
+        Options,
+        parseConfig,
+        PRESET_NAMES,
+        PRESET_TEXTS,
+        PRESETS,
+        PresetName,
+        Size,
+        addToDenyList,
+        removeFromDenyList,
+        workerCertificateId,
+        CertificateInfo,
+        DevelopmentCa,
+        ensureNodeCertificate,
+        formatInitializedFile,
+        InitCertificatesOptions,
+        InitializedFile,
+        initCertificates,
+        NodeCertificateFiles,
+        NodeCertificateOptions,
+        readCertificate,
+        readDenyList,
+        TlsFiles,
+        TlsOptions,
+        TlsPem,
+        formatAddress,
+        NodeId,
+        NodeRole,
+        nodeId,
+        PeerIdentity,
+        parseAddress,
+        SocketAddress,
+        DataDirUser,
+        EntryRange,
+        GroupInspection,
+        GroupRepair,
+        inspectLog,
+        LogInspection,
+        LogProblem,
+        RepairOptions,
+        RepairReport,
+        repairLog,
+        SegmentInspection,
+        SnapshotInspection,
+        ClassLatency,
+        ClassLatencySummary,
+        ChannelCounters,
+        ChannelState,
+        ServerCounters,
+        ServerLimits,
+        LatencyHistogram,
+        LatencySummary,
+        ChannelOptions,
+        ClassScheduler,
+        createQuicEndpoint,
+        QuicEndpointOptions,
+        RpcChannel,
+        RpcServer,
+        ServerOptions_2 as ServerOptions,
+        TransportOptions_2 as TransportOptions,
+        createFileSessionStore,
+        createMemorySessionStore,
+        SchedulerOptions,
+        letHeapGrow,
+        startWatchdog,
+        systemClock,
+        systemRandom,
+        WatchdogOptions,
+        LogLevel,
+        StandardLoggerOptions,
+        standardLogger,
+        CommandSettle,
+        GroupId,
+        LeadershipView,
+        LogIndex,
+        ProposeOptions,
+        ReplicatedGroup,
+        StateMachine,
+        Clock,
+        Logger,
+        Random,
+        silentLogger,
+        Timer,
+        Connection,
+        Endpoint,
+        SessionStore,
+        TrafficClass,
+        WorkerRegistration
+    }
+}
+export { index }
+
+function initCertificates(options: InitCertificatesOptions): Promise<InitializedFile[]>;
+
+interface InitCertificatesOptions {
+    readonly clients?: number;
+    readonly days?: number;
+    readonly dir: string;
+    readonly directors?: number;
+    readonly force?: boolean;
+    readonly hosts?: readonly string[];
+    readonly renew?: boolean;
+    readonly workers?: number;
+}
+
+interface InitializedFile {
+    readonly action: 'created' | 'kept' | 'renewed' | 'replaced';
+    readonly file: string;
+    readonly note?: string;
+}
+
+type InputOf<D> = D extends MethodDefinition<MethodKind, infer In, infer _Out> ? In : never;
+
+type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
+
+type Inputs_2 = AsyncIterable<unknown> | Iterable<unknown>;
+
+function inspectLog(dir: string): Promise<LogInspection>;
+
+interface IssuedCertificate {
+    readonly certPem: string;
+    readonly keyPem: string;
+}
+
+interface IssueOptions {
+    readonly days?: number;
+    readonly hosts?: readonly string[];
+    readonly id: string;
+    readonly key?: KeyObject;
+    readonly notAfter?: Date;
+    readonly notBefore?: Date;
+    readonly organizations?: readonly string[];
+    readonly role: NodeRole;
+}
+
+class JoinedDatagrams {
+    end(message: Buffer, start: number): number;
+    foreignPrefixBytes: number;
+}
+
+interface JoinOptions {
+    readonly signal?: AbortSignal | undefined;
+    readonly timeoutMs?: number | undefined;
+}
+
+interface KeyLimitUse {
+    readonly bytes: number;
+    readonly bytesMax?: number | undefined;
+    readonly keys: number;
+    readonly keysMax?: number | undefined;
+    readonly prefix: string;
+}
+
+interface KeyRange {
+    readonly from: string;
+    readonly to: string | undefined;
+}
+
+class Keyring {
+    constructor(clusterId: string, keys: readonly Uint8Array[]);
+    install(key: Uint8Array): void;
+    keys(): Uint8Array[];
+    open(box: Uint8Array, nonce: Uint8Array, hint: number): Uint8Array | undefined;
+    get primary(): ClusterKey;
+    remove(key: Uint8Array): void;
+    replace(keys: readonly Uint8Array[]): void;
+    use(key: Uint8Array): void;
+}
+
+type KeySelector = string | {
+    readonly prefix: string;
+} | {
+    readonly from: string;
+    readonly to?: string | undefined;
+};
+
+interface KeyValue {
+    readonly createRevision: number;
+    readonly key: string;
+    readonly lease: number;
+    readonly modRevision: number;
+    readonly value: Uint8Array;
+    readonly version: number;
+}
+
+const KV_MODEL: SequentialModel<string | undefined, KvInput, KvOutput>;
+
+type KvAnswer = TxnOpReply | TxnReply | LeaseReply
+/** `keys` is the number of keys that were deleted with the lease. */
+| {
+    readonly type: 'revoked';
+    readonly keys: number;
+} | {
+    readonly type: 'expired';
+    readonly leases: readonly number[];
+    readonly more: boolean;
+}
+/** `more`: memory of old states is still to be reclaimed. Later commands do that; repeating this one speeds it up. */
+| {
+    readonly type: 'compacted';
+    readonly more: boolean;
+} | {
+    readonly type: 'error';
+    readonly reason: RpcReason;
+    readonly message: string;
+};
+
+type KvCommand = TxnOp | TxnCommand
+/** Creates a lease, with an id that was never used before. The session of a client is a lease, too. */
+| {
+    readonly type: 'grantLease';
+    readonly ttlMs: number;
+    readonly nowMs: number;
+}
+/**
+* Creates a lease of a user with the id that the director has drawn (`drawLeaseId`); if that one is in use, with the
+* next one. Clients send `grantLease`, and the director makes this command of it. Directors before command level 2 do
+* not know it; see `COMMAND_LEVEL`.
+*/
+| {
+    readonly type: 'openLease';
+    readonly lease: number;
+    readonly ttlMs: number;
+    readonly nowMs: number;
+}
+/**
+* Creates a lease with an id that the user has chosen, which must not be in use. Such a lease belongs to nobody: every
+* user may renew and end it.
+*/
+| {
+    readonly type: 'createLease';
+    readonly lease: number;
+    readonly ttlMs: number;
+    readonly nowMs: number;
+}
+/** Restarts the time to live of a lease. */
+| {
+    readonly type: 'keepAlive';
+    readonly lease: number;
+    readonly nowMs: number;
+}
+/** Ends a lease, and deletes its keys and its session. */
+| {
+    readonly type: 'revokeLease';
+    readonly lease: number;
+} | {
+    readonly type: 'timeToLive';
+    readonly lease: number;
+    readonly withKeys: boolean;
+}
+/** Ends the leases that have expired at `nowMs`, in the order of expiry. If the answer says `more`, repeat it. */
+| {
+    readonly type: 'expireLeases';
+    readonly nowMs: number;
+}
+/** Makes the states before a revision unreadable, so that their memory can be reclaimed. */
+| {
+    readonly type: 'compact';
+    readonly revision: number;
+};
+
+interface KvHistoryResult {
+    readonly explanation: string;
+    readonly keys: readonly string[];
+    readonly verdict: 'linearizable' | 'violated' | 'undecided';
+}
+
+type KvInput = {
+    readonly type: 'get';
+} | {
+    readonly type: 'put';
+    readonly value: string;
+} | {
+    readonly type: 'delete';
+}
+/** Compare-and-swap: sets the key to `value` if its value is `expected`. */
+| {
+    readonly type: 'cas';
+    readonly expected: string | undefined;
+    readonly value: string;
+};
+
+interface KvOperation extends Operation<KvInput, KvOutput> {
+    readonly key: string;
+    readonly revision?: number | undefined;
+}
+
+type KvOutput = {
+    readonly type: 'got';
+    readonly value: string | undefined;
+} | {
+    readonly type: 'written';
+    readonly before?: {
+        readonly value: string | undefined;
+    };
+} | {
+    readonly type: 'deleted';
+    readonly existed: boolean;
+} | {
+    readonly type: 'swapped';
+} | {
+    readonly type: 'notSwapped';
+    readonly value: string | undefined;
+};
+
+interface KvReply {
+    readonly answer: KvAnswer;
+    readonly revision: number;
+}
+
+class LateAcks {
+    constructor(clock: Clock);
+    add(connection: WaitingConnection): void;
+}
+
+type Latency = (random: Random) => number;
+
+class LatencyHistogram {
+    addFilled(pairs: readonly number[]): void;
+    get count(): number;
+    countBelow(ms: number): number;
+    filled(): number[];
+    merge(other: LatencyHistogram): void;
+    percentile(p: number): number;
+    record(ms: number): void;
+    snapshot(): LatencySummary;
+    subtract(earlier: LatencyHistogram): void;
+    get sumMs(): number;
+}
+
+interface LatencySummary {
+    readonly count: number;
+    readonly p50Ms: number;
+    readonly p99Ms: number;
+}
+
+interface LeadershipView {
+    readonly isLeading: boolean;
+    readonly leader: NodeId | undefined;
+    readonly term: Term;
+}
+
+interface LeaseHost {
+    readonly clock: Clock;
+    readonly run: RunCommand;
+}
+
+interface LeaseReply {
+    readonly keys: readonly string[];
+    readonly lease: number;
+    readonly remainingMs: number;
+    readonly ttlMs: number;
+    readonly type: 'lease';
+}
+
+function letHeapGrow(): void;
+
+interface LinearizabilityOptions {
+    readonly stepsMax?: number;
+}
+
+type LinearizabilityResult<Input, Output> = {
+    readonly verdict: 'linearizable';
+    readonly steps: number;
+} | {
+    readonly verdict: 'violated';
+    readonly steps: number;
+    readonly linearized: readonly Operation<Input, Output>[];
+    readonly stuck: readonly Operation<Input, Output>[];
+} | {
+    readonly verdict: 'undecided';
+    readonly steps: number;
+};
+
+interface LinkOptions {
+    readonly bytesPerSecond: number;
+    readonly duplicateRate: number;
+    readonly latency: Latency;
+    readonly lossRate: number;
+    readonly queueBytesMax: number;
+    readonly reorderRate: number;
+}
+
+type Liveness = 'alive' | 'suspected' | 'failed';
+
+function loadConfigFile(path: string): ConfigFile;
+
+interface LocalClusterOptions extends Options {
+    readonly directors?: number | undefined;
+    readonly groups?: ((index: number) => readonly UserGroup[]) | undefined;
+    readonly logger?: Logger | undefined;
+    readonly operators?: readonly string[] | undefined;
+    readonly services: readonly Implementation[];
+    readonly tags?: ((index: number) => Readonly<Record<string, string>>) | undefined;
+    readonly workers?: number | undefined;
+}
+
+interface LockOptions {
+    readonly signal?: AbortSignal | undefined;
+    readonly timeoutMs?: number | undefined;
+    readonly ttlMs?: number | undefined;
+    readonly value?: MetadataValue | undefined;
+}
+
+const LOG_LEVELS: readonly ['debug', 'info', 'warn', 'error', 'silent'];
+
+interface Logger {
+    debug(fields: object, message: string): void;
+    error(fields: object, message: string): void;
+    info(fields: object, message: string): void;
+    warn(fields: object, message: string): void;
+}
+
+type LogIndex = Brand<number, 'LogIndex'>;
+
+interface LogInspection {
+    readonly directory: string;
+    readonly groups: readonly GroupInspection[];
+    readonly hasJournal: boolean;
+    readonly user: DataDirUser | undefined;
+}
+
+type LogLevel = (typeof LOG_LEVELS)[number];
+
+interface LogProblem {
+    readonly advice: string;
+    readonly endOffset?: number;
+    readonly file: string;
+    readonly kind: 'torn' | 'bypassed' | 'damaged';
+    readonly offset: number;
+    readonly what: string;
+}
+
+interface LongPacketsStatus {
+    readonly connections: 'off' | 'bulk' | 'directors' | 'all';
+    readonly fragmentsReceived: number;
+    readonly fragmentsSent: number;
+    readonly reason?: string | undefined;
+}
+
+function longTailLatency(medianMs: number, sigma: number): Latency;
+
+type MakePair = () => Promise<TransportPair>;
+
+interface MeasuredNode {
+    readonly id?: string;
+    metrics(): readonly Metric[];
+}
+
+type MemberEventType = 'joined' | 'left' | 'suspected' | 'failed' | 'recovered' | 'tagsUpdated';
+
+type MemberId = Brand<number, 'MemberId'>;
+
+type MembershipChange = MembershipReply['groups'];
+
+type MembershipEvent = ClusterMemberEvent | PartitionEvent | ConflictEvent;
+
+type MembershipEventType = MembershipEvent['type'];
+
+type MembershipReply = v.InferOutput<typeof changeReplySchema>;
+
+type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
+
+class MemoryConnection implements Connection {
+    constructor(endpoint: MemoryEndpoint, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler);
+    close(code: number, reason: string): void;
+    defer(run: () => void): void;
+    get earlyData(): boolean;
+    readonly endpoint: MemoryEndpoint;
+    fail(by: 'timeout' | 'transport', message: string, reason?: Reason): void;
+    handle(frames: readonly Frame[]): void;
+    handler: ConnectionHandler;
+    handshake: Handshake;
+    heardMs: number;
+    helloWasRead(): void;
+    readonly initiator: boolean;
+    keep(bytes: number): boolean;
+    get local(): SocketAddress;
+    open(peer: PeerIdentity): void;
+    openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
+        readonly unidirectional?: boolean;
+    }): MemoryStream | undefined;
+    get options(): MemoryNetworkOptions;
+    other: MemoryConnection | undefined;
+    readonly path: Path;
+    peer: PeerIdentity | undefined;
+    peerFellSilent(because: Silence): void;
+    peerIsBack(from: Exclude<Silence, 'gone'>): void;
+    receive(frames: readonly Frame[]): void;
+    receiveReset(): void;
+    refuse(message: string): void;
+    readonly remote: SocketAddress;
+    resumed: boolean;
+    retire(stream: MemoryStream): void;
+    rttMs(): number;
+    sendAgain(pauseMs: number, send: () => void): void;
+    readonly sender: StreamSender;
+    state: ConnectionState;
+    readonly streams: Map<number, MemoryStream>;
+    transmit(frames: readonly Frame[]): void;
+    get unsentBytes(): number;
+    get usable(): boolean;
+    vanish(): void;
+}
+
+class MemoryEndpoint implements Endpoint {
+    constructor(network: MemoryNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array);
+    readonly address: SocketAddress;
+    get clock(): Clock;
+    close(reason?: string): Promise<void>;
+    connect(target: ConnectTarget, handler: ConnectionHandler): Connection;
+    connections(): Iterable<Connection>;
+    connectionsTo(remote: SocketAddress): Iterable<MemoryConnection>;
+    readonly counters: EndpointCounters;
+    datagrams(receive: DatagramReceiver, input: DatagramOptions): DatagramChannel;
+    defer(run: () => void): void;
+    denied: ReadonlySet<string>;
+    denyCertificates(fingerprints: readonly string[]): void;
+    ended(connection: MemoryConnection): void;
+    goOn(): void;
+    readonly identity: PeerIdentity;
+    isCut(from: SocketAddress, to: SocketAddress): boolean;
+    get isServing(): boolean;
+    listen(accept: (connection: Connection) => ConnectionHandler): void;
+    openPath(to: SocketAddress): Path;
+    get options(): MemoryNetworkOptions;
+    receiveForeign(bytes: Uint8Array, from: SocketAddress): void;
+    receiveHello(client: MemoryConnection, hello: ClientHello): void;
+    setTicketKey(key: Uint8Array): void;
+    standStill(): void;
+    get trust(): {
+        readonly denied: ReadonlySet<string>;
+    };
+    unknownAt(client: MemoryConnection): void;
+    vanish(): void;
+    whenRead(run: () => void): void;
+}
+
+interface MemoryEndpointOptions {
+    readonly address?: SocketAddress;
+    readonly identity: PeerIdentity;
+    readonly process?: EndpointProcess | undefined;
+    readonly sessions?: SessionStore;
+    readonly ticketKey?: Uint8Array;
+}
+
+class MemoryNetwork {
+    constructor(options: MemoryNetworkOptions);
+    readonly clock: Clock;
+    closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
+    createEndpoint(options: MemoryEndpointOptions): MemoryEndpoint;
+    cut(a: SocketAddress, b: SocketAddress): void;
+    cutOneWay(from: SocketAddress, to: SocketAddress): void;
+    datagram(from: SocketAddress, name: SocketAddress, bytes: Uint8Array): void;
+    readonly defer: (run: () => void) => void;
+    heal(a: SocketAddress, b: SocketAddress): void;
+    healOneWay(from: SocketAddress, to: SocketAddress): void;
+    hello(client: MemoryConnection, hello: ClientHello, pauseMs?: number): void;
+    isCut(from: SocketAddress, to: SocketAddress): boolean;
+    openPath(from: SocketAddress, to: SocketAddress): Path;
+    readonly options: MemoryNetworkOptions;
+    remove(endpoint: MemoryEndpoint): void;
+    reset(client: MemoryConnection, pauseMs?: number): void;
+    resolve(input: SocketAddress): SocketAddress;
+}
+
+interface MemoryNetworkOptions {
+    readonly clock: Clock;
+    readonly datagramDuplicateRate?: number | undefined;
+    readonly datagramLossRate: number;
+    readonly earlyData: boolean;
+    readonly extraDelayMs?: ((from: SocketAddress, to: SocketAddress) => number) | undefined;
+    readonly handshakeTimeoutMs: number;
+    readonly idleTimeoutMs: number;
+    readonly isTurnOver?: (() => boolean) | undefined;
+    readonly latencyMs: number;
+    readonly random: Random;
+    readonly refusesUnusedPorts?: boolean | undefined;
+    readonly resendDelayMs?: ((heldMs: number) => number) | undefined;
+    readonly resets?: boolean | undefined;
+    readonly resolve?: ((host: string) => string) | undefined;
+    readonly scheduler: SendSchedulerFactory;
+    readonly streamsMax: number;
+    readonly streamWindowBytes: number;
+    readonly windowBytes: number;
+}
+
+class MemoryStream implements Stream {
+    constructor(connection: MemoryConnection, id: number, trafficClass: TrafficClass, handler: StreamHandler);
+    announce(): boolean;
+    announced: boolean;
+    countedBytes: number;
+    creditBytes: number;
+    end(): void;
+    ending: boolean;
+    flush(now?: boolean): void;
+    readonly id: number;
+    get isLocal(): boolean;
+    isTurnOver(): boolean;
+    keep(bytes: number): boolean;
+    localDone: boolean;
+    onSent(): void;
+    readonly out: SendBuffer;
+    pause(): void;
+    putBack(rest: Buffer, fin: boolean): void;
+    receiveData(data: Buffer, fin: boolean): void;
+    receiveReset(code: number): void;
+    receiveStop(code: number): void;
+    remoteDone: boolean;
+    reset(code: number): void;
+    resume(): void;
+    setClass(trafficClass: TrafficClass): void;
+    setHandler(handler: StreamHandler): void;
+    stop(code: number): void;
+    trafficClass: TrafficClass;
+    get unidirectional(): boolean;
+}
+
+function mergeOptions(preset: string | undefined, file: Options | undefined, flags?: Options): Options;
+
+type MessageHandler<T> = (payload: T, from: string) => void;
+
+type Messages = AsyncIterable<unknown> | Iterable<unknown>;
+
+class Metadata implements MetadataApi, AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(deps: MetadataDependencies, within?: {
+        readonly store: Metadata;
+        readonly call: OuterCall;
+    });
+    close(): Promise<void>;
+    compact(revision: number, options?: MetadataCallOptions): Promise<void>;
+    count(keys: KeySelector, options?: ReadOptions): Promise<number>;
+    delete(keys: KeySelector, options?: DeleteOptions): Promise<DeleteResult>;
+    election(name: string): MetadataElection;
+    entries(keys: KeySelector, options?: RangeKeysOptions): AsyncGenerator<MetadataEntry, void, undefined>;
+    get(key: string, options?: ReadOptions): Promise<MetadataEntry | undefined>;
+    lease(ttlMs: number, options?: WriteOptions): Promise<MetadataLease>;
+    lock(name: string, options?: LockOptions): Promise<MetadataLock>;
+    pages(keys: KeySelector, options?: RangeKeysOptions): AsyncGenerator<RangeResult, void, undefined>;
+    put(key: string, value: MetadataValue, options?: PutOptions): Promise<PutResult>;
+    range(keys: KeySelector, options?: RangeKeysOptions): Promise<RangeResult>;
+    tryLock(name: string, options?: Omit<LockOptions, 'timeoutMs'>): Promise<MetadataLock | undefined>;
+    txn(transaction: Transaction, options?: WriteOptions): Promise<TransactionResult>;
+    watch(keys: KeySelector, options?: WatchKeysOptions): MetadataWatch;
+    within(call: OuterCall): Metadata;
+}
+
+type MetadataAccess = 'none' | 'read' | 'write';
+
+interface MetadataApi {
+    entries(keys: KeySelector, options?: RangeKeysOptions): AsyncIterable<MetadataEntry>;
+    lease(ttlMs: number, options?: WriteOptions): Promise<MetadataLease>;
+    put(key: string, value: MetadataValue, options?: PutOptions): Promise<PutResult>;
+    range(keys: KeySelector, options?: RangeKeysOptions): Promise<RangeResult>;
+    txn(transaction: Transaction, options?: WriteOptions): Promise<TransactionResult>;
+    watch(keys: KeySelector, options?: WatchKeysOptions): MetadataWatch;
+}
+
+interface MetadataBackend {
+    close(): Promise<void>;
+    execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void;
+    executeShared?(put: SharedPut, timeoutMs: number, priority: WritePriority): void;
+    range(request: Uint8Array, consistency: AskedConsistency, timeoutMs: number, settle: CommandSettle): void;
+    watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage>;
+}
+
+interface MetadataCallOptions {
+    readonly signal?: AbortSignal | undefined;
+    readonly timeoutMs?: number | undefined;
+}
+
+interface MetadataDependencies {
+    readonly backend: MetadataBackend;
+    readonly clock: Clock;
+    readonly logger: Logger;
+    readonly random: Random;
+}
+
+class MetadataElection {
+    constructor(metadata: MetadataApi, clock: Clock, name: string, prefix: string);
+    campaign(value: MetadataValue, options?: CampaignOptions): Promise<MetadataLeadership>;
+    leader(options?: {
+        readonly signal?: AbortSignal | undefined;
+    }): Promise<MetadataEntry | undefined>;
+    readonly name: string;
+    observe(options?: {
+        readonly signal?: AbortSignal | undefined;
+    }): AsyncGenerator<MetadataEntry | undefined, void, undefined>;
+    resign(): Promise<void>;
+}
+
+class MetadataEntry {
+    constructor(item: KeyValue);
+    readonly createRevision: number;
+    json<T = unknown>(): T;
+    readonly key: string;
+    readonly lease: number;
+    readonly modRevision: number;
+    text(): string;
+    readonly value: Uint8Array;
+    readonly version: number;
+}
+
+interface MetadataEvent {
+    readonly entry: MetadataEntry | undefined;
+    readonly key: string;
+    readonly previous: MetadataEntry | undefined;
+    readonly revision: number;
+    readonly type: 'put' | 'delete';
+}
+
+interface MetadataEventBatch {
+    readonly events: readonly MetadataEvent[];
+    readonly revision: number;
+}
+
+class MetadataLeadership implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(metadata: MetadataApi, name: string, place: QueuePlace);
+    readonly fencingToken: number;
+    get isHeld(): boolean;
+    readonly lost: AbortSignal;
+    proclaim(value: MetadataValue): Promise<void>;
+    resign(): Promise<void>;
+}
+
+class MetadataLease implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(host: LeaseHost, id: number, ttlMs: number, sentAtMs: number);
+    readonly id: number;
+    get isHeld(): boolean;
+    readonly lost: AbortSignal;
+    get remainingMs(): number;
+    revoke(): Promise<void>;
+    readonly ttlMs: number;
+}
+
+class MetadataLock implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(name: string, place: QueuePlace);
+    readonly fencingToken: number;
+    get isHeld(): boolean;
+    readonly key: string;
+    readonly lost: AbortSignal;
+    readonly name: string;
+    release(): Promise<void>;
+}
+
+interface MetadataStatus {
+    readonly bytes: number;
+    readonly fullness: number;
+    readonly keys: number;
+    readonly memoryBytes: number;
+}
+
+type MetadataValue = Uint8Array | string | {
+    readonly json: unknown;
+};
+
+class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    [Symbol.asyncIterator](): AsyncGenerator<MetadataEvent, void, undefined>;
+    constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions);
+    batches(): AsyncGenerator<MetadataEventBatch, void, undefined>;
+    close(): Promise<void>;
+    ready(): Promise<number>;
+    get revision(): number;
+}
+
+interface MetadataWatchRequest {
+    readonly fromRevision: number | undefined;
+    readonly range: KeyRange;
+    readonly withPrevious: boolean;
+}
+
+class MethodCalls {
+    constructor(method: string);
+    failed(trafficClass: TrafficClass, input: Pick<RpcError, 'code'>, durationMs: number): void;
+    latencies(): MethodLatency[];
+    readonly method: string;
+    succeeded(trafficClass: TrafficClass, durationMs: number): void;
+}
+
+interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, Out = unknown> extends MethodOptions<In, Out> {
+    readonly forUsers?: boolean;
+    readonly kind: Kind;
+    readonly types?: {
+        readonly input: In;
+        readonly output: Out;
+    };
+}
+
+type MethodKind = 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
+
+interface MethodLatency {
+    readonly code: RpcCode | 'OK';
+    readonly latency: LatencyHistogram;
+    readonly method: string;
+    readonly trafficClass: TrafficClass;
+}
+
+interface MethodOptions<In, Out> {
+    readonly compressible?: boolean;
+    readonly idempotent?: boolean;
+    readonly input?: StandardSchemaV1<unknown, In>;
+    readonly output?: StandardSchemaV1<unknown, Out>;
+}
+
+interface MethodRef {
+    readonly definition: AnyMethod;
+    readonly name: string;
+}
+
+type Methods = Readonly<Record<string, AnyMethod>>;
+
+class MethodTable {
+    constructor(input: MethodTableOptions);
+    find(name: string | undefined, number: number): ServedMethod | undefined;
+    latencies(): MethodLatency[];
+    readonly names: readonly string[];
+}
+
+type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression'>;
+
+interface Metric {
+    readonly help: string;
+    readonly name: string;
+    readonly samples: readonly Sample[];
+    readonly type: 'counter' | 'gauge' | 'histogram';
+}
+
+type NativeConfig = Config;
+
+type NativeConnection = Connection_2;
+
+type NodeActivity = v.InferOutput<typeof activitySchema>;
+
+type NodeAnswer = {
+    readonly member: ClusterMember_2;
+} & ({
+    readonly ok: true;
+    readonly stats: NodeStats;
+} | {
+    readonly ok: false;
+    readonly error: RpcError;
+});
+
+interface NodeCertificateFiles {
+    readonly caFile: string;
+    readonly certFile: string;
+    readonly denyFile: string;
+    readonly keyFile: string;
+}
+
+interface NodeCertificateOptions {
+    readonly days?: number;
+    readonly dir: string;
+    readonly hosts?: readonly string[];
+    readonly id: string;
+    readonly organizations?: readonly string[];
+    readonly role: NodeRole;
+}
+
+interface NodeChannel extends Caller {
+    begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void;
+    close(): Promise<void>;
+    connect(): void;
+    drain(options?: {
+        readonly timeoutMs?: number | undefined;
+    }): Promise<boolean>;
+    readonly earlyData: boolean;
+    readonly heardMs: number;
+    readonly inFlight: number;
+    readonly latency: ClassLatency;
+    readonly latencyEwmaMs: number;
+    onReplaced(listener: () => void): () => void;
+    onSilence(sinceMs: number): void;
+    onState(listener: (state: NodeChannelState) => void): () => void;
+    readonly peerDraining: boolean;
+    readonly peerLoad: number;
+    reconnect(): void;
+    readonly resumed: boolean;
+    rttMs(): number;
+    readonly state: NodeChannelState;
+}
+
+type NodeChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'closed';
+
+type NodeId = Brand<string, 'NodeId'>;
+
+function nodeId(value: string): NodeId;
+
+interface NodePlace {
+    readonly address: SocketAddress;
+    readonly id: NodeId;
+}
+
+interface NodeReport {
+    readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs'>;
+    readonly member: Pick<ClusterMember_2, 'id' | 'role' | 'liveness'>;
+}
+
+type NodeRole = 'director' | 'worker' | 'client';
+
+type NodeStats = v.InferOutput<typeof statsSchema>;
+
+interface NodeTls {
+    readonly ca: string;
+    readonly cert: string;
+    readonly key: string;
+}
+
+interface NodeView extends MeasuredNode {
+    notReady(): string | undefined;
+    status(): unknown;
+}
+
+type OpenChannel = (target: ChannelTarget) => NodeChannel;
+
+function openRecorded(connection: Connection, ...input: [
+trafficClass: Parameters<Connection['openStream']>[0],
+options?: Parameters<Connection['openStream']>[2]
+]): (RecordingStream & {
+    readonly stream: Stream;
+}) | undefined;
+
+interface Operation<Input, Output> {
+    readonly client: string | number;
+    readonly input: Input;
+    readonly invokedAt: number;
+    readonly output: Output | undefined;
+    readonly returnedAt: number;
+}
+
+const OPERATOR = "operator";
+
+type Operator = '=' | '!=' | '<' | '>';
+
+const OPTION_DOCS: readonly OptionDoc[];
+
+interface OptionDoc {
+    readonly allowed: string;
+    readonly default: string;
+    readonly fileKey: string;
+    readonly key: string;
+    readonly kind: FieldMetadata['kind'];
+    readonly larger?: string;
+    readonly presets: Readonly<Partial<Record<PresetName, string>>>;
+    readonly readers: readonly OptionRole[];
+    readonly smaller?: string;
+    readonly what: string;
+}
+
+type OptionRole = 'director' | 'worker' | 'client';
+
+type Options = v.InferInput<typeof optionsSchema>;
+
+const optionsSchema: v.StrictObjectSchema<{
+    readonly transport: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly congestionControl: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"bbr" | "cubic" | "reno", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"bbr" | "cubic" | "reno", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "cubic">;
+        readonly idleTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 30000>;
+        readonly keepAliveMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly handshakeTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 5000>;
+        readonly datagramBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | Size, number | "auto">, v.MetadataAction<number | "auto", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto">;
+        readonly connectionWindowBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly streamWindowBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly streamsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 1024>;
+        readonly socketBufferBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly segmentation: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, true>;
+        readonly longPackets: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"all" | "bulk" | "directors" | "off", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"all" | "bulk" | "directors" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "directors">;
+        readonly collectAfterBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly halfOpenMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 256>;
+        readonly retryAboveHalfOpen: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 32>;
+        readonly connectionsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 4096>;
+        readonly earlyData: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, true>;
+        readonly connectionAgeMsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 3600000>;
+        readonly certificateCheckMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 5000>;
+    }, undefined>, {}>;
+    readonly network: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly isolation: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"sockets" | "streams" | "threads", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"sockets" | "streams" | "threads", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "sockets">;
+        readonly bufferMemoryShare: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 0.1>;
+        readonly control: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly windowBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly streamsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly timeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly concurrentCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly keepAliveMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly reserveBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+        }, undefined>, {}>;
+        readonly data: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly windowBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly streamsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly timeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly concurrentCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly keepAliveMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly quantumBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+        }, undefined>, {}>;
+        readonly bulk: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly windowBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly streamsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly timeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly concurrentCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly keepAliveMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, undefined>;
+            readonly quantumBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+        }, undefined>, {}>;
+    }, undefined>, {}>;
+    readonly rpc: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly timeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 30000>;
+        readonly silenceMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 5000>;
+        readonly concurrentCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 8192>;
+        readonly callsPerPeerMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly connectionsPerPeerMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 1024>;
+        readonly messageBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly lanes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 4>;
+    }, undefined>, {}>;
+    readonly retry: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly attemptsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 3>;
+        readonly budget: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly tokensMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 1000>;
+            readonly tokensPerSuccess: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 0.1>;
+        }, undefined>, {}>;
+        readonly backoff: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly baseMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly maxMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+        }, undefined>, {}>;
+    }, undefined>, {}>;
+    readonly reconnect: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly baseMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly maxMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+    }, undefined>, {}>;
+    readonly lease: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly ttlMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 3000>;
+        readonly renewRatio: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+    }, undefined>, {}>;
+    readonly balancing: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly strategy: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"consistentHash" | "leastConnections" | "p2c" | "random" | "roundRobin", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"consistentHash" | "leastConnections" | "p2c" | "random" | "roundRobin", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "leastConnections">;
+        readonly zone: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<string, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<string, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "text";
+            allowed: string;
+        }>]>, undefined>;
+        readonly zoneSpillFactor: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 2>;
+    }, undefined>, {}>;
+    readonly outlier: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly consecutiveFailures: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 5>;
+        readonly ejectionBaseMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 1000>;
+        readonly ejectionMaxMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 30000>;
+        readonly ejectedShareMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 0.5>;
+    }, undefined>, {}>;
+    readonly compression: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly algorithm: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"deflate-raw" | "gzip", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"deflate-raw" | "gzip", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "gzip">;
+        readonly aboveBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly requests: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+        readonly responses: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+        readonly streams: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+        readonly registry: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+        readonly metadata: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+        readonly replication: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+        readonly snapshots: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "off" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | "off" | Size, number | "auto" | "off">, v.MetadataAction<number | "auto" | "off", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto" | "off">;
+    }, undefined>, {}>;
+    readonly raft: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly electionTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 600>;
+        readonly heartbeatIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 150>;
+        readonly heartbeatWindowMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 0>;
+        readonly quietAfterMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 100>;
+        readonly clockDriftMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 1.1>;
+        readonly diskStallMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 3000>;
+        readonly appendBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly inFlightEntriesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 1024>;
+        readonly inFlightBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly uncommittedBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly proposeTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 10000>;
+        readonly foundingTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 0>;
+        readonly persistence: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly strategy: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"diskFirst" | "memFirst", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"diskFirst" | "memFirst", {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "choice";
+                allowed: string;
+            }>]>, "diskFirst">;
+            readonly flushPolicy: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"batch" | "immediate", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"batch" | "immediate", {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "choice";
+                allowed: string;
+            }>]>, "batch">;
+            readonly flushThreshold: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 1000>;
+            readonly flushIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 100>;
+            readonly segmentBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly journal: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "flag";
+                allowed: string;
+            }>]>, false>;
+        }, undefined>, {}>;
+        readonly batch: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly enabled: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "flag";
+                allowed: string;
+            }>]>, true>;
+            readonly commandsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 512>;
+            readonly bytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly sizeThreshold: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 64>;
+            readonly timeThresholdMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 1>;
+        }, undefined>, {}>;
+        readonly read: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly defaultConsistency: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"eventual" | "lease" | "linearizable", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"eventual" | "lease" | "linearizable", {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "choice";
+                allowed: string;
+            }>]>, "linearizable">;
+            readonly allowClientOverride: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "flag";
+                allowed: string;
+            }>]>, true>;
+            readonly sizeThreshold: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 100>;
+            readonly timeThresholdMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 10>;
+        }, undefined>, {}>;
+        readonly snapshot: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly logBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly logEntries: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 100000>;
+            readonly keepEntries: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 5000>;
+            readonly chunkBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly bytesPerSecond: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 0>;
+        }, undefined>, {}>;
+        readonly history: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly ageMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly revisionsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 100000>;
+            readonly bytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+        }, undefined>, {}>;
+        readonly members: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly voters: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 0>;
+            readonly replaceAfterMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 0>;
+        }, undefined>, {}>;
+    }, undefined>, {}>;
+    readonly gossip: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly profile: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"lan" | "local" | "wan", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"lan" | "local" | "wan", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "lan">;
+        readonly probeIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly probeTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly indirectChecks: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly fallbackProbes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
+        readonly nacks: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "flag";
+            allowed: string;
+        }>]>, undefined>;
+        readonly awarenessMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly suspicionMult: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly suspicionMaxTimeoutMult: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly retransmitMult: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly gossipIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly gossipNodes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly gossipToTheDeadMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly pushPullIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly reconnectIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly forgetAfterMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly reclaimAfterMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly leaveTimeoutMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly stallToleranceMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly datagramBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly partitionShare: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly partitionMembersMin: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly partitionWindowMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly partitionPolicy: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"fail" | "hold", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"fail" | "hold", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, "fail">;
+        readonly partitionHoldMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly phiThreshold: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, undefined>;
+        readonly clockToleranceMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 120000>;
+    }, undefined>, {}>;
+    readonly metadata: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly memoryBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<"auto" | Size, number | "auto">, v.MetadataAction<number | "auto", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "size";
+            allowed: string;
+        }>]>, "auto">;
+    }, undefined>, {}>;
+    readonly backup: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly folder: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<string, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<string, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "text";
+            allowed: string;
+        }>]>, "">;
+        readonly command: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<string, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<string, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "text";
+            allowed: string;
+        }>]>, "">;
+        readonly intervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly keepCount: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 28>;
+        readonly keepMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 0>;
+    }, undefined>, {}>;
+}, undefined>;
+
+type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
+
+type OutputOf<D> = D extends MethodDefinition<MethodKind, infer _In, infer Out> ? Out : never;
+
+interface PacketReceiver {
+    readonly buffers: {
+        change(bytes: number): void;
+    };
+    receive(packet: Buffer, isLast: boolean): void;
+}
+
+function parseAddress(text: string): SocketAddress;
+
+function parseConfig(text: string, path: string): ConfigFile;
+
+function parseFilter(text: string): Filter;
+
+interface PartitionEvent {
+    readonly atMs: number;
+    readonly missing: readonly NodeId[];
+    readonly share: number;
+    readonly type: 'partitionSuspected' | 'partitionHealed';
+}
+
+type PartitionPolicy = (report: PartitionReport) => 'fail' | 'hold';
+
+interface PartitionReport {
+    readonly liveCount: number;
+    readonly missing: readonly NodeId[];
+    readonly share: number;
+}
+
+class Path {
+    constructor(options: PathOptions);
+    hold(): void;
+    get isEmpty(): boolean;
+    release(): void;
+    send(deliver: () => void): void;
+}
+
+interface PathOptions {
+    readonly clock: Clock;
+    readonly defer: (run: () => void) => void;
+    readonly delayMs: () => number;
+    readonly resendDelayMs: (heldMs: number) => number;
+}
+
+interface PeerCalls {
+    cluster: number;
+    compressedBytes: number;
+    connections: number;
+    readonly fingerprint: string;
+    following: number;
+    users: number;
+    readonly usersByClass: Record<TrafficClass, number>;
+    withoutMessage: number;
+}
+
+class PeerCertificates {
+    check(chain: readonly Uint8Array[], purpose: CertificatePurpose, expected: PeerExpectation, trust: PeerTrust, wallMs: number): PeerCheck;
+}
+
+type PeerCheck = {
+    readonly accepted: true;
+    readonly identity: PeerIdentity;
+} | {
+    readonly accepted: false;
+    readonly why: string;
+};
+
+class PeerCosts {
+    constructor(clock: Clock, measure?: () => ProcessorUse);
+    accountOf(fingerprint: string): CostAccount;
+    isRefused(fingerprint: string): boolean;
+    refuse(fingerprint: string): void;
+}
+
+interface PeerExpectation {
+    readonly id?: NodeId | undefined;
+    readonly role?: NodeRole | undefined;
+}
+
+interface PeerIdentity {
+    readonly fingerprint: string;
+    readonly id: NodeId;
+    readonly notAfterMs: number;
+    readonly organizations?: readonly string[];
+    readonly role: NodeRole;
+}
+
+type Peers = string | readonly string[] | Readonly<Record<string, string>>;
+
+interface PeerTrust {
+    readonly authorities: readonly X509Certificate[];
+    readonly denied: ReadonlySet<string>;
+}
+
+interface PickContext {
+    excluded: readonly Candidate[] | undefined;
+    hashKey: string | undefined;
+    readonly random: Random;
+    usabilityMin: Usability;
+    zone: string | undefined;
+}
+
+const PRESET_NAMES: readonly ['local', 'lan', 'cloud', 'wan', 'development'];
+
+const PRESET_TEXTS: Readonly<Record<PresetName, string>>;
+
+type PresetName = (typeof PRESET_NAMES)[number];
+
+const PRESETS: Readonly<Record<PresetName, Options>>;
+
+class Prng implements Random {
+    constructor(seed: string | number);
+    bytes(size: number): Uint8Array;
+    chance(probability: number): boolean;
+    float(): number;
+    fork(name: string): Prng;
+    int(bound: number): number;
+    next(): number;
+    readonly seed: string;
+    shuffle<T>(items: T[]): T[];
+}
+
+interface ProcessName {
+    readonly boot: string;
+    readonly host: string;
+    readonly namespace: string;
+    readonly pid: number;
+    readonly started: string;
+}
+
+class ProcessorTime {
+    constructor(measure?: () => ProcessorUse);
+    begin(nowMs: number): void;
+    ownMs(nowMs: number): number;
+    workOf(tookMs: number, nowMs: number): number;
+}
+
+interface ProcessorUse {
+    readonly cpuMs: number;
+    readonly waitedMs: number;
+}
+
+interface ProposeOptions {
+    readonly priority?: CommandPriority | undefined;
+    readonly timeoutMs?: number | undefined;
+}
+
+type ProxyDirection = 'toTarget' | 'toClient';
+
+interface ProxyPath {
+    readonly bytesPerSecond: number;
+    readonly delayMs: number;
+    readonly duplicateRate: number;
+    readonly jitterMs: number;
+    readonly lossRate: number;
+    readonly reorderMs: number;
+    readonly reorderRate: number;
+}
+
+interface PutOp {
+    readonly keepsLease?: boolean;
+    readonly keepsValue?: boolean;
+    readonly key: string;
+    readonly lease: number;
+    readonly returnPrevious: boolean;
+    readonly type: 'put';
+    readonly value: Uint8Array;
+}
+
+interface PutOptions extends WriteOptions {
+    readonly lease?: number | {
+        readonly id: number;
+    } | undefined;
+    readonly returnPrevious?: boolean | undefined;
+}
+
+interface PutReply {
+    readonly previous: KeyValue | undefined;
+    readonly type: 'put';
+}
+
+interface PutResult {
+    readonly previous: MetadataEntry | undefined;
+    readonly revision: number;
+}
+
+interface QueuePlace {
+    readonly key: string;
+    readonly lease: MetadataLease;
+    readonly revision: number;
+}
+
+class QuicConnection implements Connection {
+    constructor(endpoint: QuicEndpoint, remote: SocketAddress, target: ConnectTarget | undefined);
+    abandon(): void;
+    readonly ackDelay: AckDelay;
+    adopt(native: NativeConnection, stream: QuicStream): void;
+    readonly buffers: BufferAccount;
+    close(code: number, reason: string): void;
+    confirmed: boolean;
+    costs: CostAccount | undefined;
+    get earlyData(): boolean;
+    readonly endpoint: QuicEndpoint;
+    fail(message: string): void;
+    handler: ConnectionHandler;
+    get heardMs(): number;
+    housekeep(nowMs: number): void;
+    inboxPlace: InboxPlace;
+    readonly initiator: boolean;
+    get isBehind(): boolean;
+    get isListed(): boolean;
+    get local(): SocketAddress;
+    native: NativeConnection | undefined;
+    openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
+        readonly unidirectional?: boolean;
+    }): QuicStream | undefined;
+    readonly path: {
+        from: SocketAddress;
+        to: SocketAddress;
+    };
+    pausedCount: number;
+    peer: PeerIdentity | undefined;
+    readonly reader: StreamReader;
+    reassembly: Reassembly | undefined;
+    receive(datagram: Buffer, isLast: boolean): void;
+    recheckPeer(denied: ReadonlySet<string>, wallMs: number): void;
+    refuse(reason: CloseReason): void;
+    remote: SocketAddress;
+    requestFlush(now: boolean): void;
+    requestRead(): void;
+    resumed: boolean;
+    retire(stream: QuicStream): void;
+    readonly routes: string[];
+    readonly rttMs: () => number;
+    runTurn(): void;
+    scheduled: boolean;
+    readonly sender: DatagramSender;
+    sendFailed(native: NativeConnection, error: unknown): void;
+    shutdown(streamId: number, direction: 0 | 1, code: number): void;
+    start(native: NativeConnection, remote: SocketAddress, nativeRemote: SocketAddress): void;
+    state: ConnectionState;
+    readonly streams: Map<number, QuicStream>;
+    readonly streamsLeft: () => StreamsLeft;
+    get unsentBytes(): number;
+    readonly upkeep: ConnectionUpkeep;
+    get usable(): boolean;
+    wasOpen: boolean;
+    readonly writer: StreamWriter;
+}
+
+class QuicEndpoint implements Endpoint {
+    constructor(parts: EndpointParts);
+    accept(connection: Connection): ConnectionHandler | undefined;
+    readonly address: SocketAddress;
+    readonly batch: DatagramBatch;
+    readonly buffers: BufferBudget;
+    readonly burstBytes: number;
+    readonly certificates: PeerCertificates;
+    readonly clock: Clock;
+    close(reason?: string): Promise<void>;
+    connect(target: ConnectTarget, handler: ConnectionHandler): Connection;
+    connections(): IterableIterator<Connection>;
+    readonly counters: EndpointCounters;
+    datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel;
+    denyCertificates(fingerprints: readonly string[]): void;
+    ended(connection: QuicConnection): void;
+    forget(connection: QuicConnection): void;
+    readonly garbage: YoungGarbage;
+    get identity(): PeerIdentity;
+    readonly inbox: Inbox;
+    readonly lateAcks: LateAcks;
+    listen(accept: (connection: Connection) => ConnectionHandler): void;
+    readonly logger: Logger;
+    readonly nativeAddress: SocketAddress;
+    readonly options: TransportOptions;
+    readonly peerCosts: PeerCosts;
+    readonly receiveBuffer: Buffer<ArrayBuffer>;
+    refusePeer(input: QuicConnection): void;
+    reloadTls(): Promise<boolean>;
+    schedule(connection: QuicConnection): void;
+    readonly scheduler: SendSchedulerFactory;
+    get segmentation(): string;
+    readonly sessions: SessionCache;
+    setTicketKey(key: Uint8Array): void;
+    readonly socket: DatagramSocket;
+    get trust(): PeerTrust;
+    waitForSocket(connection: QuicConnection): void;
+}
+
+interface QuicEndpointOptions extends Omit<QuicEndpointOptions_2, 'transport' | 'buffers'> {
+    readonly buffers?: BufferBudget | undefined;
+    readonly transport?: TransportOptions_2 | undefined;
+}
+
+interface QuicEndpointOptions_2 {
+    readonly buffers: BufferBudget;
+    readonly clock: Clock;
+    readonly listen: SocketAddress;
+    readonly logger: Logger;
+    readonly peerCosts?: PeerCosts | undefined;
+    readonly random: Random;
+    readonly scheduler: SendSchedulerFactory;
+    readonly sessions?: SessionStore | undefined;
+    readonly ticketKey?: Uint8Array | undefined;
+    readonly tls: TlsOptions;
+    readonly transport: TransportOptions;
+}
+
+type Quiche = Quiche_2;
+
+class QuicStream implements Stream {
+    constructor(connection: QuicConnection, id: number, trafficClass: TrafficClass, handler: StreamHandler);
+    connectionEnded(): void;
+    countedBytes: number;
+    drainOwed: boolean;
+    end(): void;
+    ending: boolean;
+    flush(now?: boolean): void;
+    handler: StreamHandler;
+    held: {
+        readonly data: Buffer;
+        readonly fin: boolean;
+    } | undefined;
+    readonly id: number;
+    isTurnOver(): boolean;
+    keep(bytes: number): boolean;
+    localDone: boolean;
+    longMessageEnded(): void;
+    readonly out: SendBuffer;
+    pause(): void;
+    paused: boolean;
+    putBack(rest: Buffer, fin: boolean): void;
+    remoteDone: boolean;
+    reset(code: number): void;
+    resume(): void;
+    setClass(trafficClass: TrafficClass): void;
+    setHandler(handler: StreamHandler): void;
+    stop(code: number): void;
+    trafficClass: TrafficClass;
+    unsent: UnsentBytes;
+}
+
+interface Random {
+    bytes(size: number): Uint8Array;
+    float(): number;
+    int(bound: number): number;
+}
+
+interface RangeKeysOptions extends ReadOptions {
+    readonly keysOnly?: boolean | undefined;
+    readonly limit?: number | undefined;
+}
+
+interface RangeOp {
+    readonly countOnly: boolean;
+    readonly countsAll?: boolean;
+    readonly keysOnly: boolean;
+    readonly limit: number;
+    readonly range: KeyRange;
+    readonly revision: number;
+    readonly type: 'range';
+}
+
+interface RangeReply {
+    readonly count: number;
+    readonly items: readonly KeyValue[];
+    readonly more: boolean;
+    readonly type: 'range';
+}
+
+interface RangeResult {
+    readonly items: readonly MetadataEntry[];
+    readonly more: boolean;
+    readonly revision: number;
+}
+
+interface Reach {
+    readonly problems: readonly ReachProblem[];
+    readonly to: string;
+}
+
+interface ReachProblem {
+    readonly address: string;
+    readonly trafficClass: TrafficClass_2;
+    readonly why: string;
+}
+
+type ReadableFile = Pick<DiskFile, 'read' | 'readInto' | 'sizeBytes' | 'close'>;
+
+function readCertificate(file: string): CertificateInfo;
+
+function readDenyList(dir: string): string[];
+
+interface ReadOptions extends MetadataCallOptions {
+    readonly consistency?: Consistency | undefined;
+    readonly revision?: number | undefined;
+}
+
+type Reason = RpcReason | SetupReason;
+
+interface ReasonRow {
+    readonly againstPeer: boolean;
+    readonly arrived: Arrival;
+    readonly code: RpcCode;
+    readonly maybeExecuted: boolean;
+    readonly meaning: string;
+    readonly passing: 'yes' | 'unknown' | 'no';
+    readonly remedy: string;
+    readonly retryable: boolean;
+}
+
+const REASONS: Readonly<Record<Reason, ReasonRow>>;
+
+class Reassembly {
+    constructor(receiver: PacketReceiver, counters: EndpointCounters);
+    add(fragments: Buffer, isLast: boolean): void;
+}
+
+class RecordingConnection implements ConnectionHandler {
+    readonly closes: CloseReason[];
+    connection: Connection | undefined;
+    onClosed(_connection: Connection, reason: CloseReason): void;
+    onOpen(connection: Connection): void;
+    onStream(connection: Connection, stream: Stream): StreamHandler;
+    opened: ((connection: Connection) => void) | undefined;
+    readonly opens: {
+        readonly state: ConnectionState;
+        readonly peer: PeerIdentity | undefined;
+    }[];
+    serve: ((stream: RecordingStream, connection: Connection) => void) | undefined;
+    readonly streams: RecordingStream[];
+}
+
+class RecordingStream implements StreamHandler {
+    readonly chunks: Buffer[];
+    closed: boolean;
+    get data(): Buffer;
+    drains: number;
+    fins: number;
+    onData(data: Buffer, fin: boolean): void;
+    onDrained(): void;
+    onReset(code: number): void;
+    onStopped(code: number): void;
+    react: ((data: Buffer, fin: boolean, stream: RecordingStream) => void) | undefined;
+    readonly resets: number[];
+    sizeBytes: number;
+    readonly stops: number[];
+    stream: Stream | undefined;
+    get text(): string;
+    readonly violations: string[];
+}
+
+function recoverCluster(dataDir: string, options?: RecoveryOptions): Promise<RecoveryReport>;
+
+interface RecoveredGroup {
+    readonly commitIndex: number;
+    readonly group: number;
+    readonly lastIndex: number;
+    readonly lastTerm: number;
+}
+
+interface RecoveryOptions {
+    readonly dryRun?: boolean;
+    readonly logger?: Logger;
+}
+
+interface RecoveryReport {
+    readonly clusterId: string | undefined;
+    readonly director: string;
+    readonly formerClusterId: string;
+    readonly groups: readonly RecoveredGroup[];
+    readonly keys: number;
+    readonly lastWrite: string | undefined;
+    readonly lost: readonly string[];
+    readonly revision: number;
+}
+
+interface RegistrationCounters {
+    failures: number;
+    registrations: number;
+    renewals: number;
+}
+
+type RegistryChange = {
+    readonly type: 'put';
+    readonly revision: number;
+    readonly worker: WorkerRecord;
+} | {
+    readonly type: 'removed';
+    readonly revision: number;
+    readonly id: NodeId;
+    readonly instance: string;
+    readonly cause: RemovalCause;
+};
+
+interface RegistrySnapshot {
+    readonly epoch: string;
+    readonly revision: number;
+    readonly workers: readonly WorkerRecord[];
+}
+
+class RegistryWatcher {
+    constructor(deps: RegistryWatcherDependencies);
+    close(): Promise<void>;
+    get closed(): AbortSignal;
+    get director(): NodeChannel | undefined;
+    readonly directors: DirectorList;
+    firstSnapshot(timeoutMs: number): Promise<void>;
+    get isConnected(): boolean;
+    get lastError(): RpcError | undefined;
+    start(): void;
+}
+
+interface RegistryWatcherDependencies {
+    readonly askOthers?: AskOthers | undefined;
+    readonly channels: ChannelPool;
+    readonly clock: Clock;
+    readonly directors: readonly SocketAddress[];
+    readonly logger: Logger;
+    readonly random: Random;
+    readonly reconnect: BackoffOptions;
+    readonly table: WorkerTable;
+}
+
+type RemovalCause = 'deregistered' | 'expired' | 'replaced';
+
+function removeFromDenyList(dir: string, fingerprint: string): boolean;
+
+function repairLog(dir: string, options?: RepairOptions): Promise<RepairReport>;
+
+interface RepairOptions {
+    readonly discardDamaged?: boolean;
+}
+
+interface RepairReport {
+    readonly directory: string;
+    readonly groups: readonly GroupRepair[];
+}
+
+interface ReplicatedGroup {
+    readonly appliedIndex: LogIndex;
+    readonly id: GroupId;
+    readonly leadership: LeadershipView;
+    onLeadership(listener: (view: LeadershipView) => void): () => void;
+    propose(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array>;
+    readBarrier(consistency: Consistency, options?: {
+        readonly timeoutMs?: number | undefined;
+    }): Promise<void>;
+    submit(command: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void;
+    submitAll(commands: Uint8Array, count: number, options: ProposeOptions | undefined, settle: CommandSettle): void;
+}
+
+type ReplyTo<Command extends KvCommand> = KvReply & {
+    readonly answer: Extract<KvAnswer, {
+        readonly type: (typeof ANSWERS)[Command['type']];
+    }>;
+};
+
+interface RequestMemory {
+    give(fingerprint: string, bytes: number): void;
+    take(fingerprint: string, bytes: number, isOptional?: boolean): boolean;
+}
+
+type RequestOptions = Pick<AdminOptions, 'signal' | 'timeoutMs'>;
+
+function restoreBackup(backup: Buffer, dataDir: string): Promise<BackupHeader>;
+
+class RetryBudget {
+    constructor(options: RetryBudgetOptions);
+    deposit(): void;
+    get tokens(): number;
+    withdraw(): boolean;
+}
+
+interface RetryBudgetOptions {
+    readonly tokensMax: number;
+    readonly tokensPerSuccess: number;
+}
+
+interface RetryOptions {
+    readonly attemptsMax: number;
+    readonly backoff: BackoffOptions;
+    readonly budget: RetryBudget;
+}
+
+interface Route<L extends RoutedWorker = RoutedWorker> {
+    readonly filter: Filter;
+    readonly filterText: string | undefined;
+    links: readonly L[];
+    readonly method: string;
+    noneAliveUntilMs: number;
+    version: number;
+}
+
+interface RoutedWorker extends Candidate {
+    readonly record: WorkerRecord;
+}
+
+class Router<L extends RoutedWorker = RoutedWorker> {
+    constructor(strategy: Strategy, random: Random, source: () => readonly L[]);
+    advertised(name: string): MethodRef | undefined;
+    invalidate(): void;
+    get known(): readonly L[];
+    pick(route: Route<L>, options: ClusterCallOptions | undefined, excluded?: readonly L[]): L | undefined;
+    pickAlive(route: Route<L>, options: ClusterCallOptions | undefined, excluded: readonly L[], nowMs: number): L | undefined;
+    route(method: string, filterText: string | undefined): Route<L>;
+}
+
+const RPC_CODES: readonly ['CANCELLED', 'UNKNOWN', 'INVALID_ARGUMENT', 'DEADLINE_EXCEEDED', 'NOT_FOUND', 'ALREADY_EXISTS', 'PERMISSION_DENIED', 'RESOURCE_EXHAUSTED', 'FAILED_PRECONDITION', 'ABORTED', 'OUT_OF_RANGE', 'UNIMPLEMENTED', 'INTERNAL', 'UNAVAILABLE', 'DATA_LOSS', 'UNAUTHENTICATED'];
+
+const RPC_REASONS: {
+    readonly NOT_LEADER: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the director is not the leader at the moment';
+        readonly remedy: 'nothing: the client finds the leader by itself';
+    };
+    readonly NO_LEADER: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'no leader was found in time, because one is being elected or too few directors can be reached; nothing was executed';
+        readonly remedy: 'retry; if it lasts, check with `flotilla status` how many directors run';
+    };
+    readonly PROPOSAL_LOST: {
+        readonly code: 'ABORTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the leader changed before the command was committed, and it was not executed';
+        readonly remedy: 'retry the command; the next leader accepts it';
+    };
+    readonly PROPOSAL_UNKNOWN: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the leader was lost before it answered: the command may have been executed, or may be executed later';
+        readonly remedy: 'retry it in the same session, or read what it would have changed';
+    };
+    readonly PROPOSALS_FULL: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the commands that wait to be committed have reached raft.uncommittedBytesMax';
+        readonly remedy: 'send fewer commands at a time; check whether a follower or a disk is slow';
+    };
+    readonly MEMBERSHIP_BUSY: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'another membership change or a transfer of leadership is in progress, or the leader has only just been elected';
+        readonly remedy: 'retry when that has ended';
+    };
+    readonly MEMBERSHIP_INVALID: {
+        readonly code: 'INVALID_ARGUMENT';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the membership change is not possible: a member is unknown, named twice or has the wrong role, or no voter would be left';
+        readonly remedy: 'check the members with `flotilla status` and correct the command';
+    };
+    readonly MEMBER_NOT_CAUGHT_UP: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the learner does not have enough of the log to become a voter';
+        readonly remedy: 'wait until `flotilla status` shows that it has caught up, then promote it';
+    };
+    readonly MEMBER_UNKNOWN: {
+        readonly code: 'NOT_FOUND';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the director is not a member of the group, or not any more';
+        readonly remedy: 'add it with `flotilla member add`';
+    };
+    readonly MEMBER_CLAIMED: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the membership belongs to another data directory, with which the director was started before';
+        readonly remedy: 'remove it with `flotilla member remove`, add it again, and start it with --join';
+    };
+    readonly CLUSTER_MISMATCH: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the director belongs to another cluster';
+        readonly remedy: 'check --peers and --join, or the data directory';
+    };
+    readonly GROUP_UNKNOWN: {
+        readonly code: 'NOT_FOUND';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'the director runs no group of that id';
+        readonly remedy: 'register the group at all directors (option groups)';
+    };
+    readonly GROUP_WAITING: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the group was added to an existing cluster and does not run at this director yet';
+        readonly remedy: 'add the group to the options of the directors that the message names (option groups), and restart them';
+    };
+    readonly LEASE_UNKNOWN: {
+        readonly code: 'NOT_FOUND';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the registration’s lease has expired or was never granted here';
+        readonly remedy: 'nothing: the worker registers again by itself';
+    };
+    readonly WORKER_ID_IN_USE: {
+        readonly code: 'ALREADY_EXISTS';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'another worker with the same id runs at another address, so this one is not registered';
+        readonly remedy: 'stop the worker that the message names, or start this one with another id (option id)';
+    };
+    readonly KV_INVALID: {
+        readonly code: 'INVALID_ARGUMENT';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'a metadata command is malformed: an empty key, a key written twice in one transaction, a bad number';
+        readonly remedy: 'correct the command';
+    };
+    readonly KV_TOO_LARGE: {
+        readonly code: 'OUT_OF_RANGE';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'a key, value, transaction or range of the metadata store is larger than its limit';
+        readonly remedy: 'split it, or store large values elsewhere and only their address here';
+    };
+    readonly KV_RESERVED: {
+        readonly code: 'PERMISSION_DENIED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the key belongs to the cluster’s own records (it begins with U+0000)';
+        readonly remedy: 'choose another key';
+    };
+    readonly KV_FULL: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'the metadata has used up its memory at the leader, or has reached its limit of bytes or leases, or a limit for keys with this prefix';
+        readonly remedy: 'delete keys, or raise `metadata.memoryBytesMax` of all directors or the limit for the prefix';
+    };
+    readonly KV_COMPACTED: {
+        readonly code: 'OUT_OF_RANGE';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the requested revision has been removed from the history';
+        readonly remedy: 'read the current state and watch from its revision';
+    };
+    readonly KV_WATCH_LIMIT: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'for five seconds the directors had no room for a new watch of this client';
+        readonly remedy: 'close watches, watch one prefix instead of many keys, or raise the option that the message names';
+    };
+    readonly KV_REVISION_FUTURE: {
+        readonly code: 'OUT_OF_RANGE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'this director has not reached the requested revision yet';
+        readonly remedy: 'retry later, or read without a revision';
+    };
+    readonly KV_LEASE_UNKNOWN: {
+        readonly code: 'NOT_FOUND';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the lease has expired, was revoked or was never granted';
+        readonly remedy: 'grant a lease and put the keys again';
+    };
+    readonly KV_LEASE_EXISTS: {
+        readonly code: 'ALREADY_EXISTS';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'a lease was to be created with an id that is in use';
+        readonly remedy: 'choose another id, or let the store choose one';
+    };
+    readonly KV_KEY_UNKNOWN: {
+        readonly code: 'NOT_FOUND';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the value or the lease of a key was to be kept, but the key does not exist';
+        readonly remedy: 'put the key with a value and a lease';
+    };
+    readonly KV_NOT_CAPABLE: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'a director of the cluster has an older version, which does not know the command';
+        readonly remedy: 'upgrade all directors';
+    };
+    readonly KV_SESSION_EXPIRED: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the client’s session has expired, so it is no longer known whether an unanswered command was executed';
+        readonly remedy: 'read what it would have changed, then open a new session';
+    };
+    readonly KV_REPLY_FORGOTTEN: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the command was executed before, but its reply is no longer stored';
+        readonly remedy: 'read what it has changed; acknowledge replies sooner';
+    };
+    readonly LOCK_LOST: {
+        readonly code: 'ABORTED';
+        readonly retryable: true;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'the lease behind a lock or an election ended while it was held';
+        readonly remedy: 'stop the work that it protects, then acquire it again';
+    };
+    readonly DISK_FULL: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the disks of a majority of the directors have no space for further log entries; reads and deletes still work';
+        readonly remedy: 'free space at the directors that the message names, or delete keys; writes are then accepted again';
+    };
+    readonly APPLICATION: {
+        readonly code: 'UNKNOWN';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'the handler threw an error of its own';
+        readonly remedy: 'read the message and details; the handler also chooses the code';
+    };
+    readonly HANDLER_FAILED: {
+        readonly code: 'INTERNAL';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: true;
+        readonly passing: 'unknown';
+        readonly meaning: 'the handler threw an error that is not an RpcError';
+        readonly remedy: 'read the server’s log; the text of the error is not sent to callers';
+    };
+    readonly CANCELLED_BY_CALLER: {
+        readonly code: 'CANCELLED';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'unknown';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'the caller aborted the signal, stopped reading the stream or closed the client';
+        readonly remedy: 'nothing: the caller wanted it';
+    };
+    readonly DEADLINE: {
+        readonly code: 'DEADLINE_EXCEEDED';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'unknown';
+        readonly againstPeer: true;
+        readonly passing: 'unknown';
+        readonly meaning: 'the call’s time ran out before an answer came';
+        readonly remedy: 'raise timeoutMs, or find out why the worker is slow';
+    };
+    readonly METHOD_UNKNOWN: {
+        readonly code: 'UNIMPLEMENTED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the node, or every worker of the service, has no method of that name';
+        readonly remedy: 'check the name, which the message may suggest, and that the workers have the newest version';
+    };
+    readonly MESSAGE_TOO_LARGE: {
+        readonly code: 'OUT_OF_RANGE';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'unknown';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'a message is longer than messageBytesMax';
+        readonly remedy: 'send it in parts over a stream, or raise rpc.messageBytesMax on both sides';
+    };
+    readonly MESSAGE_UNDECODABLE: {
+        readonly code: 'INVALID_ARGUMENT';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the bytes are not a message of the agreed encoding';
+        readonly remedy: 'check the encoding against the wire protocol page';
+    };
+    readonly INPUT_INVALID: {
+        readonly code: 'INVALID_ARGUMENT';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'unknown';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the input does not match the method’s schema; details.issues lists the mistakes';
+        readonly remedy: 'correct the input';
+    };
+    readonly OUTPUT_INVALID: {
+        readonly code: 'INTERNAL';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: true;
+        readonly passing: 'unknown';
+        readonly meaning: 'the handler’s output does not match the method’s schema';
+        readonly remedy: 'correct the handler';
+    };
+    readonly KIND_MISMATCH: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the method was called as another kind than it is, such as unary instead of streaming';
+        readonly remedy: 'use the same service definition on both sides';
+    };
+    readonly OVERLOADED: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the node has reached its limit of calls in progress';
+        readonly remedy: 'wait for retryAfterMs, add workers or raise rpc.concurrentCallsMax';
+    };
+    readonly CALLS_EXHAUSTED: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the connection has no free call id, because too many calls are in progress';
+        readonly remedy: 'lower the concurrency or use more clients';
+    };
+    readonly DRAINING: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the node finishes its calls before it closes, and accepts no new ones';
+        readonly remedy: 'nothing: the client tries another worker';
+    };
+    readonly STARTING: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the worker has started, but no director has told it yet who may call it';
+        readonly remedy: 'nothing: the client tries another worker, or this one again';
+    };
+    readonly CONNECT_FAILED: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: true;
+        readonly passing: 'yes';
+        readonly meaning: 'no connection to the node could be made; the call was not sent';
+        readonly remedy: 'check that the node runs and that its address and certificates are right';
+    };
+    readonly CONNECTION_LOST: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: true;
+        readonly arrived: 'unknown';
+        readonly againstPeer: true;
+        readonly passing: 'yes';
+        readonly meaning: 'the connection ended while the call was in progress, so it may have been executed';
+        readonly remedy: 'retry it only if the method is idempotent';
+    };
+    readonly NOT_CONNECTED: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: true;
+        readonly passing: 'yes';
+        readonly meaning: 'the node cannot be reached at the moment, and the call does not wait for it';
+        readonly remedy: 'set waitForReady, or try later';
+    };
+    readonly NO_WORKER: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'no worker serves the method, matches the filter and accepts calls';
+        readonly remedy: 'check the filter, and the workers with `flotilla members`';
+    };
+    readonly EARLY_DATA_REFUSED: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'a call of a method that is not idempotent came as 0-RTT data, which can be replayed';
+        readonly remedy: 'nothing: the client sends it again after the handshake';
+    };
+    readonly STREAM_LIMIT: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the peer allows no further stream at the moment';
+        readonly remedy: 'close streams, or raise transport.streamsMax or the streamsMax of the class on the server';
+    };
+    readonly PEER_VIOLATION: {
+        readonly code: 'INTERNAL';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: true;
+        readonly passing: 'unknown';
+        readonly meaning: 'the peer violated the wire protocol';
+        readonly remedy: 'check that both sides run compatible versions';
+    };
+    readonly UNAUTHENTICATED: {
+        readonly code: 'UNAUTHENTICATED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: true;
+        readonly passing: 'no';
+        readonly meaning: 'the peer’s certificate is missing, expired, denied or not the one it claims';
+        readonly remedy: 'renew the certificate or take it off the deny list';
+    };
+    readonly FORBIDDEN: {
+        readonly code: 'PERMISSION_DENIED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right';
+        readonly remedy: 'use another certificate, or give the right with `flotilla access set`';
+    };
+    readonly CLOSED: {
+        readonly code: 'CANCELLED';
+        readonly retryable: false;
+        readonly maybeExecuted: false;
+        readonly arrived: 'unknown';
+        readonly againstPeer: false;
+        readonly passing: 'unknown';
+        readonly meaning: 'the client, worker or director was closed';
+        readonly remedy: 'do not use it after close()';
+    };
+};
+
+class RpcChannel extends RpcChannel_2 {
+    constructor(options: ChannelOptions);
+}
+
+class RpcChannel_2 implements Caller {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(options: ChannelOptions_2);
+    begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void;
+    bidiStream(method: MethodRef, inputs: Messages, options?: CallOptions): AsyncIterable<unknown>;
+    clientStream(method: MethodRef, inputs: Messages, options?: CallOptions): Promise<unknown>;
+    close(): Promise<void>;
+    connect(): void;
+    get counters(): Readonly<ChannelCounters>;
+    drain(input?: {
+        readonly timeoutMs?: number | undefined;
+    }): Promise<boolean>;
+    get earlyData(): boolean;
+    get heardMs(): number;
+    get hello(): HelloAck | undefined;
+    get inFlight(): number;
+    readonly latency: ClassLatency;
+    latencyEwmaMs: number;
+    onReplaced(listener: () => void): () => void;
+    onSilence(sinceMs: number): void;
+    onState(listener: (state: ChannelState) => void): () => void;
+    get peerDraining(): boolean;
+    peerLoad: number;
+    ready(timeoutMs: number): Promise<void>;
+    reconnect(): void;
+    get resumed(): boolean;
+    rttMs(): number;
+    serverStream(method: MethodRef, input: unknown, options?: CallOptions): AsyncIterable<unknown>;
+    get state(): ChannelState;
+    readonly target: string;
+    unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown>;
+}
+
+type RpcCode = (typeof RPC_CODES)[number];
+
+class RpcError extends Error {
+    constructor(code: RpcCode, message: string, options?: RpcErrorOptions);
+    asMaybeExecuted(): RpcError;
+    readonly code: RpcCode;
+    copy(changes?: RpcErrorOptions): RpcError;
+    readonly details: unknown;
+    static from(error: unknown): RpcError;
+    readonly maybeExecuted: boolean;
+    readonly name = "RpcError";
+    static of(reason: RpcReason, message: string, options?: Omit<RpcErrorOptions, 'reason'>): RpcError;
+    readonly reason: RpcReason;
+    readonly retryable: boolean;
+    readonly retryAfterMs: number | undefined;
+}
+
+interface RpcErrorOptions {
+    readonly cause?: unknown;
+    readonly details?: unknown;
+    readonly maybeExecuted?: boolean;
+    readonly reason?: RpcReason;
+    readonly retryable?: boolean;
+    readonly retryAfterMs?: number;
+}
+
+type RpcReason = keyof typeof RPC_REASONS;
+
+class RpcServer extends RpcServer_2 {
+    constructor(options: ServerOptions_2);
+}
+
+class RpcServer_2 implements ServerHost {
+    constructor(options: ServerOptions);
+    accept(connection: Connection): ConnectionHandler;
+    readonly access: AccessPolicy;
+    readonly announcedMethods: readonly string[];
+    readonly bulkPort: () => number | undefined;
+    readonly clientFor: ServerHost['clientFor'];
+    readonly clock: Clock;
+    close(): void;
+    readonly compressor: ServerHost['compressor'];
+    get connectionCount(): number;
+    connectionsOf(fingerprint: string): number;
+    readonly counters: ServerCounters;
+    countFailure(trafficClass: TrafficClass): void;
+    countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
+    drain(options: {
+        readonly timeoutMs: number;
+    }): Promise<boolean>;
+    draining: boolean;
+    readonly handlerLatency: ClassLatency;
+    readonly heldReplies: HeldReplies;
+    readonly identity: ServerOptions['identity'];
+    get inFlight(): number;
+    inFlightOf(trafficClass: TrafficClass): number;
+    readonly limits: ServerLimits;
+    linger(lingerMs: number, endMs: number): Promise<void>;
+    get load(): number;
+    readonly logger: Logger;
+    readonly methods: MethodTable;
+    readonly nowMs: () => number;
+    readonly places: CallPlaces;
+    readonly requestMemory: ServerHost['requestMemory'];
+    startDraining(): void;
+    readonly stopper: CallStopper;
+}
+
+type RunCommand = <Command extends KvCommand>(command: Command, timeoutMs: number) => Promise<ReplyTo<Command>>;
+
+interface Sample {
+    readonly labels?: Readonly<Record<string, string>> | undefined;
+    readonly part?: 'bucket' | 'sum' | 'count';
+    readonly value: number;
+}
+
+interface SchedulerOptions {
+    readonly bulkQuantumBytes: number;
+    readonly controlReserveBytes: number;
+    readonly streamQuantumBytes: number;
+}
+
+interface SegmentInspection {
+    readonly entries: number;
+    readonly file: string;
+    readonly firstIndex: number;
+    readonly firstTerm: number;
+    readonly lastIndex: number;
+    readonly lastTerm: number;
+    readonly records: number;
+    readonly sequence: number;
+    readonly sizeBytes: number;
+    readonly snapshots: readonly number[];
+    readonly state: 'clean' | 'torn' | 'damaged';
+    readonly truncations: readonly number[];
+    readonly usedBytes: number;
+}
+
+interface SelectableWorker extends RoutedWorker {
+    countEnd(): void;
+    countStart(): void;
+}
+
+interface SelectOptions {
+    readonly hashKey?: string | undefined;
+}
+
+class SendBuffer {
+    constructor(initialBytes?: number);
+    append(chunk: Uint8Array): void;
+    bytes: Buffer;
+    clear(): void;
+    commit(size: number): void;
+    consume(size: number): void;
+    end: number;
+    giveAway(shareMin?: number): Buffer | undefined;
+    get length(): number;
+    static recycle(block: ArrayBuffer): void;
+    reserve(size: number): number;
+    start: number;
+    view(sizeMax: number): Buffer;
+}
+
+type SendOutcome = 'done' | 'more' | 'blocked';
+
+interface SendPick {
+    bytesMax: number;
+    streamId: number;
+}
+
+interface SendScheduler {
+    add(streamId: number, trafficClass: TrafficClass): void;
+    beginTurn(): void;
+    blocked(streamId: number): void;
+    markReady(streamId: number, bytesWaiting: number): void;
+    pick(capacityBytes: number): SendPick | null;
+    remove(streamId: number): void;
+    sent(streamId: number, bytes: number, bytesWaiting: number): void;
+    setClass(streamId: number, trafficClass: TrafficClass): void;
+    setWindow(windowBytes: number, datagramBytes?: number): void;
+    readonly turnLimited: boolean;
+}
+
+type SendSchedulerFactory = () => SendScheduler;
+
+interface SequentialModel<State, Input, Output> {
+    readonly initial: State;
+    keyOf(state: State): string;
+    step(state: State, input: Input, output: Output | undefined): {
+        readonly state: State;
+    } | undefined;
+}
+
+interface ServedMethod {
+    readonly calls: MethodCalls;
+    readonly compression: CompressionPolicy;
+    readonly definition: AnyMethod;
+    readonly handler: UntypedHandler;
+    readonly isOfUsers: boolean;
+    readonly name: string;
+    readonly right: string | undefined;
+    readonly timer: HandlerTimer;
+}
+
+class ServerCall implements CallContext {
+    constructor(served: ServedMethod, callId: number, deadlineMs: number, headers: Headers_2 | undefined, host: Pick<CallHost, 'connection' | 'heldBytes' | 'peer' | 'peerCalls' | 'server'>, startedMs: number, nowMs: () => number, heartbeats: Heartbeats | undefined);
+    abort(reason: RpcError): void;
+    readonly callId: number;
+    get client(): CallContext['client'];
+    countedBytes: number;
+    get deadline(): number | undefined;
+    readonly deadlineMs: number;
+    done: boolean;
+    durationMs: number;
+    readonly earlyData: boolean;
+    readonly headers: Headers_2;
+    heartbeat(intervalMs: number): boolean;
+    messageBytes: number;
+    get method(): string;
+    readonly peer: CallPeer;
+    remainingMs(): number | undefined;
+    get remote(): SocketAddress;
+    replyHeaders: Record<string, string> | undefined;
+    readonly served: ServedMethod;
+    setHeader(name: string, value: string): void;
+    get signal(): AbortSignal;
+    readonly startedMs: number;
+    get unsentBytes(): number;
+    get values(): Map<unknown, unknown>;
+}
+
+class ServerConnection implements ConnectionHandler, CallHost {
+    constructor(server: ServerHost, connection: Connection, onClosed: (connection: ServerConnection) => void);
+    closed: boolean;
+    compression(input: ServedMethod): CompressionPolicy | undefined;
+    readonly connection: Connection;
+    countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
+    countPlace(by: 1 | -1, served: ServedMethod, trafficClass: TrafficClass): void;
+    forget(callId: number, call: StoppableCall): void;
+    readonly heartbeats: Heartbeats;
+    heldBytes: number;
+    hello: Hello | undefined;
+    hold(call: ServerCall, bytes: number): void;
+    inProgress: number;
+    noPlaceFor(served: ServedMethod, trafficClass: TrafficClass): RpcError | undefined;
+    onClosed(_connection: Connection, reason: CloseReason): void;
+    onLaneFault(fault: FrameFault | 'ended' | 'reset'): void;
+    onLaneFrame(lane: ServerLane, type: number, flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean;
+    onOpen(): void;
+    onStream(_connection: Connection, stream: Stream): StreamHandler;
+    openLane(stream: Stream, kind: number): ServerLane | undefined;
+    get peer(): CallPeer;
+    peerCalls: PeerCalls;
+    refusal(served: ServedMethod | undefined, name: string | undefined, trafficClass: TrafficClass): RpcError | undefined;
+    reportForbidden(method: string, error: RpcError): void;
+    returnStream(trafficClass: TrafficClass): void;
+    sayGoingAway(): void;
+    readonly server: ServerHost;
+    stopForbidden(): void;
+    takeStream(trafficClass: TrafficClass): void;
+    violation(what: string): void;
+    watch(callId: number, call: StoppableCall): void;
+}
+
+interface ServerCounters {
+    bulkCallsFailed: number;
+    bulkCallsStarted: number;
+    callsCancelled: number;
+    callsFailed: number;
+    callsStarted: number;
+    callsSucceeded: number;
+    controlCallsFailed: number;
+    controlCallsStarted: number;
+    dataCallsFailed: number;
+    dataCallsStarted: number;
+    refusedConnections: number;
+    refusedDraining: number;
+    refusedEarlyData: number;
+    refusedForbidden: number;
+    refusedOverload: number;
+    refusedUndecodable: number;
+    refusedUnknownMethod: number;
+    violations: number;
+}
+
+interface ServerHost {
+    readonly access: AccessPolicy;
+    readonly announcedMethods: readonly string[];
+    readonly bulkPort: () => number | undefined;
+    readonly clientFor: NonNullable<ServerOptions['clientFor']>;
+    readonly clock: Clock;
+    readonly compressor: ServerOptions['compressor'];
+    connectionsOf(fingerprint: string): number;
+    readonly counters: ServerCounters;
+    countFailure(trafficClass: TrafficClass): void;
+    countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
+    readonly draining: boolean;
+    readonly handlerLatency: ClassLatency;
+    readonly heldReplies: HeldReplies;
+    readonly identity: ServerOptions['identity'];
+    readonly inFlight: number;
+    readonly limits: ServerLimits;
+    readonly load: number;
+    readonly logger: Logger;
+    readonly methods: MethodTable;
+    readonly nowMs: () => number;
+    readonly places: CallPlaces;
+    readonly requestMemory: ServerOptions['requestMemory'];
+    readonly stopper: CallStopper;
+}
+
+interface ServerInterceptor {
+    (next: UntypedHandler, method: MethodRef): UntypedHandler;
+    readonly client?: ClientInterceptor<ClusterCallOptions> | undefined;
+}
+
+class ServerLane implements StreamHandler {
+    constructor(stream: Stream, owner: ServerConnection);
+    error(callId: number, load: number, error: RpcError, now: boolean): void;
+    flush(now: boolean): void;
+    onData(data: Buffer, fin: boolean): void;
+    onDrained(): void;
+    onFrame(type: number, flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean;
+    onReset(): void;
+    onStopped(): void;
+    readonly out: SendBuffer;
+    reply(callId: number, load: number, encoded: EncodedMessage | Buffer, compressed: boolean, headers: Readonly<Record<string, string>> | undefined, now: boolean): boolean;
+    readonly trafficClass: TrafficClass;
+}
+
+interface ServerLimits {
+    readonly callsPerPeerMax: number;
+    readonly classCallsMax: Readonly<Partial<Record<TrafficClass, number>>>;
+    readonly classStreamsMax: Readonly<Partial<Record<TrafficClass, number>>>;
+    readonly concurrentCallsMax: number;
+    readonly connectionsPerPeerMax: number;
+    readonly helloTimeoutMs: number;
+    readonly messageBytesMax: number;
+    readonly retryAfterMs: number;
+}
+
+interface ServerOptions {
+    readonly access?: AccessPolicy | undefined;
+    readonly bulkPort?: (() => number | undefined) | undefined;
+    readonly clientFor?: ((context: CallContext) => CallContext['client']) | undefined;
+    readonly clock: Clock;
+    readonly compression: CompressionPolicy | ((method: string) => CompressionPolicy);
+    readonly compressor?: Pick<BackgroundCompressor, 'accepts' | 'compress'> | undefined;
+    readonly identity: {
+        readonly id: NodeId;
+        readonly role: NodeRole;
+    };
+    readonly interceptors?: readonly ServerInterceptor[] | undefined;
+    readonly limits: ServerLimits;
+    readonly logger: Logger;
+    readonly random: Random;
+    readonly requestMemory?: RequestMemory | undefined;
+    readonly services: readonly Implementation[];
+}
+
+interface ServerOptions_2 extends Omit<ServerOptions, 'limits' | 'compression'> {
+    readonly compression?: Partial<CompressionPolicy> | undefined;
+    readonly limits?: Partial<ServerLimits> | undefined;
+}
+
+function serverStream<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'serverStream', In, Out>;
+
+interface Service<M extends Methods = Methods> {
+    readonly methods: M;
+    readonly name: string;
+}
+
+type ServiceClient<M extends Methods, Options> = {
+    readonly [Name in keyof M]: ClientMethod<M[Name], Options>;
+};
+
+class SessionCache {
+    constructor(store: SessionStore, owner: string);
+    delete(key: string): void;
+    find(key: string): Uint8Array | undefined;
+    save(key: string, session: Uint8Array): void;
+    setOwner(owner: string): void;
+}
+
+interface SessionStore {
+    delete(key: string): void;
+    get(key: string): Uint8Array | undefined;
+    set(key: string, session: Uint8Array): void;
+}
+
+interface Settle<T = unknown> {
+    reject(error: RpcError): void;
+    resolve(value: T): void;
+}
+
+const SETUP_REASONS: {
+    readonly ID_INVALID: ReasonRow;
+    readonly ADDRESS_INVALID: ReasonRow;
+    readonly ADDRESS_IN_USE: ReasonRow;
+    readonly ADDRESS_UNREACHABLE: ReasonRow;
+    readonly OPTION_INVALID: ReasonRow;
+    readonly FILTER_INVALID: ReasonRow;
+    readonly CERT_MISSING: ReasonRow;
+    readonly CERT_INVALID: ReasonRow;
+    readonly FILE_UNUSABLE: ReasonRow;
+    readonly SERVICE_INVALID: ReasonRow;
+    readonly NATIVE_UNAVAILABLE: ReasonRow;
+    readonly PACKAGE_MISSING: ReasonRow;
+    readonly DATA_DIR_LOCKED: ReasonRow;
+    readonly DATA_DIR_FOREIGN: ReasonRow;
+    readonly FORMAT_UNSUPPORTED: ReasonRow;
+    readonly DISK_FAILED: ReasonRow;
+    readonly LOG_CORRUPT: ReasonRow;
+    readonly SNAPSHOT_CORRUPT: ReasonRow;
+    readonly STATE_MACHINE_FAILED: ReasonRow;
+    readonly LOG_DIVERGED: ReasonRow;
+    readonly MEMBER_DATA_LOST: ReasonRow;
+    readonly PEERS_UNREACHABLE: ReasonRow;
+    readonly PEERS_DISAGREE: ReasonRow;
+    readonly NOT_ADMITTED: ReasonRow;
+    readonly JOIN_FAILED: ReasonRow;
+    readonly EVENTS_MISSED: ReasonRow;
+    readonly BACKUP_CORRUPT: ReasonRow;
+    readonly INTERNAL_LIMIT: ReasonRow;
+};
+
+type SetupReason = keyof typeof SETUP_REASONS;
+
+interface SharedPut extends CommandSettle {
+    readonly bytesMax: number;
+    keep(request: Uint8Array): void;
+    resolveFrom(replies: Uint8Array, from: number, to: number): void;
+    write(to: ByteWriter): void;
+}
+
+type Silence = 'cut' | 'standstill' | 'gone';
+
+const silentLogger: Logger;
+
+class SimulatedClock implements Clock {
+    constructor(options?: SimulatedClockOptions);
+    advance(ms: number): Promise<void>;
+    defer(run: () => void): void;
+    nextTimerMs(): number;
+    nowMs(): number;
+    runUntil(predicate: () => boolean, maxMs: number): Promise<boolean>;
+    setTimer(delayMs: number, fire: () => void): Timer;
+    standStill(ms: number): void;
+    step(): boolean;
+    get timersPending(): number;
+    wallMs(): number;
+}
+
+interface SimulatedClockOptions {
+    readonly isClosedWorld?: boolean;
+    readonly startMs?: number;
+    readonly wallStartMs?: number;
+}
+
+class SimulatedDisk {
+    constructor(options: SimulatedDiskOptions);
+    capacityBytes: number;
+    corrupt(directory: string, name: string, offset: number, bit?: number): void;
+    crash(): void;
+    directory(name: string): FileSystem;
+    hasRoomFor(bytes: number): boolean;
+    isCopyOnWrite: boolean;
+    isFailing: boolean;
+    get isStalled(): boolean;
+    set isStalled(value: boolean);
+    kill(): void;
+    life: number;
+    overwrite(directory: string, name: string, offset: number, bytes: Uint8Array): void;
+    place(directory: string, name: string, bytes: Uint8Array): void;
+    schedule(life: number, run: () => void): void;
+    get usedBytes(): number;
+}
+
+interface SimulatedDiskOptions {
+    readonly capacityBytes?: number;
+    readonly clock: Clock;
+    readonly latencyMs?: () => number;
+    readonly random: Random;
+}
+
+class SimulatedNetwork<T = Uint8Array> {
+    constructor(options: SimulatedNetworkOptions<T>);
+    readonly counters: {
+        sent: number;
+        delivered: number;
+        lost: number;
+        duplicated: number;
+        reordered: number;
+        overflowed: number;
+        cut: number;
+        nobody: number;
+    };
+    cut(from: string, to: string): void;
+    cutBoth(a: string, b: string): void;
+    detach(host: string): void;
+    heal(from?: string, to?: string): void;
+    healBoth(a: string, b: string): void;
+    isCut(from: string, to: string): boolean;
+    link: LinkOptions;
+    onMessage(host: string, handler: MessageHandler<T>): void;
+    partition(...groups: readonly (readonly string[])[]): void;
+    send(from: string, to: string, payload: T): void;
+    readonly trace: EventTrace;
+}
+
+interface SimulatedNetworkOptions<T> {
+    readonly clock: Clock;
+    readonly describe?: (payload: T) => string;
+    readonly link?: Partial<LinkOptions>;
+    readonly seed: string | number | Prng;
+    readonly sizeOf?: (payload: T) => number;
+}
+
+class SimulatedProcess implements Clock {
+    constructor(input: SimulatedProcessOptions);
+    defer(fire: () => void): void;
+    get isPaused(): boolean;
+    jumpWallClock(ms: number): void;
+    kill(): void;
+    nowMs(): number;
+    pause(): void;
+    receive(fire: () => void): void;
+    resume(): void;
+    setClockRate(rate: number): void;
+    setTimer(delayMs: number, fire: () => void): Timer;
+    starve(share: number, periodMs?: number): void;
+    get timersPending(): number;
+    wallMs(): number;
+}
+
+interface SimulatedProcessOptions {
+    readonly clock: SimulatedClock;
+    readonly clockRate?: number;
+}
+
+type Size = number | `${number}${'B' | 'KiB' | 'MiB' | 'GiB'}`;
+
+interface SnapshotInspection {
+    readonly file: string;
+    readonly index: number;
+    readonly sizeBytes: number;
+    readonly state: 'good' | 'damaged' | 'unfinished';
+    readonly term: number;
+    readonly what?: string;
+}
+
+interface SocketAddress {
+    readonly host: string;
+    readonly port: number;
+}
+
+interface SocketBuffers {
+    readonly receiveBytes: number;
+    readonly sendBytes: number;
+}
+
+function standardLogger(options?: StandardLoggerOptions): Logger;
+
+interface StandardLoggerOptions {
+    readonly level?: LogLevel | undefined;
+    readonly who?: (() => string) | undefined;
+    readonly write?: ((text: string) => void) | undefined;
+}
+
+function startWatchdog(input: WatchdogOptions): () => void;
+
+interface StateMachine {
+    apply(index: LogIndex, commands: readonly Uint8Array[], repliesWanted?: boolean): readonly Uint8Array[];
+    applyList?(index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array;
+    mayUseReserve?(command: Uint8Array): boolean;
+    restore(chunks: AsyncIterable<Uint8Array>): Promise<void>;
+    snapshot(): AsyncIterable<Uint8Array>;
+    whyFull?(): RpcError | undefined;
+}
+
+const statsSchema: v.ObjectSchema<{
+    readonly id: v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>;
+    readonly role: v.PicklistSchema<["director", "worker"], undefined>;
+    readonly uptimeMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+    readonly isDraining: v.BooleanSchema<undefined>;
+    readonly connections: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+    readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+    readonly calls: v.ObjectSchema<{
+        readonly control: v.ObjectSchema<{
+            readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly started: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly handlerMs: v.ObjectSchema<{
+                readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            }, undefined>;
+            readonly recentHandlerMs: v.ObjectSchema<{
+                readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            }, undefined>;
+        }, undefined>;
+        readonly data: v.ObjectSchema<{
+            readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly started: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly handlerMs: v.ObjectSchema<{
+                readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            }, undefined>;
+            readonly recentHandlerMs: v.ObjectSchema<{
+                readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            }, undefined>;
+        }, undefined>;
+        readonly bulk: v.ObjectSchema<{
+            readonly inFlight: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly started: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly failed: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            readonly handlerMs: v.ObjectSchema<{
+                readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            }, undefined>;
+            readonly recentHandlerMs: v.ObjectSchema<{
+                readonly count: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+                readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+            }, undefined>;
+        }, undefined>;
+    }, undefined>;
+    readonly loopDelayMs: v.OptionalSchema<v.ObjectSchema<{
+        readonly p50Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly p99Ms: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly maxMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+    }, undefined>, undefined>;
+}, undefined>;
+
+interface StatusesOptions extends AskOptions {
+    readonly graceMs?: number | undefined;
+}
+
+interface StoppableCall {
+    readonly deadlineMs: number;
+    readonly lastingRight?: string | undefined;
+    sendHere?(): void;
+    stop(error: RpcError): void;
+}
+
+class StoppedStreams {
+    add(id: number): void;
+    get size(): number;
+    stuck: number;
+    sweep(native: NativeConnection, open: ReadonlyMap<number, unknown>): boolean;
+}
+
+interface Strategy {
+    pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined;
+}
+
+const STRATEGY_NAMES: readonly ['leastConnections', 'roundRobin', 'random', 'p2c', 'consistentHash'];
+
+type StrategyName = (typeof STRATEGY_NAMES)[number];
+
+interface Stream {
+    end(): void;
+    flush(now?: boolean): void;
+    readonly id: number;
+    isTurnOver(): boolean;
+    keep(bytes: number): boolean;
+    longMessageEnded?(): void;
+    readonly out: SendBuffer;
+    pause(): void;
+    putBack(rest: Buffer, fin: boolean): void;
+    reset(code: number): void;
+    resume(): void;
+    setClass(trafficClass: TrafficClass): void;
+    setHandler(handler: StreamHandler): void;
+    stop(code: number): void;
+    readonly trafficClass: TrafficClass;
+}
+
+interface StreamEndpoint {
+    readonly address: SocketAddress;
+    close(reason?: string): Promise<void>;
+    connect(target: ConnectTarget, handler: ConnectionHandler): Connection;
+    connections(): Iterable<Connection>;
+    readonly counters: Readonly<EndpointCounters>;
+    denyCertificates(fingerprints: readonly string[]): void;
+    readonly identity?: PeerIdentity;
+    listen(accept: (connection: Connection) => ConnectionHandler): void;
+    readonly segmentation?: string;
+    setTicketKey(key: Uint8Array): void;
+}
+
+interface StreamHandler {
+    onData(data: Buffer, fin: boolean): void;
+    onDrained(): void;
+    onReset(code: number): void;
+    onStopped(code: number): void;
+}
+
+type StreamKind = 'bidirectional' | 'unidirectional';
+
+class StreamReader {
+    constructor(connection: QuicConnection);
+    add(stream: QuicStream): void;
+    discard(stream: QuicStream): void;
+    isBehind: boolean;
+    isPending: boolean;
+    isTurnOver(): boolean;
+    peerStreamsSeen: number;
+    pump(native: NativeConnection): boolean;
+    readBytes: number;
+    remove(stream: QuicStream): void;
+    runTurn(native: NativeConnection): boolean;
+}
+
+class StreamSender {
+    constructor(connection: MemoryConnection);
+    acknowledged(bytes: number): void;
+    add(stream: MemoryStream): void;
+    consumed(stream: MemoryStream, bytes: number): void;
+    readonly credits: Credits;
+    drop(stream: MemoryStream): void;
+    queue(frame: Frame): void;
+    ready(stream: MemoryStream): void;
+    requestTurn(now: boolean): void;
+    setClass(stream: MemoryStream): void;
+    turn(): void;
+    unsentBytes: number;
+}
+
+interface StreamsLeft {
+    readonly bidirectional: number;
+    readonly unidirectional: number;
+}
+
+class StreamWriter {
+    constructor(connection: QuicConnection, scheduler: SendScheduler);
+    add(native: NativeConnection, stream: QuicStream): void;
+    checkAllStopped(native: NativeConnection): void;
+    checkStopped(native: NativeConnection, stream: QuicStream): void;
+    countUnsent(bytes: number): boolean;
+    drop(stream: QuicStream): void;
+    fill(native: NativeConnection, hasBacklog: boolean): boolean;
+    markReady(stream: QuicStream): void;
+    get needsRoom(): boolean;
+    setClass(stream: QuicStream): void;
+    unsentBytes: number;
+}
+
+interface SubjectName {
+    readonly type: 'dns' | 'uri' | 'ip';
+    readonly value: string;
+}
+
+const systemClock: Clock;
+
+const systemRandom: Random;
+
+type Tags = Readonly<Record<string, string>>;
+
+type Tags_2 = Readonly<Record<string, string>>;
+
+type Term = Brand<number, 'Term'>;
+
+function testIdentity(role: NodeRole, id: string, notAfterMs?: number): PeerIdentity;
+
+declare namespace testing {
+    export {
+        MakePair,
+        TransportPair,
+        openRecorded,
+        RecordingConnection,
+        RecordingStream,
+        write,
+        transportContract,
+        KV_MODEL,
+        KvInput,
+        KvOperation,
+        KvOutput,
+        checkLinearizable,
+        LinearizabilityOptions,
+        LinearizabilityResult,
+        Operation,
+        SequentialModel,
+        checkKvHistory,
+        KvHistoryResult,
+        SimulatedClock,
+        SimulatedClockOptions,
+        SimulatedDisk,
+        SimulatedDiskOptions,
+        EventTrace,
+        fixedLatency,
+        Latency,
+        longTailLatency,
+        uniformLatency,
+        createMemoryNetwork,
+        LinkOptions,
+        MessageHandler,
+        SimulatedNetwork,
+        SimulatedNetworkOptions,
+        SimulatedProcess,
+        SimulatedProcessOptions,
+        testIdentity,
+        ProxyDirection,
+        ProxyPath,
+        UdpProxy,
+        UdpProxyOptions
+    }
+}
+export { testing }
+
+interface Ticket {
+    readonly client: PeerIdentity;
+    readonly key: string;
+    readonly server: PeerIdentity;
+}
+
+interface Timer {
+    cancel(): void;
+}
+
+class TlsContext {
+    configFor(packetBytes: number): NativeConfig;
+    denyAlso(fingerprints: readonly string[]): void;
+    get identity(): PeerIdentity;
+    static load(quiche: Quiche, options: TransportOptions, source: TlsOptions, clock: Clock, logger: Logger, ticketKey: Uint8Array): Promise<TlsContext>;
+    get privateKey(): string;
+    reload(): Promise<boolean>;
+    get reloadIntervalMs(): number;
+    get sessionOwner(): string;
+    setTicketKey(key: Uint8Array): void;
+    get trust(): PeerTrust;
+}
+
+interface TlsFiles {
+    readonly caFile: string;
+    readonly certFile: string;
+    readonly denyFile?: string;
+    readonly keyFile: string;
+}
+
+type TlsOptions = (TlsFiles | TlsPem) & {
+    readonly reloadIntervalMs?: number;
+};
+
+interface TlsPem {
+    readonly ca: string;
+    readonly cert: string;
+    readonly deny?: readonly string[];
+    readonly key: string;
+}
+
+interface Tracing {
+    (next: ClientInvoke<ClusterCallOptions>): ClientInvoke<ClusterCallOptions>;
+    (next: UntypedHandler, method: MethodRef): UntypedHandler;
+    readonly client: ClientInterceptor<ClusterCallOptions>;
+}
+
+declare namespace tracing {
+    export {
+        Tracing,
+        tracing_2 as tracing
+    }
+}
+export { tracing }
+
+function tracing_2(): Tracing;
+
+type TrafficClass = 'control' | 'data' | 'bulk';
+
+type TrafficClass_2 = NonNullable<CallOptions['priority']>;
+
+interface Transaction {
+    readonly do?: readonly TxnOperation[] | undefined;
+    readonly else?: readonly TxnOperation[] | undefined;
+    readonly if?: readonly TxnCondition[] | undefined;
+}
+
+interface TransactionResult {
+    readonly results: readonly TxnOperationResult[];
+    readonly revision: number;
+    readonly succeeded: boolean;
+}
+
+function transportContract(name: string, makePair: MakePair, lacks?: TransportLacks): void;
+
+interface TransportLacks {
+    readonly datagrams?: boolean;
+    readonly earlyData?: boolean;
+}
+
+interface TransportOptions {
+    readonly certificateCheckMs: number;
+    readonly collectAfterBytes: number;
+    readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+    readonly connectionAgeMsMax: number;
+    readonly connectionsMax: number;
+    readonly connectionWindowBytes: number;
+    readonly datagramBytesMax: 'auto' | number;
+    readonly earlyData: boolean;
+    readonly halfOpenMax: number;
+    readonly handshakeTimeoutMs: number;
+    readonly idleTimeoutMs: number;
+    readonly keepAliveMs: number;
+    readonly longPackets: 'off' | 'bulk' | 'directors' | 'all';
+    readonly retryAboveHalfOpen: number;
+    readonly segmentation: boolean;
+    readonly socketBufferBytes: number;
+    readonly streamsMax: number;
+    readonly streamWindowBytes: number;
+}
+
+type TransportOptions_2 = Partial<TransportOptions>;
+
+interface TransportPair {
+    readonly aheadBytesMax?: number;
+    readonly client: StreamEndpoint;
+    readonly clientIdentity: PeerIdentity;
+    close(): Promise<void>;
+    readonly closedAddress: SocketAddress;
+    readonly pass?: () => Promise<void>;
+    readonly server: StreamEndpoint;
+    readonly serverIdentity: PeerIdentity;
+    readonly streamsMax: number;
+    readonly streamWindowBytes: number;
+}
+
+interface TxnCommand {
+    readonly compare: readonly Comparison[];
+    readonly elseOps: readonly TxnStep[];
+    readonly thenOps: readonly TxnStep[];
+    readonly type: 'txn';
+}
+
+type TxnCondition = {
+    readonly key: string;
+    readonly exists: boolean;
+} | {
+    readonly key: string;
+    readonly value: MetadataValue;
+    readonly is?: Operator | undefined;
+} | {
+    readonly key: string;
+    readonly version: number;
+    readonly is?: Operator | undefined;
+} | {
+    readonly key: string;
+    readonly createRevision: number;
+    readonly is?: Operator | undefined;
+} | {
+    readonly key: string;
+    readonly modRevision: number;
+    readonly is?: Operator | undefined;
+} | {
+    readonly key: string;
+    readonly lease: number;
+    readonly is?: Operator | undefined;
+};
+
+type TxnOp = PutOp | DeleteOp | RangeOp;
+
+type TxnOperation = {
+    readonly put: string;
+    readonly value: MetadataValue;
+    readonly lease?: number | {
+        readonly id: number;
+    } | undefined;
+    readonly returnPrevious?: boolean | undefined;
+} | {
+    readonly delete: KeySelector;
+    readonly returnPrevious?: boolean | undefined;
+} | {
+    readonly get: KeySelector;
+    readonly limit?: number | undefined;
+    readonly keysOnly?: boolean | undefined;
+    readonly countOnly?: boolean | undefined;
+};
+
+type TxnOperationResult = {
+    readonly type: 'put';
+    readonly previous: MetadataEntry | undefined;
+} | {
+    readonly type: 'delete';
+    readonly deleted: number;
+    readonly previous: readonly MetadataEntry[];
+} | {
+    readonly type: 'get';
+    readonly items: readonly MetadataEntry[];
+    readonly count: number;
+    readonly more: boolean;
+};
+
+type TxnOpReply = PutReply | DeleteReply | RangeReply;
+
+interface TxnReply {
+    readonly replies: readonly (TxnOpReply | TxnReply)[];
+    readonly succeeded: boolean;
+    readonly type: 'txn';
+}
+
+type TxnStep = TxnOp | TxnCommand;
+
+class UdpProxy {
+    get address(): SocketAddress;
+    close(): Promise<void>;
+    readonly counters: {
+        toTarget: {
+            received: number;
+            forwarded: number;
+            lost: number;
+            duplicated: number;
+            reordered: number;
+            cut: number;
+        };
+        toClient: {
+            received: number;
+            forwarded: number;
+            lost: number;
+            duplicated: number;
+            reordered: number;
+            cut: number;
+        };
+    };
+    cut(direction?: ProxyDirection): void;
+    heal(direction?: ProxyDirection): void;
+    rebind(): void;
+    setPath(path: Partial<ProxyPath>, direction?: ProxyDirection): void;
+    setTarget(target: SocketAddress): void;
+    static start(options: UdpProxyOptions): Promise<UdpProxy>;
+}
+
+interface UdpProxyOptions {
+    readonly hasExactDelays?: boolean;
+    readonly listen?: SocketAddress;
+    readonly path?: Partial<ProxyPath>;
+    readonly pathOf?: (client: SocketAddress, direction: ProxyDirection) => Partial<ProxyPath> | undefined;
+    readonly seed?: string | number;
+    readonly target: SocketAddress;
+    readonly toClient?: Partial<ProxyPath>;
+    readonly toTarget?: Partial<ProxyPath>;
+}
+
+function unary<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'unary', In, Out>;
+
+function uniformLatency(minMs: number, maxMs: number): Latency;
+
+type UnsentBytes = Pick<SendBuffer, 'length' | 'view' | 'consume' | 'clear'>;
+
+type UntypedHandler = (input: unknown, context: CallContext) => unknown;
+
+type Usability = 0 | 1 | 2;
+
+interface UserGroup {
+    readonly id: number;
+    readonly machine: StateMachine;
+    readonly name?: string | undefined;
+}
+
+function verifyBackup(bytes: Buffer): BackupHeader;
+
+const VERSION: string;
+
+interface WaitingConnection {
+    readonly ackDelay: Pick<AckDelay, 'isOverdue' | 'isWaiting'>;
+    requestFlush(now: true): void;
+}
+
+interface WaitingGroup {
+    readonly hasBegun: boolean;
+    readonly id: number;
+    readonly missing: readonly string[];
+    readonly name: string;
+    readonly problem?: string | undefined;
+}
+
+interface WatchdogOptions {
+    readonly onFailure: (error: Error) => void;
+    readonly stallMs: number;
+}
+
+interface WatchEvent {
+    readonly item: KeyValue | undefined;
+    readonly key: string;
+    readonly previous: KeyValue | undefined;
+    readonly revision: number;
+    readonly type: 'put' | 'delete';
+}
+
+interface WatchHost {
+    readonly backend: MetadataBackend;
+    readonly clock: Clock;
+    readonly random: Random;
+}
+
+interface WatchKeysOptions {
+    readonly fromRevision?: number | undefined;
+    readonly signal?: AbortSignal | undefined;
+    readonly waitForRoom?: boolean | undefined;
+    readonly withPrevious?: boolean | undefined;
+}
+
+type WatchMessage =
+/**
+* The first message: events after `revision` follow. A message comes at least every `heartbeatMs`, if need be empty.
+*/
+    {
+    readonly type: 'started';
+    readonly revision: number;
+    readonly heartbeatMs: number;
+} | {
+    readonly type: 'events';
+    readonly events: readonly WatchEvent[];
+    readonly revision: number;
+    readonly isPartial: boolean;
+}
+/** The last message: the history no longer has the events that the watch needs. */
+| {
+    readonly type: 'compacted';
+    readonly oldestRevision: number;
+};
+
+class Worker implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    get address(): SocketAddress;
+    client(): Promise<ClusterClient>;
+    close(): Promise<void>;
+    drain(options: {
+        readonly timeoutMs: number;
+    }): Promise<boolean>;
+    get httpAddress(): string | undefined;
+    get id(): NodeId;
+    readonly instance: string;
+    isDenied(fingerprint: string): boolean;
+    membership(): Promise<GossipNode | undefined>;
+    metrics(): readonly Metric[];
+    nodeStats(): NodeStats;
+    notReady(): string | undefined;
+    ready(timeoutMs: number): Promise<void>;
+    get registered(): boolean;
+    static start(options: WorkerOptions): Promise<Worker>;
+    stats(): WorkerCounters;
+    status(): WorkerCounters & {
+        readonly id: string;
+        readonly version: string;
+    };
+}
+
+function workerCertificateId(dir: string, id: string): string;
+
+type WorkerChange = {
+    readonly type: 'added';
+    readonly worker: WorkerRecord;
+}
+/** `previous` has another `instance` when the worker was restarted. */
+| {
+    readonly type: 'updated';
+    readonly worker: WorkerRecord;
+    readonly previous: WorkerRecord;
+} | {
+    readonly type: 'removed';
+    readonly worker: WorkerRecord;
+    readonly cause: RemovalCause;
+};
+
+interface WorkerCounters {
+    readonly connections: number;
+    readonly draining: boolean;
+    readonly endpoint: Readonly<EndpointCounters>;
+    readonly inFlight: number;
+    readonly registered: boolean;
+    readonly registration: Readonly<RegistrationCounters>;
+    readonly server: Readonly<ServerCounters>;
+}
+
+type WorkerGroups = Omit<Options, 'raft' | 'metadata' | 'backup'>;
+
+interface WorkerKey {
+    readonly certificate?: NodeId | undefined;
+    readonly id: NodeId;
+    readonly instance: string;
+}
+
+interface WorkerMethod {
+    readonly idempotent: boolean;
+    readonly kind: 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
+    readonly name: string;
+}
+
+interface WorkerOptions extends WorkerGroups {
+    readonly advertise?: string | undefined;
+    readonly audit?: ((entry: AuditEntry) => void) | undefined;
+    readonly bulkPort?: number | undefined;
+    readonly http?: HttpOption | undefined;
+    readonly id?: string | undefined;
+    readonly interceptors?: readonly ServerInterceptor[] | undefined;
+    readonly join: string | readonly string[];
+    readonly listen?: string | undefined;
+    readonly logger?: Logger | undefined;
+    readonly registerTimeoutMs?: number | undefined;
+    readonly services: readonly Implementation[];
+    readonly sessions?: string | SessionStore | undefined;
+    readonly tags?: Readonly<Record<string, string>> | undefined;
+    readonly tls: TlsOptions;
+}
+
+interface WorkerRecord extends WorkerRegistration {
+    readonly leaseMs: number;
+    readonly revision: number;
+    readonly state: WorkerState;
+}
+
+interface WorkerRegistration extends WorkerKey {
+    readonly address: SocketAddress;
+    readonly bulkPort: number | undefined;
+    readonly methods: readonly WorkerMethod[];
+    readonly tags: Readonly<Record<string, string>>;
+    readonly version?: string | undefined;
+}
+
+class WorkerRegistry implements AsyncDisposable {
+    [Symbol.asyncDispose](): Promise<void>;
+    constructor(deps: WorkerRegistryDependencies);
+    close(): Promise<void>;
+    get connected(): boolean;
+    selectWorker(filter?: string, options?: SelectOptions): WorkerRecord;
+    watch(options?: {
+        readonly signal?: AbortSignal;
+    }): AsyncGenerator<WorkerChange, void, undefined>;
+    withWorker<T>(filter: string | undefined, use: (worker: WorkerRecord) => T | Promise<T>, options?: SelectOptions): Promise<T>;
+    workerCount(filter?: string): number;
+    workers(filter?: string): readonly WorkerRecord[];
+}
+
+interface WorkerRegistryDependencies {
+    readonly dispose: () => Promise<void>;
+    readonly router: Router<SelectableWorker>;
+    readonly table: WorkerTable;
+    readonly watcher: RegistryWatcher;
+    readonly watches?: {
+        count: number;
+    } | undefined;
+}
+
+type WorkerResult<T = unknown> = {
+    readonly worker: NodeId;
+    readonly ok: true;
+    readonly value: T;
+} | {
+    readonly worker: NodeId;
+    readonly ok: false;
+    readonly error: RpcError;
+};
+
+type WorkerState = 'active' | 'draining';
+
+interface WorkerStats {
+    readonly address: string;
+    readonly calls: number;
+    readonly connection: NodeChannelState;
+    readonly earlyData: boolean;
+    readonly ejected: boolean;
+    readonly id: string;
+    readonly latencyMs: number;
+    readonly outstanding: number;
+    readonly resumed: boolean;
+    readonly suspected: boolean;
+}
+
+class WorkerTable {
+    advanceTo(revision: number): void;
+    apply(changes: readonly RegistryChange[]): void;
+    get(id: NodeId): WorkerRecord | undefined;
+    list(): readonly WorkerRecord[];
+    livenessOf(id: NodeId): Liveness;
+    onChange(listener: (change: WorkerChange) => void): () => void;
+    onLiveness(listener: (id: NodeId, liveness: Liveness) => void): () => void;
+    position: {
+        readonly epoch: string;
+        readonly revision: number;
+    } | undefined;
+    removeUnconfirmed(nowMs: number): void;
+    reset(snapshot: RegistrySnapshot, settledAtMs: number, nowMs: number): void;
+    setDoubted(suspected: readonly NodeId[], failed: readonly NodeId[]): void;
+    setLiveness(id: NodeId, liveness: Liveness): void;
+    get size(): number;
+    version: number;
+}
+
+function write(stream: Stream | undefined, data: string | Uint8Array, now?: boolean): void;
+
+interface WriteOptions extends MetadataCallOptions {
+    readonly exactlyOnce?: boolean | undefined;
+    readonly priority?: WritePriority | undefined;
+}
+
+type WritePriority = Exclude<CommandPriority, 'urgent'>;
+
+class YoungGarbage {
+    constructor(afterBytes: number, heap?: Heap);
+    collectIfDue(): void;
+    count(bytes: number): void;
+}
+
+interface CallContext {
+    readonly client: ContextClient;
+}
