@@ -132,11 +132,10 @@ export class AccessRecords {
     const { metadata, directory, storage } = this.deps;
     const key = RULES_PREFIX + INHERITED_RULE.who;
     await metadata.group.readBarrier('linearizable');
-    // All directors of such a cluster have enforced access rules.
-    if (metadata.machine.level > 1) return;
+    // Access rules were enforced by all directors, or an operator has begun to use them.
+    if (metadata.machine.level > 1 || this.rules.records.size > 0) return;
     if (!directory.list().some(({ commandLevel }) => commandLevel === 1)) {
-      // A backup with rules is not from 0.1.0, even if it names no release.
-      const backup = this.rules.records.size > 0 ? undefined : await storage.initialState();
+      const backup = await storage.initialState();
       if (backup === undefined || backup.release !== undefined) return;
     }
     const done = jsonPut(INHERITED_KEY, true);

@@ -49,6 +49,13 @@ describe('access rules while a director of 0.1.0 is in the cluster', () => {
     expect(clientRights(records)).to.deep.equal(['read:*']);
   });
 
+  it('stay strict when an operator has set any rule at a director of 0.2.0', async () => {
+    const records = clusterWith(1, 4, 4)('d1');
+    await records.setRule('client:backup', ['administer']);
+    await records.inherit();
+    expect(clientRights(records)).not.to.include('administer');
+  });
+
   it('reject an administrative call with a transient error until they are known', async () => {
     const client = { role: 'client', id: 'client', may: () => false } as unknown as CallPeer;
     const records = clusterWith(1, 1, 1)('d1');
