@@ -25,7 +25,14 @@ export class StopRequest {
     this.hasParent = parent !== undefined;
     this.requested = new Promise((resolve) => signal.addEventListener('abort', () => resolve(String(signal.reason))));
     for (const name of SIGNALS) process.on(name, this.onSignal);
-    void parent?.then((cause) => this.controller.abort(cause));
+    void parent?.then((cause) => {
+      if (signal.aborted) return;
+      this.controller.abort(cause);
+      // A service module cleans up in its SIGTERM listener, however the request to stop arrives.
+      for (const listener of process.rawListeners('SIGTERM')) {
+        if (listener !== this.onSignal) listener.call(process, 'SIGTERM');
+      }
+    });
   }
 
   /** Is aborted by the request. */

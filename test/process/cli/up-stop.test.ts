@@ -18,7 +18,8 @@ export const gate = implement(defineService('gate', { wait: unary() }), {
   },
 });
 `;
-  const AS_ON_WINDOWS = "if (isWorker) process.on('SIGTERM', () => process.kill(process.pid, 'SIGKILL'));";
+  const AS_ON_WINDOWS = `const { prototype } = (await import('node:child_process')).ChildProcess;
+prototype.kill = function () { return process.kill(this.pid, 'SIGKILL'); };`;
   const NEVER_LOADS = `if (isWorker) console.log('loading in process ' + process.pid);
 while (isWorker) await setTimeout(20);`;
 
@@ -50,13 +51,21 @@ while (isWorker) await setTimeout(20);`;
     expect(stderr).to.match(/"id":"w1".*"drained"[\s\S]*"id":"d1".*"draining"/);
   });
 
+  it('runs the SIGTERM listeners of a service in its worker', async () => {
+    const up = startUp("if (isWorker) process.once('SIGTERM', () => console.log('cleaned up'));", '--exit-with-parent');
+    await up.sees(/role=cluster/);
+    up.child.send('shutdown');
+    expect(await up.ended).to.have.property('stdout').that.includes('cleaned up');
+  });
+
   it('drains a worker that also receives the signal, as from a service manager', async () => {
     const up = startUp("if (isWorker) process.on('SIGTERM', () => setImmediate(console.log, 'still running'));");
     const { call, pid } = await startCall(up, 'second');
     up.child.kill('SIGTERM');
     await up.sees(/"id":"w1".*"draining"/, 'stderr');
-    process.kill(pid, 'SIGTERM');
     await up.sees(/still running/);
+    process.kill(pid, 'SIGTERM');
+    await up.sees(/still running[\s\S]*still running/);
     sandbox.file('second', '');
     expect(await call.ended).to.include({ code: 0, stdout: 'done\n' });
     expect((await up.ended).code).to.equal(0);
