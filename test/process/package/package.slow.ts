@@ -300,7 +300,8 @@ describe("the README's program, flotilla up and flotilla call work after an inst
     it(`Yarn 1 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
       const project = yarnProject();
       // Yarn 1 would build a git dependency without package-lock.json, so the documented line lets npm build it.
-      const packed = async () => `./${(await project.run('npm', 'pack', '--silent', sources.gitUrl)).trim()}`;
+      const packed = async () =>
+        `flotilla-rpc@file:${(await project.run('npm', 'pack', '--silent', sources.gitUrl)).trim()}`;
       await project.run(...yarn1, 'add', source === 'git' ? await packed() : sources.tarball);
       await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
     });
@@ -353,7 +354,8 @@ async function missingAddons(project: Project): Promise<Record<string, string>> 
   const resolutions: Record<string, string> = {};
   for (const [name, version] of Object.entries(packages['node_modules/@matrixai/quic'].optionalDependencies)) {
     const versions = await project.run('npm', 'view', name, 'versions', '--json');
-    if (!versions.includes(`"${version}"`)) resolutions[name] = '*';
+    if (!versions.includes(`"${version}"`))
+      resolutions[name] = `npm:@matrixai/quic-${process.platform}-${process.arch}@${version}`;
   }
   return resolutions;
 }
