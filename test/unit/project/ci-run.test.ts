@@ -79,7 +79,14 @@ describe('.ci/run', () => {
   });
 
   it('has a quick set without the slow tests', () => {
-    const expected = ['npm run typecheck', 'npm run lint', 'npm run surface', 'tool promtool', 'npm test'];
+    const expected = [
+      'npm run typecheck',
+      'npm run lint',
+      'npm run build',
+      'npm run surface',
+      'tool promtool',
+      'npm test',
+    ];
     expect(run(['quick']).commands).to.deep.equal(expected);
   });
 
