@@ -1,7 +1,7 @@
 // Compares two declaration files by structure, starting from their exports. Names and locations of types that are not exported
 // therefore play no part.
 import ts from 'typescript';
-import { INTERNAL_PATHS, LIBRARY_INTERFACES } from './exceptions.mjs';
+import { INTERNAL_PATHS, LIBRARY_INTERFACES, UNNAMED_INTERFACES } from './exceptions.mjs';
 
 export const COMPILER_OPTIONS = {
   strict: true,
@@ -163,10 +163,9 @@ function promisedMembers({ checker, exported }, { symbol }) {
   const clause = symbol.valueDeclaration.heritageClauses?.find(
     ({ token }) => token === ts.SyntaxKind.ImplementsKeyword,
   );
+  const isPromised = (implemented) => exported.has(implemented) || UNNAMED_INTERFACES.includes(implemented?.name);
   const interfaces = (clause?.types ?? []).map((node) => checker.getTypeAtLocation(node));
-  const names = interfaces.flatMap((type) =>
-    exported.has(type.symbol) ? [...propertiesOf(checker, type).keys()] : [],
-  );
+  const names = interfaces.flatMap((type) => (isPromised(type.symbol) ? [...propertiesOf(checker, type).keys()] : []));
   return names.length === 0 ? undefined : new Set(names);
 }
 

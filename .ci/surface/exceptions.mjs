@@ -7,7 +7,7 @@ export const INTERNAL_PATHS = [
   /^new \w+\.(?:Metadata\w*|Worker|WorkerRegistry)\(/,
   // Only the server's connections use these, with calls and tokens that programs do not get. `isOptional` served held replies.
   /\.RpcServer\.(?:heldReplies\.(?!sendUnclaimed)|stopper\.stop\()/,
-  /\.requestMemory\.take\(isOptional\)/,
+  /\.(?:requestMemory|buffers)\.take\(isOptional\)/,
   // Endpoints in another thread took over the block of a send buffer with these.
   /\.out\.(?:giveAway|recycle)$/,
   // The endpoints of a memory network deliver their packets and handshakes through these.
@@ -16,3 +16,6 @@ export const INTERNAL_PATHS = [
 
 /** Interfaces that only the library implements. Programs pass them on, so a new required member does no harm. */
 export const LIBRARY_INTERFACES = ['CallContext'];
+
+/** Interfaces that are public although no entry point exports their name. Classes that implement one promise only its members. */
+export const UNNAMED_INTERFACES = ['Stream'];

@@ -352,7 +352,7 @@ class BufferBudget {
     get isFull(): boolean;
     makeRoom(): void;
     open(owner: BufferOwner): BufferAccount;
-    take(fingerprint: string, bytes: number, isOptional?: boolean): boolean;
+    take(fingerprint: string, bytes: number): boolean;
     usedBytes: number;
 }
 
@@ -539,7 +539,8 @@ interface ChannelLease {
     release(): void;
 }
 
-interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'bulkEndpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'> {
+interface ChannelOptions extends Pick<ChannelOptions_2, 'endpoint' | 'target' | 'identity' | 'clock' | 'random' | 'logger' | 'interceptors'> {
+    readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
     readonly classTimeoutsMs?: Partial<Record<TrafficClass, number>> | undefined;
     readonly compression?: Partial<CompressionPolicy> | undefined;
     readonly connectionAgeMsMax?: number | undefined;
@@ -917,7 +918,7 @@ function connectDirectors(options: DirectoryOptions): Promise<DirectorClient>;
 interface Connection {
     close(code: number, reason: string): void;
     readonly earlyData: boolean;
-    readonly heardMs: number;
+    readonly heardMs?: number;
     readonly initiator: boolean;
     readonly local: SocketAddress;
     openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
@@ -950,6 +951,15 @@ interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext 
     refusePeer(connection: QuicConnection): void;
     schedule(connection: QuicConnection): void;
     waitForSocket(connection: QuicConnection): void;
+}
+
+interface ConnectionHost_2 extends StreamContext_2 {
+    readonly address: SocketAddress;
+    readonly counters: EndpointCounters;
+    readonly denied: ReadonlySet<string>;
+    ended(connection: MemoryConnection): void;
+    readonly network: PacketNetwork;
+    whenRead(run: () => void): void;
 }
 
 type ConnectionState = 'connecting' | 'early' | 'open' | 'closed';
@@ -990,14 +1000,6 @@ function createMemoryNetwork(options?: Partial<MemoryNetworkOptions>): MemoryNet
 function createMemorySessionStore(): SessionStore;
 
 function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint>;
-
-class Credits {
-    constructor(connection: MemoryConnection);
-    acknowledge(bytes: number): void;
-    consume(streamId: number, bytes: number): void;
-    endStream(id: number, kind: StreamKind): void;
-    moveTo(frames: Frame[]): void;
-}
 
 type DataDirUser = Pick<ProcessName, 'pid' | 'host'>;
 
@@ -1238,9 +1240,9 @@ function eligible(candidate: Candidate, context: PickContext): boolean;
 
 interface Endpoint extends StreamEndpoint {
     datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel;
-    readonly trust: {
+    readonly trust?: {
         readonly denied: ReadonlySet<string>;
-    };
+    } | undefined;
 }
 
 interface EndpointCounters {
@@ -1281,6 +1283,16 @@ interface EndpointCounters {
     resetsSent: number;
     retriesSent: number;
     versionNegotiationsSent: number;
+}
+
+interface EndpointNetwork extends PacketNetwork {
+    readonly clock: Clock;
+    datagram(from: SocketAddress, to: SocketAddress, bytes: Uint8Array): void;
+    defer(run: () => void): void;
+    hello(client: MemoryConnection, hello: ClientHello): void;
+    readonly options: MemoryNetworkOptions;
+    remove(endpoint: MemoryEndpoint): void;
+    resolve(address: SocketAddress): SocketAddress;
 }
 
 interface EndpointProcess extends Clock {
@@ -2336,12 +2348,11 @@ type MembershipReply = v.InferOutput<typeof changeReplySchema>;
 
 type MemberState = 'alive' | 'suspect' | 'dead' | 'left';
 
-class MemoryConnection implements Connection {
-    constructor(endpoint: MemoryEndpoint, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler);
+class MemoryConnection implements Connection, StreamCarrier_2 {
+    constructor(endpoint: ConnectionHost_2, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler);
     close(code: number, reason: string): void;
-    defer(run: () => void): void;
     get earlyData(): boolean;
-    readonly endpoint: MemoryEndpoint;
+    readonly endpoint: ConnectionHost_2;
     fail(by: 'timeout' | 'transport', message: string, reason?: Reason): void;
     handle(frames: readonly Frame[]): void;
     handler: ConnectionHandler;
@@ -2349,13 +2360,12 @@ class MemoryConnection implements Connection {
     heardMs: number;
     helloWasRead(): void;
     readonly initiator: boolean;
-    keep(bytes: number): boolean;
     get local(): SocketAddress;
+    onStream(stream: Stream): StreamHandler;
     open(peer: PeerIdentity): void;
     openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
         readonly unidirectional?: boolean;
-    }): MemoryStream | undefined;
-    get options(): MemoryNetworkOptions;
+    }): Stream | undefined;
     other: MemoryConnection | undefined;
     readonly path: Path;
     peer: PeerIdentity | undefined;
@@ -2366,20 +2376,17 @@ class MemoryConnection implements Connection {
     refuse(message: string): void;
     readonly remote: SocketAddress;
     resumed: boolean;
-    retire(stream: MemoryStream): void;
     rttMs(): number;
     sendAgain(pauseMs: number, send: () => void): void;
-    readonly sender: StreamSender;
     state: ConnectionState;
-    readonly streams: Map<number, MemoryStream>;
     transmit(frames: readonly Frame[]): void;
     get unsentBytes(): number;
     get usable(): boolean;
     vanish(): void;
 }
 
-class MemoryEndpoint implements Endpoint {
-    constructor(network: MemoryNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array);
+class MemoryEndpoint implements NodeEndpoint, ConnectionHost_2 {
+    constructor(network: EndpointNetwork, address: SocketAddress, options: MemoryEndpointOptions, ticketKey: Uint8Array);
     readonly address: SocketAddress;
     get clock(): Clock;
     close(reason?: string): Promise<void>;
@@ -2394,10 +2401,9 @@ class MemoryEndpoint implements Endpoint {
     ended(connection: MemoryConnection): void;
     goOn(): void;
     readonly identity: PeerIdentity;
-    isCut(from: SocketAddress, to: SocketAddress): boolean;
     get isServing(): boolean;
     listen(accept: (connection: Connection) => ConnectionHandler): void;
-    openPath(to: SocketAddress): Path;
+    readonly network: EndpointNetwork;
     get options(): MemoryNetworkOptions;
     receiveForeign(bytes: Uint8Array, from: SocketAddress): void;
     receiveHello(client: MemoryConnection, hello: ClientHello): void;
@@ -2406,7 +2412,6 @@ class MemoryEndpoint implements Endpoint {
     get trust(): {
         readonly denied: ReadonlySet<string>;
     };
-    unknownAt(client: MemoryConnection): void;
     vanish(): void;
     whenRead(run: () => void): void;
 }
@@ -2458,37 +2463,6 @@ interface MemoryNetworkOptions {
     readonly streamsMax: number;
     readonly streamWindowBytes: number;
     readonly windowBytes: number;
-}
-
-class MemoryStream implements Stream {
-    constructor(connection: MemoryConnection, id: number, trafficClass: TrafficClass, handler: StreamHandler);
-    announce(): boolean;
-    announced: boolean;
-    countedBytes: number;
-    creditBytes: number;
-    end(): void;
-    ending: boolean;
-    flush(now?: boolean): void;
-    readonly id: number;
-    get isLocal(): boolean;
-    isTurnOver(): boolean;
-    keep(bytes: number): boolean;
-    localDone: boolean;
-    onSent(): void;
-    readonly out: SendBuffer;
-    pause(): void;
-    putBack(rest: Buffer, fin: boolean): void;
-    receiveData(data: Buffer, fin: boolean): void;
-    receiveReset(code: number): void;
-    receiveStop(code: number): void;
-    remoteDone: boolean;
-    reset(code: number): void;
-    resume(): void;
-    setClass(trafficClass: TrafficClass): void;
-    setHandler(handler: StreamHandler): void;
-    stop(code: number): void;
-    trafficClass: TrafficClass;
-    get unidirectional(): boolean;
 }
 
 function mergeOptions(preset: string | undefined, file: Options | undefined, flags?: Options): Options;
@@ -2821,6 +2795,8 @@ const OPERATOR = "operator";
 type Operator = '=' | '!=' | '<' | '>';
 
 const OPTION_DOCS: readonly OptionDoc[];
+
+type OptionalCounter = `${TrafficClass}Bytes${'Sent' | 'Received'}` | `${'fragments' | 'resets'}${'Sent' | 'Received'}` | 'packetsLost' | 'datagramsCut' | 'datagramsJoined' | 'droppedOverBudget' | 'droppedUnreadable';
 
 interface OptionDoc {
     readonly allowed: string;
@@ -4014,6 +3990,13 @@ type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
 
 type OutputOf<D> = D extends MethodDefinition<MethodKind, infer _In, infer Out> ? Out : never;
 
+interface PacketNetwork {
+    closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
+    isCut(from: SocketAddress, to: SocketAddress): boolean;
+    openPath(from: SocketAddress, to: SocketAddress): Path;
+    reset(client: MemoryConnection): void;
+}
+
 interface PacketSource {
     readonly confirmed: boolean;
     fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
@@ -4246,6 +4229,7 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
     scheduled: boolean;
     start(native: NativeConnection, remote: SocketAddress, isValidated: boolean, fragmentBytes: number | undefined): void;
     get state(): ConnectionState;
+    readonly streamsLeft: () => StreamsLeft;
     get unsentBytes(): number;
     get usable(): boolean;
     writePacket(native: NativeConnection, buffer: Buffer): number;
@@ -5189,18 +5173,18 @@ class RpcServer extends RpcServer_2 {
     constructor(options: ServerOptions_2);
 }
 
-class RpcServer_2 implements ServerHost {
+class RpcServer_2 {
     constructor(options: ServerOptions);
     accept(connection: Connection): ConnectionHandler;
     readonly access: AccessPolicy;
     readonly announcedMethods: readonly string[];
     readonly bulkPort: () => number | undefined;
-    readonly clientFor: ServerHost['clientFor'];
+    readonly clientFor: NonNullable<ServerOptions['clientFor']>;
     readonly clock: Clock;
     close(): void;
     // @deprecated (undocumented)
     readonly compression: CompressionPolicy | undefined;
-    readonly compressor: ServerHost['compressor'];
+    readonly compressor: ServerOptions['compressor'];
     get connectionCount(): number;
     connectionsOf(fingerprint: string): number;
     // @deprecated (undocumented)
@@ -5225,9 +5209,10 @@ class RpcServer_2 implements ServerHost {
     get load(): number;
     readonly logger: Logger;
     readonly methods: MethodTable;
+    // @deprecated (undocumented)
     readonly nowMs: () => number;
     readonly places: CallPlaces;
-    readonly requestMemory: ServerHost['requestMemory'];
+    readonly requestMemory: ServerOptions['requestMemory'];
     // @deprecated
     sampleTimes(): number;
     startDraining(): void;
@@ -5353,31 +5338,6 @@ interface ServerCounters {
     refusedUndecodable: number;
     refusedUnknownMethod: number;
     violations: number;
-}
-
-interface ServerHost {
-    readonly access: AccessPolicy;
-    readonly announcedMethods: readonly string[];
-    readonly bulkPort: () => number | undefined;
-    readonly clientFor: NonNullable<ServerOptions['clientFor']>;
-    readonly clock: Clock;
-    readonly compressor: ServerOptions['compressor'];
-    connectionsOf(fingerprint: string): number;
-    readonly counters: ServerCounters;
-    countFailure(trafficClass: TrafficClass): void;
-    countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
-    readonly draining: boolean;
-    readonly handlerLatency: ClassLatency;
-    readonly identity: ServerOptions['identity'];
-    readonly inFlight: number;
-    readonly limits: ServerLimits;
-    readonly load: number;
-    readonly logger: Logger;
-    readonly methods: MethodTable;
-    readonly nowMs: () => number;
-    readonly places: CallPlaces;
-    readonly requestMemory: ServerOptions['requestMemory'];
-    readonly stopper: CallStopper;
 }
 
 interface ServerInterceptor {
@@ -5737,12 +5697,12 @@ interface Stream {
     end(): void;
     flush(now?: boolean): void;
     readonly id: number;
-    isTurnOver(): boolean;
-    keep(bytes: number): boolean;
+    isTurnOver?(): boolean;
+    keep?(bytes: number): boolean;
     longMessageEnded?(): void;
     readonly out: SendBuffer;
     pause(): void;
-    putBack(rest: Buffer, fin: boolean): void;
+    putBack?(rest: Buffer, fin: boolean): void;
     reset(code: number): void;
     resume(): void;
     setClass(trafficClass: TrafficClass): void;
@@ -5762,15 +5722,29 @@ interface StreamCarrier {
     readonly usable: boolean;
 }
 
+interface StreamCarrier_2 {
+    close(code: number, reason: string): void;
+    readonly initiator: boolean;
+    onStream(stream: Stream): StreamHandler;
+    transmit(frames: readonly Frame[]): void;
+    readonly usable: boolean;
+}
+
 type StreamContext = ReaderContext & WriterContext;
+
+interface StreamContext_2 {
+    readonly clock: Clock;
+    defer(run: () => void): void;
+    readonly options: MemoryNetworkOptions;
+}
 
 interface StreamEndpoint {
     readonly address: SocketAddress;
     close(reason?: string): Promise<void>;
     connect(target: ConnectTarget, handler: ConnectionHandler): Connection;
     connections(): Iterable<Connection>;
-    readonly counters: Readonly<EndpointCounters>;
-    denyCertificates(fingerprints: readonly string[]): void;
+    readonly counters: Readonly<Omit<EndpointCounters, OptionalCounter> & Partial<EndpointCounters>>;
+    denyCertificates?(fingerprints: readonly string[]): void;
     readonly identity?: PeerIdentity;
     listen(accept: (connection: Connection) => ConnectionHandler): void;
     readonly segmentation?: string;
@@ -5785,21 +5759,6 @@ interface StreamHandler {
 }
 
 type StreamKind = 'bidirectional' | 'unidirectional';
-
-class StreamSender {
-    constructor(connection: MemoryConnection);
-    acknowledged(bytes: number): void;
-    add(stream: MemoryStream): void;
-    consumed(stream: MemoryStream, bytes: number): void;
-    readonly credits: Credits;
-    drop(stream: MemoryStream): void;
-    queue(frame: Frame): void;
-    ready(stream: MemoryStream): void;
-    requestTurn(now: boolean): void;
-    setClass(stream: MemoryStream): void;
-    turn(): void;
-    unsentBytes: number;
-}
 
 interface StreamsLeft {
     readonly bidirectional: number;
