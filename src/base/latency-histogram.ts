@@ -35,12 +35,12 @@ export class LatencyHistogram {
     return count;
   }
 
-  /** Adds a sample. Values that are not above 0 count as 0. */
-  record(ms: number): void {
+  /** Adds a sample, or `times` equal ones. Values that are not above 0 count as 0. */
+  record(ms: number, times = 1): void {
     const us = wholeUs(ms);
     const index = bucketOf(us);
-    this.buckets[index] = (this.buckets[index] as number) + 1;
-    this.buckets[SUM] = (this.buckets[SUM] as number) + us;
+    this.buckets[index] = (this.buckets[index] as number) + times;
+    this.buckets[SUM] = (this.buckets[SUM] as number) + us * times;
   }
 
   /**

@@ -33,8 +33,6 @@ export const KeyValue = {
   lease: integer(6),
 } as const satisfies Schema;
 
-export type KeyValueMessage = Message<typeof KeyValue>;
-
 const header = message(1, () => ResponseHeader);
 
 // The service KV.

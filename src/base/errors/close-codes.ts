@@ -23,5 +23,3 @@ export const CLOSE_CODES = {
   /** The time for the call has run out at the caller. */
   DEADLINE_EXCEEDED: 10,
 } as const;
-
-export type CloseCode = (typeof CLOSE_CODES)[keyof typeof CLOSE_CODES];

@@ -69,7 +69,11 @@ export class RpcError extends Error {
   copy(changes: RpcErrorOptions = {}): RpcError {
     const { reason, details, retryable, maybeExecuted, retryAfterMs, cause } = this;
     return new RpcError(this.code, this.message, {
-      ...{ reason, details, retryable, maybeExecuted, cause },
+      reason,
+      details,
+      retryable,
+      maybeExecuted,
+      cause,
       ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       ...changes,
     });

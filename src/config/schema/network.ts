@@ -137,5 +137,3 @@ export const networkSchema = v.strictObject({
     {},
   ),
 });
-
-export type NetworkSettings = v.InferOutput<typeof networkSchema>;

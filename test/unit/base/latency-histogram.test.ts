@@ -14,6 +14,12 @@ function histogramOf(samples: readonly number[]): LatencyHistogram {
 }
 
 describe('base: latency histogram', () => {
+  it('records several equal samples at once', () => {
+    const histogram = new LatencyHistogram();
+    histogram.record(2, 5);
+    expect([histogram.count, histogram.sumMs]).to.deep.equal([5, 10]);
+  });
+
   it('is within 12.5 % (or half a microsecond) of the sample of that rank, for any samples and percentile', () => {
     fc.assert(
       fc.property(latencies, fc.double({ min: 0, max: 100, noNaN: true }), (samples, p) => {
