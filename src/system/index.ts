@@ -7,5 +7,5 @@ export { isOwnHost } from './own-host.js';
 export { endLongQueues, HttpTurns, PacedSocket, paceServer } from './paced-http.js';
 export { systemRandom } from './random.js';
 export { LOG_LEVELS, type LogLevel, type StandardLoggerOptions, standardLogger } from './standard-logger.js';
-export { syncNameOf, syncNameOfSync } from './sync-directory.js';
+export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-directory.js';
 export { startWatchdog, type WatchdogOptions } from './watchdog.js';

@@ -1,6 +1,7 @@
-import { closeSync, fsyncSync, openSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { closeSync, fdatasync, fsync, fsyncSync, openSync } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { promisify } from 'node:util';
 
 /**
  * Makes the name of a file that was created or renamed survive a power failure, by an fsync of its directory.
@@ -11,8 +12,8 @@ import { dirname, resolve } from 'node:path';
 export async function syncNameOf(file: string, created?: string): Promise<void> {
   for (const path of directoriesOf(file, created)) {
     const directory = await open(path, 'r').catch(ignoreUnsupported);
-    await directory
-      ?.sync()
+    if (directory === undefined) continue;
+    await syncFile(directory)
       .catch(ignoreUnsupported)
       .finally(() => directory.close());
   }
@@ -31,6 +32,16 @@ export function syncNameOfSync(file: string, created?: string): void {
       if (directory !== undefined) closeSync(directory);
     }
   }
+}
+
+/** Use this instead of `file.sync()`. Yarn's Plug'n'Play replaces file handles with its own, which do not implement that method. */
+export function syncFile(file: FileHandle): Promise<void> {
+  return promisify(fsync)(file.fd);
+}
+
+/** Use this instead of `file.datasync()`, for the same reason as {@link syncFile}. */
+export function syncFileData(file: FileHandle): Promise<void> {
+  return promisify(fdatasync)(file.fd);
 }
 
 function directoriesOf(file: string, created = file): string[] {

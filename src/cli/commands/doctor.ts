@@ -11,6 +11,7 @@ import {
   type Survey,
 } from '../../admin/index.js';
 import { formatDuration, messageOf } from '../../base/index.js';
+import { syncFileData } from '../../system/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
@@ -126,7 +127,7 @@ async function diskSpeed(dir: string): Promise<Finding[]> {
       for (let at = 0; at < WRITES; at += 1) {
         const startedMs = performance.now();
         await file.write(bytes, 0, bytes.length, (at % WRITES_IN_PLACE) * WRITE_BYTES);
-        await file.datasync();
+        await syncFileData(file);
         times.push(performance.now() - startedMs);
       }
     } finally {

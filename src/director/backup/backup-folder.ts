@@ -1,7 +1,7 @@
 import { mkdir, open, readdir, rename, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, FlotillaError, messageOf } from '../../base/index.js';
-import { syncNameOf, systemCrc32 } from '../../system/index.js';
+import { syncFile, syncFileData, syncNameOf, systemCrc32 } from '../../system/index.js';
 import type { DiskSpace } from '../storage.js';
 import { type BackupSource, checkBackup } from './backup.js';
 import { inBackground } from './in-background.js';
@@ -89,10 +89,10 @@ export class BackupFolder {
         await this.usable(() => file.writeFile(chunk));
         const isPast = (everyBytes: number): boolean => sizeBytes % everyBytes < chunk.length;
         sizeBytes += chunk.length;
-        if (isPast(SYNC_BYTES)) await this.usable(() => file.datasync());
+        if (isPast(SYNC_BYTES)) await this.usable(() => syncFileData(file));
         if (isPast(CHECK_BYTES)) await this.assertRoom();
       }
-      await this.usable(() => file.sync());
+      await this.usable(() => syncFile(file));
       return sizeBytes;
     } finally {
       await file.close();

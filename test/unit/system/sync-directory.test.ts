@@ -9,7 +9,7 @@ import { syncNameOf } from '../../../src/system/index.js';
 import { skip } from '../../support/skip.js';
 
 describe('the name of a written file', () => {
-  const real = { fsyncSync: fs.fsyncSync, open: fs.promises.open };
+  const real = { fsyncSync: fs.fsyncSync, fsync: fs.fsync };
   let root: string;
   /** The entries of each directory at the time of its fsync. */
   let synced: string[][];
@@ -29,16 +29,17 @@ describe('the name of a written file', () => {
     synced = [];
     failure = undefined;
     fs.fsyncSync = onSync;
-    fs.promises.open = async (...args) => {
-      const handle = await real.open(...args);
-      return Object.assign(handle, { sync: async () => onSync(handle.fd) });
-    };
+    fs.fsync = ((fd, done) => {
+      Promise.resolve(fd)
+        .then(onSync)
+        .then(() => done(null), done);
+    }) as typeof fs.fsync;
     syncBuiltinESMExports();
   });
 
   afterEach(() => {
     fs.fsyncSync = real.fsyncSync;
-    fs.promises.open = real.open;
+    fs.fsync = real.fsync;
     syncBuiltinESMExports();
     if (root !== undefined) fs.rmSync(root, { recursive: true, force: true });
   });

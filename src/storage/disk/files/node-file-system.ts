@@ -1,7 +1,7 @@
 import { constants, fsync, write } from 'node:fs';
 import { type FileHandle, link, mkdir, open, readdir, readFile, rename, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncNameOf } from '../../../system/index.js';
+import { syncFile, syncFileData, syncNameOf } from '../../../system/index.js';
 import { isMissing } from '../errors.js';
 import type { DiskFile, Done, FileSystem, ReadableDirectory, ReadableFile } from './file-system.js';
 
@@ -68,7 +68,7 @@ export class NodeFileSystem implements FileSystem {
     if (process.platform === 'win32') return;
     const directory = await open(this.path, 'r');
     try {
-      await directory.sync();
+      await syncFile(directory);
     } finally {
       await directory.close();
     }
@@ -107,7 +107,7 @@ class NodeFile implements DiskFile {
       return;
     }
     writeAll(this.handle, bytes, position, (error) => {
-      if (error === undefined) this.handle.datasync().then(() => done(undefined), done);
+      if (error === undefined) syncFileData(this.handle).then(() => done(undefined), done);
       else done(error);
     });
   }

@@ -1,5 +1,6 @@
-import { constants, existsSync } from 'node:fs';
-import { type FileHandle, mkdtemp, open, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import fs, { constants, existsSync, fstatSync } from 'node:fs';
+import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
@@ -21,19 +22,15 @@ describe('storage/disk: durability on real files', () => {
     await rm(dir, { recursive: true, force: true });
   });
 
-  /** Calls `observe` with each file handle before it runs `method`. */
-  async function spyOn(method: 'sync' | 'datasync', observe: (handle: FileHandle) => Promise<unknown>): Promise<void> {
-    const sample = await open(new URL(import.meta.url), 'r');
-    const prototype = Object.getPrototypeOf(sample) as FileHandle;
-    await sample.close();
-    const original = prototype[method];
-    prototype[method] = async function spy(this: FileHandle) {
-      await observe(this);
-      await original.call(this);
+  /** Calls `observe` with each file descriptor before it runs `method`. */
+  function spyOn(method: 'fsync' | 'fdatasync', observe: (fd: number) => Promise<unknown>): void {
+    const original = fs[method];
+    const replace = (value: unknown): void => {
+      Object.assign(fs, { [method]: value });
+      syncBuiltinESMExports();
     };
-    undo.push(() => {
-      prototype[method] = original;
-    });
+    replace((fd: number, done: fs.NoParamCallback) => observe(fd).then(() => original(fd, done), done));
+    undo.push(() => replace(original));
   }
 
   function pretend(platform: NodeJS.Platform): void {
@@ -53,7 +50,7 @@ describe('storage/disk: durability on real files', () => {
   ] as const) {
     it(`a durable write on ${platform} ${callsDatasync ? 'ends with fdatasync' : 'relies on O_DSYNC'}`, async () => {
       const flushed: string[] = [];
-      await spyOn('datasync', async () => flushed.push(await readFile(join(dir, 'a'), 'utf8')));
+      spyOn('fdatasync', async () => flushed.push(await readFile(join(dir, 'a'), 'utf8')));
       pretend(platform);
       const file = await (await NodeFileSystem.at(dir)).create('a');
       await toPromise((done) => file.writeDurably(Buffer.from('entry'), 0, done));
@@ -65,7 +62,7 @@ describe('storage/disk: durability on real files', () => {
 
   it('a durable write fails when its fdatasync does', async () => {
     const failure = Object.assign(new Error('EIO'), { code: 'EIO' });
-    await spyOn('datasync', () => Promise.reject(failure));
+    spyOn('fdatasync', () => Promise.reject(failure));
     pretend('darwin');
     const file = await (await NodeFileSystem.at(dir)).create('a');
     expect(await new Promise((resolve) => file.writeDurably(Buffer.from('entry'), 0, resolve))).to.equal(failure);
@@ -74,7 +71,7 @@ describe('storage/disk: durability on real files', () => {
 
   it('no directory gets an fsync on Windows, where it would fail', async () => {
     let syncs = 0;
-    await spyOn('sync', async () => (syncs += 1));
+    spyOn('fsync', async () => (syncs += 1));
     pretend('win32');
     await (await NodeFileSystem.at(join(dir, 'new'))).syncDirectory();
     expect(syncs).to.equal(0);
@@ -82,7 +79,7 @@ describe('storage/disk: durability on real files', () => {
 
   it('the names of new directories are durable', async () => {
     const synced: number[] = [];
-    await spyOn('sync', async (handle) => synced.push((await handle.stat()).ino));
+    spyOn('fsync', async (fd) => synced.push(fstatSync(fd).ino));
     await NodeFileSystem.at(join(dir, 'groups', '0', 'log'));
     const parents = [await inodeOf(), await inodeOf('groups'), await inodeOf('groups', '0')];
     expect(synced).to.have.members(SYNCS_DIRECTORIES ? parents : []);
@@ -93,9 +90,9 @@ describe('storage/disk: durability on real files', () => {
     await writeFile(join(dir, 'node.json'), '{}');
     await flip(segmentOf(dir, 1), 10_000);
     const synced: string[] = [];
-    await spyOn('sync', async (handle) => {
+    spyOn('fsync', async (fd) => {
       const moved = ['node.json', 'groups'].filter((name) => existsSync(join(dir, 'discarded-1', name)));
-      synced.push(`${(await handle.stat()).ino} after ${moved}`);
+      synced.push(`${fstatSync(fd).ino} after ${moved}`);
     });
     await repairLog(dir, { discardDamaged: true });
     const inodes = [await inodeOf(), await inodeOf('discarded-1')];
