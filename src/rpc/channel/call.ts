@@ -3,8 +3,7 @@ import type { TrafficClass } from '../../transport/index.js';
 import type { CallOptions } from '../caller.js';
 import { readPayload } from '../messages/payload.js';
 import type { Headers } from '../service.js';
-import { readHeaders } from '../wire/call-head.js';
-import { FLAG } from '../wire/frame.js';
+import { FLAG, readHeaders } from '../wire/frame.js';
 import type { ClientLane } from './lane.js';
 
 /** A call in the call table of a connection. */

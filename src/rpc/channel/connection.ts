@@ -25,9 +25,17 @@ import type { CallOptions, MethodRef } from '../caller.js';
 import { appendMessage } from '../messages/payload.js';
 import { UnreadStreams } from '../messages/queue.js';
 import type { MessageWriter } from '../messages/writer.js';
-import { wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
-import { abandonFrame, beginFrame, endFrame, FLAG, FRAME, LANE_PAYLOAD_MAX, writeEmptyFrame } from '../wire/frame.js';
+import {
+  abandonFrame,
+  beginFrame,
+  endFrame,
+  FLAG,
+  FRAME,
+  LANE_PAYLOAD_MAX,
+  wireTimeout,
+  writeEmptyFrame,
+} from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
 import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck, readsCollections } from '../wire/hello.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';

@@ -14,9 +14,9 @@ import {
   compressionOf,
   compressMessage,
 } from '../messages/payload.js';
-import { encodeMethodName, writeCallHead } from '../wire/call-head.js';
 import {
   beginFrame,
+  encodeMethodName,
   endFrame,
   FLAG,
   FRAME,
@@ -25,6 +25,7 @@ import {
   STREAM_KIND,
   streamLengthMax,
   withdrawFrame,
+  writeCallHead,
   writePreamble,
 } from '../wire/frame.js';
 import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';

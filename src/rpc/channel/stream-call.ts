@@ -11,9 +11,16 @@ import { messageBytes, readPayload } from '../messages/payload.js';
 import { MessageQueue } from '../messages/queue.js';
 import { MessageWriter } from '../messages/writer.js';
 import type { Headers } from '../service.js';
-import { readHeaders, wireTimeout } from '../wire/call-head.js';
 import { readErrorBody } from '../wire/error-body.js';
-import { FRAME, STREAM_KIND, streamLengthMax, UNDECIDED_CLASS, writePreamble } from '../wire/frame.js';
+import {
+  FRAME,
+  readHeaders,
+  STREAM_KIND,
+  streamLengthMax,
+  UNDECIDED_CLASS,
+  wireTimeout,
+  writePreamble,
+} from '../wire/frame.js';
 import { FrameReader, type FrameSink } from '../wire/frame-reader.js';
 import { abortError, type PendingCall, watchSignals } from './call.js';
 import type { ClientConnection } from './connection.js';

@@ -5,7 +5,7 @@ import type { ClassLatency } from '../latency.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import type { MessageReceiver } from '../messages/writer.js';
 import type { CallContext, Headers } from '../service.js';
-import type { CallHead } from '../wire/call-head.js';
+import type { CallHead } from '../wire/frame.js';
 import { type Hello, readsCollections } from '../wire/hello.js';
 import { type CallKind, type CallPlaces, overloaded, type PeerCalls } from './call-places.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';

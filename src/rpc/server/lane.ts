@@ -7,7 +7,6 @@ import {
   type TrafficClass,
 } from '../../transport/index.js';
 import { appendMessage } from '../messages/payload.js';
-import { writeHeaders } from '../wire/call-head.js';
 import { writeErrorBody } from '../wire/error-body.js';
 import {
   abandonFrame,
@@ -17,6 +16,7 @@ import {
   FRAME,
   LANE_LENGTH_MAX,
   STREAM_KIND,
+  writeHeaders,
   writePreamble,
 } from '../wire/frame.js';
 import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';

@@ -1,7 +1,7 @@
 import { RpcError, type Settle } from '../../base/index.js';
 import { type CompressionAlgorithm, compressMessage, tooLarge } from '../messages/payload.js';
 import { PendingAnswer } from '../pending-answer.js';
-import { readCallHead } from '../wire/call-head.js';
+import { readCallHead } from '../wire/frame.js';
 import { type EncodedMessage, encodedBytes, encodeMessage, joinedMessage } from '../wire/message.js';
 import type { StoppableCall } from './call-stopper.js';
 import type { ConnectionCalls, ServerCall } from './connection-calls.js';

@@ -122,7 +122,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly counters: EndpointCounters = newEndpointCounters();
   readonly inbox: Inbox<QuicConnection>;
   readonly lateAcks: LateAcks;
-  readonly garbage: YoungGarbage;
+  readonly garbage: YoungGarbage | undefined;
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
   readonly burstBytes: number;
   private readonly quiche: Quiche;
@@ -164,7 +164,8 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.inbox = new Inbox(this.clock, this.budget, this.deliver);
     const isBlocked = () => this.socket.isBlocked();
     this.turns = new TurnQueue(this.clock, this.budget, this.runTurn, isBlocked, () => this.inbox.isShortTurn);
-    this.garbage = new YoungGarbage(this.options.collectAfterBytes);
+    const { collectAfterBytes } = this.options;
+    this.garbage = collectAfterBytes > 0 ? new YoungGarbage(collectAfterBytes) : undefined;
     this.lateAcks = new LateAcks(this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.socket, this.counters, this.clock);
     const { options, counters, random, clock } = this;
@@ -417,7 +418,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   private readonly runTurn = (connection: QuicConnection): void => {
     try {
       connection.runTurn();
-      this.garbage.collectIfDue();
+      this.garbage?.collectIfDue();
     } catch (error) {
       this.closeAfterError(connection, error);
     }

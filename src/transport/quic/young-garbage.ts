@@ -15,7 +15,7 @@ export class YoungGarbage {
   private lowBytes = Number.POSITIVE_INFINITY;
 
   /**
-   * @param afterBytes by how much the memory of buffers may grow between two collections; 0 for no collections
+   * @param afterBytes by how much the memory of buffers may grow between two collections
    * @param heap another one in tests
    */
   constructor(afterBytes: number, heap: Heap = V8_HEAP) {
@@ -30,7 +30,7 @@ export class YoungGarbage {
 
   /** Call it between the turns of connections, when no handler is running. */
   collectIfDue(): void {
-    if (this.bytes < LOOK_BYTES || this.afterBytes === 0) return;
+    if (this.bytes < LOOK_BYTES) return;
     this.bytes = 0;
     const bytes = this.heap.externalBytes();
     this.lowBytes = Math.min(this.lowBytes, bytes);

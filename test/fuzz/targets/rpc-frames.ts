@@ -2,9 +2,17 @@ import { strictEqual } from 'node:assert';
 import { inspect, isDeepStrictEqual } from 'node:util';
 import { RpcError, SendBuffer } from '../../../src/base/index.js';
 import { appendMessage, readPayload } from '../../../src/rpc/messages/payload.js';
-import { readCallHead, writeCallHead } from '../../../src/rpc/wire/call-head.js';
 import { readErrorBody, writeErrorBody } from '../../../src/rpc/wire/error-body.js';
-import { beginFrame, endFrame, FLAG, FRAME, LANE_LENGTH_MAX, writeEmptyFrame } from '../../../src/rpc/wire/frame.js';
+import {
+  beginFrame,
+  endFrame,
+  FLAG,
+  FRAME,
+  LANE_LENGTH_MAX,
+  readCallHead,
+  writeCallHead,
+  writeEmptyFrame,
+} from '../../../src/rpc/wire/frame.js';
 import { FrameReader } from '../../../src/rpc/wire/frame-reader.js';
 import { encodeMessage } from '../../../src/rpc/wire/message.js';
 import { decoded } from '../engine/decoded.js';

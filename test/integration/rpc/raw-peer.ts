@@ -1,7 +1,14 @@
 /** A peer that writes frames by hand, to say what the protocol forbids. */
 import { SendBuffer } from '../../../src/base/index.js';
-import { encodeMethodName, writeCallHead } from '../../../src/rpc/wire/call-head.js';
-import { beginFrame, endFrame, FLAG, FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
+import {
+  beginFrame,
+  encodeMethodName,
+  endFrame,
+  FLAG,
+  FRAME,
+  STREAM_KIND,
+  writeCallHead,
+} from '../../../src/rpc/wire/frame.js';
 import { FrameReader } from '../../../src/rpc/wire/frame-reader.js';
 import { encodeMessage, joinedMessage } from '../../../src/rpc/wire/message.js';
 import { openRecorded, RecordingConnection, type RecordingStream, write } from '../../../src/testing/index.js';

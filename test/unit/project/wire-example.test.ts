@@ -1,6 +1,12 @@
 import { expect } from 'chai';
-import { readCallHead } from '../../../src/rpc/wire/call-head.js';
-import { FLAG, FRAME, LANE_LENGTH_MAX, PREAMBLE_BYTES, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
+import {
+  FLAG,
+  FRAME,
+  LANE_LENGTH_MAX,
+  PREAMBLE_BYTES,
+  readCallHead,
+  STREAM_KIND,
+} from '../../../src/rpc/wire/frame.js';
 import { FrameReader } from '../../../src/rpc/wire/frame-reader.js';
 import { parseHello } from '../../../src/rpc/wire/hello.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';

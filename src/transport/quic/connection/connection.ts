@@ -22,8 +22,7 @@ import { AckDelay, type LateAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
 import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
 import { Handshake, type HandshakeContext } from './handshake.js';
-import { ConnectionTimer } from './timer.js';
-import { ConnectionUpkeep } from './upkeep.js';
+import { ConnectionTimer, ConnectionUpkeep } from './timers.js';
 
 /**
  * A QUIC connection: it drives a connection of quiche, which does no I/O itself, and reports to a handler.

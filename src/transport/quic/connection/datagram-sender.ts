@@ -3,9 +3,8 @@ import type { ConnectionState } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
 import { takesFragments } from '../socket/connection-id.js';
-import type { DatagramBatch } from '../socket/datagram-socket.js';
+import { type DatagramBatch, TransferSlice } from '../socket/datagram-socket.js';
 import { FRAGMENT_BYTES_MAX, Fragmenter, HEADER_BYTES } from '../socket/fragments.js';
-import { TransferSlice } from '../transfer-slice.js';
 import { LongPackets } from './long-packets.js';
 
 /** With `more` the connection needs another turn. With `blocked` the kernel's buffer is full. */

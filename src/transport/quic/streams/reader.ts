@@ -193,7 +193,7 @@ export class StreamReader<S extends ReceivingStream> {
           data = buffer.subarray(0, result[0]);
           fin = result[1];
           this.readBytes += result[0];
-          context.garbage.count(result[0]);
+          context.garbage?.count(result[0]);
           context.counters[RECEIVED[stream.trafficClass]] += result[0];
         } catch (error) {
           this.onError(stream, error);
@@ -265,7 +265,7 @@ export interface ReaderContext {
   readonly clock: Clock;
   readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
-  readonly garbage: YoungGarbage;
+  readonly garbage: YoungGarbage | undefined;
   /** Stream data is read into it and passed to the handlers. One is enough, because handlers may not keep the data. */
   readonly receiveBuffer: Buffer;
 }

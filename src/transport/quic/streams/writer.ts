@@ -145,7 +145,7 @@ export class StreamWriter<S extends SendingStream> {
     if (accepted > 0) {
       this.context.counters[SENT[stream.trafficClass]] += accepted;
       out.consume(accepted);
-      this.context.garbage.count(accepted);
+      this.context.garbage?.count(accepted);
       stream.countedBytes -= accepted;
       this.changeUnsent(-accepted);
     }
@@ -254,7 +254,7 @@ interface WrittenStreams<S> {
 export interface WriterContext {
   readonly clock: Clock;
   readonly counters: EndpointCounters;
-  readonly garbage: YoungGarbage;
+  readonly garbage: YoungGarbage | undefined;
   readonly scheduler: SendSchedulerFactory;
 }
 

@@ -9,9 +9,8 @@ import {
   type RpcReason,
   SendBuffer,
 } from '../../../../src/base/index.js';
-import { encodeMethodName, readCallHead, writeCallHead } from '../../../../src/rpc/wire/call-head.js';
 import { readErrorBody, writeErrorBody } from '../../../../src/rpc/wire/error-body.js';
-import { FLAG } from '../../../../src/rpc/wire/frame.js';
+import { encodeMethodName, FLAG, readCallHead, writeCallHead } from '../../../../src/rpc/wire/frame.js';
 import { chooseVersion, parseHello, parseHelloAck } from '../../../../src/rpc/wire/hello.js';
 import { decodeMessage, encodeMessage } from '../../../../src/rpc/wire/message.js';
 

@@ -26,8 +26,8 @@ describe('YoungGarbage', () => {
     expect([collections(9 * MiB, MiB, true), collections(9 * MiB, MiB, false)]).to.deep.equal([10, 11]);
   });
 
-  it('is left to V8 if a transfer makes no buffers, or the option is 0', () => {
-    expect([collections(MiB, 0, true), collections(0, MiB, true)]).to.deep.equal([0, 0]);
+  it('is left to V8 if a transfer makes no buffers', () => {
+    expect(collections(MiB, 0, true)).to.equal(0);
   });
 
   it('is really collected, and the application gets no function gc by that', () => {

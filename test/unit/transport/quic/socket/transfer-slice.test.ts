@@ -1,7 +1,7 @@
 import { expect } from 'chai';
-import { loopBudget } from '../../../../src/base/index.js';
-import { SimulatedClock } from '../../../../src/testing/index.js';
-import { TransferSlice } from '../../../../src/transport/quic/transfer-slice.js';
+import { loopBudget } from '../../../../../src/base/index.js';
+import { SimulatedClock } from '../../../../../src/testing/index.js';
+import { TransferSlice } from '../../../../../src/transport/quic/socket/datagram-socket.js';
 
 describe('TransferSlice', () => {
   /** The length of a slice that begins when others have had `othersMs`, in steps of 10 us. */

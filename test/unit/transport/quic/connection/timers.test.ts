@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
-import { ConnectionTimer } from '../../../../../src/transport/quic/connection/timer.js';
+import { ConnectionTimer } from '../../../../../src/transport/quic/connection/timers.js';
 
 describe('ConnectionTimer', () => {
   let clock: SimulatedClock;
