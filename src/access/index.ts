@@ -1,5 +1,5 @@
 export { AccessControl, type AccessState } from './access-control.js';
-export { AccessFollower, type AccessFollowerDependencies } from './follower.js';
+export { AccessFollower } from './follower.js';
 export {
   type AccessRule,
   AccessRules,
@@ -7,7 +7,6 @@ export {
   CLIENT_RIGHTS,
   checkRule,
   covers,
-  type Holder,
   installedRules,
   OPERATOR,
 } from './rules.js';

@@ -35,5 +35,5 @@ export {
   type MembershipReply,
   type MembershipRequest,
 } from './director-service.js';
-export { type Reach, type ReachProblem, reachAll, reasonForSilence } from './reach.js';
-export { cutPairs, formatVerdict, isStarved, type Problem, problemsOf } from './verdict.js';
+export { type Reach, reachAll, reasonForSilence } from './reach.js';
+export { cutPairs, formatVerdict, isStarved, problemsOf } from './verdict.js';

@@ -62,7 +62,7 @@ export { rangeRight } from './protocol/required-rights.js';
 export type { WatchEvent } from './protocol/watch-event.js';
 export { MetadataService } from './service.js';
 export { implementMetadata } from './store/handlers.js';
-export { type KeyLimit, KeyLimits, LIMIT_KEYS, type LimitedKeys } from './store/key-limits.js';
+export { KeyLimits, LIMIT_KEYS } from './store/key-limits.js';
 export { LocalBackend } from './store/local-backend.js';
 export { MetadataStore } from './store/metadata-store.js';
 export type { ReplyReader } from './store/reply-room.js';

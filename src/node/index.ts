@@ -1,4 +1,4 @@
-export { decodeNodeActivity, type NodeActivity, type NodeHistory, type NodePath } from './activity.js';
+export { decodeNodeActivity, type NodeActivity, type NodeHistory } from './activity.js';
 export type { GroupWork } from './activity-log.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
 export { certificateProblem } from './certificate-expiry.js';

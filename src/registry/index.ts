@@ -1,14 +1,14 @@
 export { Registration, type RegistrationCounters } from './client/registration.js';
 export { RegistryWatcher } from './client/watcher.js';
 export { type Liveness, type WorkerChange, WorkerTable } from './client/worker-table.js';
-export { ClientReports, type MissedMethod } from './server/client-reports.js';
+export { ClientReports } from './server/client-reports.js';
 export { DirectorDirectory, type DirectorRecord, removalOf } from './server/director-directory.js';
 export type { TicketKey, WorkerTicketKeys } from './server/handlers.js';
 export { implementRegistry } from './server/handlers.js';
 export { LeaderContact } from './server/leader-contact.js';
-export { type LostWorker, LostWorkers, WorkerCertificates } from './server/lost-workers.js';
+export { LostWorkers, WorkerCertificates } from './server/lost-workers.js';
 export { RegistryStore } from './server/registry-store.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
-export type { RemovalCause, WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
+export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
 export { checkWeight, workerWeight } from './worker-record.js';

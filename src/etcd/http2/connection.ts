@@ -80,10 +80,6 @@ export class Http2Connection implements StreamCarrier {
     this.write(OPENING);
   }
 
-  get streamCount(): number {
-    return this.streams.size;
-  }
-
   /** Bytes of replies that the client has not taken yet. */
   get waitingBytes(): number {
     return this.socket.writableLength + this.outgoingBytes + this.queuedBytes;

@@ -43,7 +43,6 @@ export interface RaftStatus {
   readonly config: ClusterConfig;
   /** The end of the leader's lease; `-Infinity` when it has none. */
   readonly leaseUntilMs: number;
-  readonly transferTo: MemberId | undefined;
   /** The other members, as the leader sees them. Empty on members that do not lead. */
   readonly peers: readonly PeerStatus[];
 }
@@ -67,7 +66,6 @@ export function statusOf(node: RaftNode): RaftStatus {
     configIndex: configs.latest.index,
     config: configs.latest.config,
     leaseUntilMs: leadership === undefined ? Number.NEGATIVE_INFINITY : leaseUntilMs(node, leadership),
-    transferTo: leadership?.transfer?.to,
     peers: [...(leadership?.peers ?? [])].map(([id, peer]) => ({
       id,
       state: peer.state,

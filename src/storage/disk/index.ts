@@ -4,7 +4,6 @@ export {
   type LockOptions,
   type ProcessName,
   type ProcessTable,
-  systemProcesses,
 } from './data-dir-lock.js';
 export type { DiskFile, Done, FileSystem, ReadableFile } from './files/file-system.js';
 export { NodeFileSystem } from './files/node-file-system.js';
