@@ -105,7 +105,7 @@ export const transportSchema = v.strictObject({
   ),
   segmentation: v.optional(
     flag({
-      what: 'Let the kernel cut and join datagrams (UDP_SEGMENT and UDP_GRO). It needs Linux and the optional package `koffi`; without them, the option changes nothing.',
+      what: 'Let the kernel cut and join datagrams (UDP_SEGMENT and UDP_GRO). It needs Linux and the optional addon of `koffi`; without them, the option changes nothing.',
       smaller: 'with `false`, transfers between machines need about twice the processor time',
     }),
     true,
