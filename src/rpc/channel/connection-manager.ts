@@ -168,10 +168,15 @@ export class ConnectionManager implements ConnectionOwner {
    */
   divertsToBulk(method: string): boolean {
     const left = this.bulkCallsLeft.size === 0 ? undefined : this.bulkCallsLeft.get(method);
-    if (left === undefined || this.bulk?.ack === undefined) return false;
+    if (left === undefined || this.bulk?.ack === undefined || this.bulk.calls.size >= DIVERTED_CALLS_MAX) return false;
     if (left > 1) this.bulkCallsLeft.set(method, left - 1);
     else this.bulkCallsLeft.delete(method);
     return true;
+  }
+
+  /** The bulk connection has no stream left for calls of the method, so they use lanes until the next large reply. */
+  stopDiverting(method: string): void {
+    this.bulkCallsLeft.delete(method);
   }
 
   /** Closes all connections, after passing each to `visit`. */
@@ -395,6 +400,8 @@ export class ConnectionManager implements ConnectionOwner {
 /** A handshake that takes longer may be given up. With an idle peer it takes a few round trips. */
 const HANDSHAKE_MS = 1_000;
 const CALLS_AFTER_LARGE_REPLY = 16;
+/** With this many calls on the bulk connection, no further one is diverted. It is well below the stream limits of all presets. */
+const DIVERTED_CALLS_MAX = 64;
 
 /**
  * A connection on which an answer is overdue and no packet arrives. The peer may lack processor time, or another process

@@ -66,6 +66,8 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
   /** When the frames arrived that are being read. */
   readMs: number;
+  /** Whether a call has had to wait for the server's hello. */
+  private hasWaitingCalls = false;
   /** When this process last went on after it had stood still. */
   private excusedMs = Number.NEGATIVE_INFINITY;
   /** The deadline that was postponed then. */
@@ -112,8 +114,8 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   /**
    * Sends a unary call. `settle` gets every failure, also that of an input that cannot be encoded.
    *
-   * Returns the obstacle if the call has not started: its message is too large for a lane and needs a stream, or its encoding
-   * depends on the server's hello, which has not arrived.
+   * Returns the obstacle if the call has not started: its message is too large for a lane, its reply is likely to be, or it has
+   * to wait for the server's hello, on which its encoding depends.
    */
   start(
     method: MethodRef,
@@ -121,7 +123,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     options: CallOptions | undefined,
     deadlineMs: number,
     settle: Settle,
-  ): 'needsStream' | 'needsHello' | undefined {
+  ): 'needsStream' | 'largeReplyLikely' | 'needsHello' | undefined {
     let encoded: EncodedMessage;
     try {
       encoded = encodeMessage(input, 'input', this.readsCollections);
@@ -129,8 +131,13 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
       settle.reject(RpcError.from(error));
       return undefined;
     }
-    if (encoded.hasCollections && this.ack === undefined) return 'needsHello';
+    if (this.ack === undefined) {
+      // Later calls wait too, so that they do not overtake this one.
+      this.hasWaitingCalls ||= encoded.hasCollections;
+      if (this.hasWaitingCalls) return 'needsHello';
+    }
     if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) return 'needsStream';
+    if (options?.priority === undefined && this.owner.divertsToBulk(method.name)) return 'largeReplyLikely';
     this.send(method, encoded, options, deadlineMs, settle);
     return undefined;
   }
@@ -387,6 +394,8 @@ export interface ConnectionOwner {
   onAnswer(load: number, latencyMs: number, trafficClass: TrafficClass): void;
   /** The reply to a call of the method was too large for a lane. */
   onLargeReply(method: string): void;
+  /** Whether the next call of the method uses the bulk connection instead of a lane. */
+  divertsToBulk(method: string): boolean;
   onClosed(connection: ClientConnection, reason: CloseReason): void;
 }
 

@@ -292,12 +292,6 @@ export class RpcChannel implements Caller {
     else this.startUnary(method, input, options, deadlineMs, settle);
   }
 
-  /** Whether a unary call uses the bulk connection. A long request does so as well, which is known when it is encoded. */
-  private isTransfer({ name }: MethodRef, options: CallOptions | undefined): boolean {
-    const priority = options?.priority;
-    return priority === 'bulk' || (priority === undefined && this.connections.divertsToBulk(name));
-  }
-
   /** A call that is one of bulk because of its size has the time for calls of bulk. */
   private transfer(
     connection: ClientConnection,
@@ -321,10 +315,16 @@ export class RpcChannel implements Caller {
   ): void {
     const current = this.connections.current;
     if (current !== undefined && usable(current, method, options)) {
-      const isTransfer = this.isTransfer(method, options);
+      const isTransfer = options?.priority === 'bulk';
       if (!isTransfer) options?.onCarrier?.(current);
       const obstacle = isTransfer ? 'needsStream' : current.start(method, input, options, deadlineMs, settle);
       if (obstacle === 'needsStream') this.transfer(current, method, input, options, deadlineMs, settle);
+      if (
+        obstacle === 'largeReplyLikely' &&
+        !this.streams.diverted(current, method, input, options, deadlineMs, settle)
+      ) {
+        this.startUnary(method, input, options, deadlineMs, settle);
+      }
       if (obstacle !== 'needsHello') return;
     }
     const go = () => this.startUnary(method, input, options, deadlineMs, settle);

@@ -37,6 +37,8 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   answered = false;
   /** The length of all replies. */
   repliedBytes = 0;
+  /** The server's load, from its END frame. */
+  load: number | undefined;
   private readonly connection: ClientConnection;
   private readonly stream: Stream;
   private readonly reader: FrameReader;
@@ -195,6 +197,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
           );
           return true;
         case FRAME.END:
+          if (end - start >= 2) this.load = bytes.readUInt16BE(start);
           this.answered = true;
           this.end(undefined);
           return false;

@@ -36,7 +36,7 @@ export class StreamCalls {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const { clock, connections, admission, latency } = this;
+    const { connections, admission, latency } = this;
     const carrier = connections.bulkConnection(main);
     const fail = (error: unknown) => settle.reject(RpcError.from(error));
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
@@ -46,21 +46,60 @@ export class StreamCalls {
       return;
     }
     try {
-      const startedMs = clock.nowMs();
-      const call = new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk');
-      call.sendOnly(input);
-      const record = () => {
-        if (!call.answered) return;
-        latency[options?.priority ?? 'bulk'].record(clock.nowMs() - startedMs);
-        if (call.repliedBytes > LIMITS.laneFrameBytesMax) connections.onLargeReply(method.name);
-      };
-      call
-        .onlyReply()
-        .finally(record)
-        .then((value) => settle.resolve(value), fail);
+      this.ask(new ClientStreamCall(carrier, method, options, deadlineMs, 'bulk'), method, input, settle, (tookMs) =>
+        latency[options?.priority ?? 'bulk'].record(tookMs),
+      );
     } catch (error) {
       fail(error);
     }
+  }
+
+  /**
+   * Starts a small unary call on the open bulk connection, because its reply may be large. It remains a call of the class data, with
+   * that class's deadline, slots and measurements. Returns false if it has not started; it belongs on a lane then.
+   */
+  diverted(
+    main: ClientConnection,
+    method: MethodRef,
+    input: unknown,
+    options: CallOptions | undefined,
+    deadlineMs: number,
+    settle: Settle,
+  ): boolean {
+    const { connections } = this;
+    try {
+      const call = new ClientStreamCall(connections.bulkConnection(main) ?? main, method, options, deadlineMs, 'data');
+      this.ask(call, method, input, settle, (tookMs) => {
+        if (call.load !== undefined) connections.onAnswer(call.load, tookMs, 'data');
+      });
+      return true;
+    } catch {
+      connections.stopDiverting(method.name);
+      return false;
+    }
+  }
+
+  private ask(
+    call: ClientStreamCall,
+    method: MethodRef,
+    input: unknown,
+    settle: Settle,
+    onAnswer: (tookMs: number) => void,
+  ): void {
+    const startedMs = this.clock.nowMs();
+    call.sendOnly(input);
+    const record = () => {
+      if (!call.answered) return;
+      onAnswer(this.clock.nowMs() - startedMs);
+      if (call.repliedBytes > LIMITS.laneFrameBytesMax) this.connections.onLargeReply(method.name);
+    };
+    call
+      .onlyReply()
+      .finally(record)
+      .then(
+        (value) => settle.resolve(value),
+        (error) => settle.reject(RpcError.from(error)),
+      );
   }
 
   serverStream(method: MethodRef, input: unknown, options: CallOptions): AsyncIterable<unknown> {

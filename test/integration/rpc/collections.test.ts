@@ -55,8 +55,8 @@ onBothTransports('a Map and a Set from a client', (world) => {
           shelf.take([SENT, SENT]),
           collect(shelf.talk([SENT])),
         ]);
-      callEachKind();
       void shelf.ask('plain').catch(() => undefined);
+      callEachKind();
       await world().until('the plain request', () => server.messages().length > 0);
       expect(server.messages()).to.deep.equal(['plain']);
       server.greet(features);
@@ -66,6 +66,15 @@ onBothTransports('a Map and a Set from a client', (world) => {
       expect(server.messages().filter((value) => value !== 'plain')).to.deep.equal(Array(12).fill(expected));
     });
   }
+
+  it('are not overtaken by later calls while they wait for the hello', async () => {
+    const Log = defineService('log', { add: unary<{ at: number; map?: Map<string, number> }, number>() });
+    const started: number[] = [];
+    world().serve(implement(Log, { add: ({ at }) => started.push(at) }));
+    const { add } = serviceClient(Log, world().channel());
+    await world().run(Promise.all([add({ at: 1, map: new Map([['a', 1]]) }), add({ at: 2 }), add({ at: 3 })]));
+    expect(started).to.deep.equal([1, 2, 3]);
+  });
 
   it('wait for the hello only until the deadline', async () => {
     new LateServer(world());

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { pause } from '../../../src/base/index.js';
 import { defineService, implement, serviceClient, unary } from '../../../src/rpc/index.js';
 import { FRAME, STREAM_KIND } from '../../../src/rpc/wire/frame.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';
@@ -80,6 +81,35 @@ describe('large replies of a server with a bulk port', () => {
     expect(await routes([10], client.peek)).to.equal('m');
     expect(await routes([10], client.read, 'data')).to.equal('m');
     expect(await routes([10])).to.equal('b');
+  });
+
+  it('leave the diverted calls the slots, deadline and measurements of the class data', async () => {
+    const Slow = defineService('slow', { read: unary<{ size: number; ms: number }, Uint8Array>() });
+    const slow = implement(Slow, { read: ({ size, ms }) => pause(world.clock, ms).then(() => contentOf(size)) });
+    await bulk.close();
+    await world.close();
+    world = new MemoryWorld();
+    bulk = world.network.createEndpoint({ identity: testIdentity('worker', 'w1') });
+    const server = world.serve(slow, { bulkPort: () => bulk.address.port, limits: { classCallsMax: { bulk: 2 } } });
+    bulk.listen((connection) => server.accept(connection));
+    const channel = world.channel({
+      bulkEndpoint: world.clientEndpoint,
+      timeoutMs: 300,
+      classTimeoutsMs: { bulk: 9_000 },
+    });
+    const { read } = serviceClient(Slow, channel);
+    await world.run(read({ size: LARGE, ms: 0 }));
+    await world.pass(50);
+    const ports = new Map<number, number | undefined>();
+    const calls = Array.from({ length: 15 }, (_, at) =>
+      read({ size: 10, ms: 100 }, { onCarrier: ({ remote }) => ports.set(at, remote?.port) }),
+    );
+    expect(await world.run(Promise.all(calls))).to.have.length(15);
+    expect(new Set(ports.values())).to.deep.equal(new Set([bulk.address.port]));
+    expect(channel.counters.retries).to.equal(0);
+    expect(channel.latencyEwmaMs).to.be.above(40);
+    const late = await world.run(read({ size: 10, ms: 1_000 }).catch((error) => error));
+    expect(late).to.include({ reason: 'DEADLINE' });
   });
 
   it('make no call wait for a bulk port that is blocked', async () => {
