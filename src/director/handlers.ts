@@ -7,39 +7,15 @@ import {
   reachAll,
 } from '../admin/index.js';
 import { type Clock, type Logger, parseAddress, RpcError } from '../base/index.js';
-import type { DirectorDirectory } from '../registry/index.js';
-import { type CallContext, type ChannelPool, type Implementation, implement } from '../rpc/index.js';
-import type { AccessRecords } from './access/records.js';
-import type { Backup } from './backup/backup.js';
+import { type CallContext, type Implementation, implement } from '../rpc/index.js';
+import type { ClusterRuntime } from './cluster-runtime.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
-import type { GroupRecords } from './groups/records.js';
-import type { GroupTuning } from './groups/tuning.js';
-import type { GossipKeys } from './keys/gossip-keys.js';
-import type { TicketKeys } from './keys/ticket-keys.js';
-import type { Admission } from './members/admission.js';
-import type { DirectorAddresses } from './members/director-addresses.js';
-import type { Membership } from './members/membership.js';
 import { retryTransient } from './members/retry-transient.js';
-
-/** The parts that exist when the director belongs to a cluster. */
-export interface ClusterParts {
-  readonly access: Pick<AccessRecords, 'demandAdministrator'>;
-  readonly channels: ChannelPool;
-  readonly membership: Membership;
-  readonly admission: Admission;
-  readonly backup: Backup;
-  readonly addresses: DirectorAddresses;
-  readonly directory: Pick<DirectorDirectory, 'remove'>;
-  readonly groupRecords: Pick<GroupRecords, 'withdraw'>;
-  readonly tuning: Pick<GroupTuning, 'changes' | 'change'>;
-  readonly gossipKeys: Pick<GossipKeys, 'rotate'>;
-  readonly ticketKeys: Pick<TicketKeys, 'rotate'>;
-}
 
 export interface DirectorHandlersDependencies {
   /** Returns the answer to an introduction, or `undefined` when the director has none yet. */
   readonly introduction: () => IntroductionReply | undefined;
-  readonly cluster: () => ClusterParts | undefined;
+  readonly cluster: () => ClusterRuntime | undefined;
   /** The other nodes of the cluster. */
   readonly others: () => readonly ClusterMember[];
   readonly clock: Clock;
@@ -48,7 +24,7 @@ export interface DirectorHandlersDependencies {
 
 /** Serves `flotilla.director`. */
 export function implementDirector(deps: DirectorHandlersDependencies): Implementation {
-  const cluster = (): ClusterParts => {
+  const cluster = (): ClusterRuntime => {
     const parts = deps.cluster();
     if (parts === undefined) throw RpcError.of('NO_LEADER', 'the director is starting: it belongs to no cluster yet');
     return parts;
@@ -116,7 +92,7 @@ function authorizeDirector({ peer }: CallContext, node: string): void {
  * @throws RpcError as `Membership.change`
  */
 export async function changeMembers(
-  { membership, admission, addresses, directory, groupRecords }: ClusterParts,
+  { membership, admission, addresses, directory, groupRecords }: ClusterRuntime,
   request: MembershipRequest,
   timeoutMs: number,
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import { RpcError, type RpcReason, silentLogger } from '../../../src/base/index.js';
-import { type ClusterParts, implementDirector } from '../../../src/director/handlers.js';
+import type { ClusterRuntime } from '../../../src/director/cluster-runtime.js';
+import { implementDirector } from '../../../src/director/handlers.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import { settle } from '../../support/settle.js';
 
@@ -20,7 +21,7 @@ function setUp() {
     admission: { claimForFounders: step('claim') },
     groupRecords: { withdraw: step('withdraw') },
     directory: { remove: step('forget') },
-  } as unknown as ClusterParts;
+  } as unknown as ClusterRuntime;
   const { handlers } = implementDirector({
     introduction: () => undefined,
     others: () => [],
