@@ -92,7 +92,6 @@ export async function openDiskStorage(
       (await replayJournal({ files: await place.directory(JOURNAL), logOf, clock, logger }));
     if (isMarked) await record.write({ ...found, version: RECORD_VERSION });
     return {
-      isDurable: true,
       record,
       group: async (id) => {
         const snapshots = await place.directory(`groups/${id}/snapshots`);

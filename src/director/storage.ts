@@ -4,8 +4,6 @@ import type { DurableRecord } from '../storage/index.js';
 
 /** The storage for everything that must survive the director's process. */
 export interface DirectorStorage {
-  /** False for storage in memory, with which the cluster ends when the director does. */
-  readonly isDurable: boolean;
   readonly record: DurableRecord;
   /** Returns the stores of one group without opening them. Every call returns the same place. */
   group(id: GroupId): Promise<GroupStores>;
@@ -40,7 +38,6 @@ export function volatileStorage(newStores: () => GroupStores): DirectorStorage {
   let record: unknown;
   const groups = new Map<GroupId, GroupStores>();
   return {
-    isDurable: false,
     record: {
       read: async () => record,
       write: async (value) => {

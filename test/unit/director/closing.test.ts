@@ -113,7 +113,6 @@ class World {
     let record: unknown;
     const groups = new Map<GroupId, GroupStores>();
     return {
-      isDurable: true,
       record: {
         read: async () => record,
         write: async (value) => {
