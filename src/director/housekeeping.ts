@@ -3,9 +3,9 @@ import type { RaftSettings } from '../config/index.js';
 import { levelPut, type MetadataStore } from '../metadata/index.js';
 import type { DirectorDirectory } from '../registry/index.js';
 import type { DirectorGroups } from './groups/director-groups.js';
-import { GroupFounder } from './groups/founding.js';
+import { startGroupFounder } from './groups/founding.js';
 import type { GroupRecords } from './groups/records.js';
-import { MemberKeeper } from './members/member-keeper.js';
+import { startMemberKeeper } from './members/member-keeper.js';
 import { RecurringTask } from './recurring-task.js';
 
 export interface KeptCluster {
@@ -24,7 +24,7 @@ export interface HousekeepingDependencies {
 }
 
 /** Starts the tasks that a director runs while it is the leader. The caller closes them. */
-export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDependencies): { close(): void }[] {
+export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDependencies): RecurringTask[] {
   const { groups, directory, groupRecords: records } = cluster;
   const { node, raft } = deps;
   const { clock, logger } = deps.runtime;
@@ -50,8 +50,8 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
   return [
     levelRaiser,
     directoryCleaner,
-    new GroupFounder({ group, status: () => group.status(), records, clock, logger }),
-    new MemberKeeper({ node, groups: () => groups.all.values(), directory, raft, clock, logger }),
+    startGroupFounder({ group, status: () => group.status(), records, clock, logger }),
+    startMemberKeeper({ node, groups: () => groups.all.values(), directory, raft, clock, logger }),
   ];
 }
 

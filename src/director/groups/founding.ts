@@ -16,45 +16,33 @@ export interface GroupFoundingDependencies {
  * Starts groups that were added to the options of an existing cluster. When all voters of the metadata group have
  * announced a group, the leader records its founders.
  */
-export class GroupFounder {
-  private readonly deps: GroupFoundingDependencies;
-  private readonly task: RecurringTask;
+export function startGroupFounder(deps: GroupFoundingDependencies): RecurringTask {
+  const { group, records, clock, logger } = deps;
+  const task = new RecurringTask({
+    isMine: () => group.leadership.isLeading && records.announced().length > 0,
+    work: async () => {
+      for (const id of records.announced()) await foundWhenComplete(deps, id);
+      // The voters may change without a change of the announcements, so this looks again after a while.
+      return RECHECK_MS;
+    },
+    whenFailed: 'a group does not begin yet',
+    triggers: (look) => [group.onLeadership(look), records.onChange(look)],
+    clock,
+    logger,
+  });
+  task.look();
+  return task;
+}
 
-  constructor(deps: GroupFoundingDependencies) {
-    const { group, records, clock, logger } = deps;
-    this.deps = deps;
-    this.task = new RecurringTask({
-      isMine: () => group.leadership.isLeading && records.announced().length > 0,
-      work: () => this.foundAll(),
-      whenFailed: 'a group does not begin yet',
-      triggers: (look) => [group.onLeadership(look), records.onChange(look)],
-      clock,
-      logger,
-    });
-    this.task.look();
-  }
-
-  close(): void {
-    this.task.close();
-  }
-
-  private async foundAll(): Promise<number> {
-    for (const id of this.deps.records.announced()) await this.foundWhenComplete(id);
-    // The voters may change without a change of the announcements, so this looks again after a while.
-    return RECHECK_MS;
-  }
-
-  private async foundWhenComplete(id: number): Promise<void> {
-    const { status, records, logger } = this.deps;
-    const { config, configIndex, commit } = status();
-    // During a membership change the future voters are not known yet.
-    if (config.outgoing.length > 0 || configIndex > commit) return;
-    const announcements = records.announcements(id);
-    if (notAnnounced(config, announcements).length > 0) return;
-    const by = announcements.filter(({ member }) => config.voters.some((voter) => voter === member));
-    if (!(await records.found(id, by))) return;
-    logger.info({ group: id, directors: by.map(({ node }) => node) }, 'a group of the options begins');
-  }
+async function foundWhenComplete({ status, records, logger }: GroupFoundingDependencies, id: number): Promise<void> {
+  const { config, configIndex, commit } = status();
+  // During a membership change the future voters are not known yet.
+  if (config.outgoing.length > 0 || configIndex > commit) return;
+  const announcements = records.announcements(id);
+  if (notAnnounced(config, announcements).length > 0) return;
+  const by = announcements.filter(({ member }) => config.voters.some((voter) => voter === member));
+  if (!(await records.found(id, by))) return;
+  logger.info({ group: id, directors: by.map(({ node }) => node) }, 'a group of the options begins');
 }
 
 /**

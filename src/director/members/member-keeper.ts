@@ -21,69 +21,53 @@ export interface MemberKeeperDependencies {
  * there are too few, and take the places of voters that are gone. It makes one change at a time, and none while the directors run
  * different versions.
  */
-export class MemberKeeper {
-  private readonly deps: MemberKeeperDependencies;
-  private readonly task: RecurringTask;
-  private readonly silenceMsMax: number;
+export function startMemberKeeper(deps: MemberKeeperDependencies): RecurringTask {
+  const { raft, clock, logger } = deps;
+  const task = new RecurringTask({
+    isMine: () => raft.members.voters > 0 || raft.members.replaceAfterMs > 0,
+    work: async () => {
+      for (const named of deps.groups()) if (named.group.leadership.isLeading) await improve(deps, named);
+      return LOOK_MS;
+    },
+    whenFailed: 'the members could not be changed yet',
+    clock,
+    logger,
+  });
+  task.look(LOOK_MS);
+  return task;
+}
 
-  constructor(deps: MemberKeeperDependencies) {
-    const { raft, clock, logger } = deps;
-    const { voters, replaceAfterMs } = raft.members;
-    this.deps = deps;
-    this.silenceMsMax = 2 * raft.electionTimeoutMs;
-    this.task = new RecurringTask({
-      isMine: () => voters > 0 || replaceAfterMs > 0,
-      work: () => this.lookAtAll(),
-      whenFailed: 'the members could not be changed yet',
-      clock,
-      logger,
-    });
-    this.task.look(LOOK_MS);
-  }
+async function improve(deps: MemberKeeperDependencies, { name, group }: NamedGroup): Promise<void> {
+  const { raft, logger } = deps;
+  const silenceMsMax = 2 * raft.electionTimeoutMs;
+  const { config, configIndex, commit } = group.status();
+  const isChanging = config.outgoing.length > 0 || configIndex > commit;
+  const members = membersOf(deps, group);
+  if (isChanging || isUpgrading(deps, members, silenceMsMax)) return;
+  const next = nextChange(members, { ...raft.members, silenceMsMax });
+  if (next === undefined) return;
+  const { promoted, demoted } = next;
+  const why = demoted === undefined ? 'there are too few voters' : `${demoted} is gone`;
+  await group.changeMembers(next.changes, CHANGE_MS);
+  logger.warn({ group: name, promoted, demoted }, `${promoted} votes now, because ${why}`);
+}
 
-  close(): void {
-    this.task.close();
-  }
+function membersOf({ node, clock }: MemberKeeperDependencies, group: RaftGroup): SeenMember[] {
+  const { config, peers } = group.status();
+  const nowMs = clock.nowMs();
+  return config.members.map((member) => {
+    const peer = peers.find(({ id }) => id === member.id);
+    const silentMs = member.node === node ? 0 : nowMs - (peer?.activeMs ?? Number.NEGATIVE_INFINITY);
+    const isVoter = config.voters.includes(member.id);
+    return { ...member, isVoter, isCaughtUp: peer?.isCaughtUp === true, silentMs };
+  });
+}
 
-  private async lookAtAll(): Promise<number> {
-    for (const { name, group } of this.deps.groups()) {
-      if (group.leadership.isLeading) await this.improve(name, group);
-    }
-    return LOOK_MS;
-  }
-
-  private async improve(name: string, group: RaftGroup): Promise<void> {
-    const { raft, logger } = this.deps;
-    const { config, configIndex, commit } = group.status();
-    const isChanging = config.outgoing.length > 0 || configIndex > commit;
-    const members = this.membersOf(group);
-    if (isChanging || this.isUpgrading(members)) return;
-    const next = nextChange(members, { ...raft.members, silenceMsMax: this.silenceMsMax });
-    if (next === undefined) return;
-    const { promoted, demoted } = next;
-    const why = demoted === undefined ? 'there are too few voters' : `${demoted} is gone`;
-    await group.changeMembers(next.changes, CHANGE_MS);
-    logger.warn({ group: name, promoted, demoted }, `${promoted} votes now, because ${why}`);
-  }
-
-  private membersOf(group: RaftGroup): SeenMember[] {
-    const { node, clock } = this.deps;
-    const { config, peers } = group.status();
-    const nowMs = clock.nowMs();
-    return config.members.map((member) => {
-      const peer = peers.find(({ id }) => id === member.id);
-      const silentMs = member.node === node ? 0 : nowMs - (peer?.activeMs ?? Number.NEGATIVE_INFINITY);
-      const isVoter = config.voters.includes(member.id);
-      return { ...member, isVoter, isCaughtUp: peer?.isCaughtUp === true, silentMs };
-    });
-  }
-
-  /** Directors that stop for an upgrade come back. Those that are gone do not count, because they may never be upgraded. */
-  private isUpgrading(members: readonly SeenMember[]): boolean {
-    const running = new Set(members.filter(({ silentMs }) => silentMs <= this.silenceMsMax).map(({ node }) => node));
-    const versions = this.deps.directory.list().flatMap(({ id, version }) => (running.has(id) ? [version] : []));
-    return new Set(versions).size > 1;
-  }
+/** Directors that stop for an upgrade come back. Those that are gone do not count, because they may never be upgraded. */
+function isUpgrading(deps: MemberKeeperDependencies, members: readonly SeenMember[], silenceMsMax: number): boolean {
+  const running = new Set(members.filter(({ silentMs }) => silentMs <= silenceMsMax).map(({ node }) => node));
+  const versions = deps.directory.list().flatMap(({ id, version }) => (running.has(id) ? [version] : []));
+  return new Set(versions).size > 1;
 }
 
 /** A member of a Raft group, as its leader sees it. */

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { FlotillaError, type NodeId, nodeId, Prng, RpcError, silentLogger } from '../../../../src/base/index.js';
-import { GroupFounder } from '../../../../src/director/groups/founding.js';
+import { startGroupFounder } from '../../../../src/director/groups/founding.js';
 import { JoiningGroups } from '../../../../src/director/groups/joining-groups.js';
 import { GroupRecords } from '../../../../src/director/groups/records.js';
 import type { GroupViews } from '../../../../src/director/groups/views.js';
@@ -103,7 +103,7 @@ class Life {
   readonly node: NodeId;
   readonly records: GroupRecords;
   readonly late: JoiningGroups;
-  readonly duty: GroupFounder;
+  readonly duty: { close(): void };
   readonly errors: Record<string, unknown>[] = [];
   readonly failed: FlotillaError[] = [];
   /** What the others answer when it asks to be let in. */
@@ -150,7 +150,7 @@ class Life {
     const known = world.metadata.members.find((each) => each.node === node);
     this.member = known ?? world.metadata.join(node);
     this.records = new GroupRecords(this.member.store);
-    this.duty = new GroupFounder({
+    this.duty = startGroupFounder({
       group: this.member,
       records: this.records,
       clock,
@@ -311,7 +311,7 @@ describe('director: a group that is added to the options', () => {
         dataId: 'disk',
         name: 'stock',
       }));
-      const duty = new GroupFounder({
+      const duty = startGroupFounder({
         group: {
           leadership: { term: 1 as Term, leader: nodeId('d1'), isLeading: true },
           onLeadership: () => () => undefined,
