@@ -1,6 +1,6 @@
 import { AccessControl, AccessService } from '../access/index.js';
 import type { ClusterStatus } from '../admin/index.js';
-import { FlotillaError, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
+import { deferred, FlotillaError, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
 import type { EtcdGateway } from '../etcd/index.js';
 import { type GossipNode, GossipService } from '../gossip/index.js';
 import { type Metadata, MetadataService } from '../metadata/index.js';
@@ -51,13 +51,13 @@ export class Director implements AsyncDisposable {
   private readonly server: RpcServer;
   private readonly reporter: NodeReporter;
   private readonly status_: ClusterHandlersDependencies;
+  private readonly ended = deferred<FlotillaError>();
   private readonly ending = new AbortController();
   private readonly access: AccessControl;
   private readonly audit: AuditLog;
   private readonly watchers = { count: 0 };
   private readonly startedAtMs: number;
   private http: DirectorHttp | undefined;
-  private fail: (error: FlotillaError) => void = () => undefined;
   private entry: ClusterEntry | undefined;
   private beginning: Promise<void> | undefined;
   private opening: Promise<ClusterRuntime> | undefined;
@@ -70,9 +70,7 @@ export class Director implements AsyncDisposable {
 
   private constructor(deps: DirectorDependencies) {
     this.deps = deps;
-    this.failed = new Promise((resolve) => {
-      this.fail = resolve;
-    });
+    this.failed = this.ended.promise;
     const { runtime } = deps;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
     this.startedAtMs = clock.nowMs();
@@ -383,7 +381,7 @@ export class Director implements AsyncDisposable {
     const closed = this.close().catch((thrown: unknown) =>
       logger.error({ error: thrown }, 'the director did not close'),
     );
-    void closed.then(() => this.fail(error));
+    void closed.then(() => this.ended.resolve(error));
   }
 
   /**

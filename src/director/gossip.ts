@@ -1,4 +1,4 @@
-import { formatAddress, type NodeId, pause, RpcError, type SocketAddress, sample } from '../base/index.js';
+import { deferred, formatAddress, type NodeId, pause, RpcError, type SocketAddress, sample } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { GossipNode, Keyring, type NodePlace } from '../gossip/index.js';
 import type { NodeRuntime } from '../node/index.js';
@@ -26,7 +26,7 @@ export interface DirectorGossipDependencies {
 export class DirectorGossip {
   private readonly deps: DirectorGossipDependencies;
   private gossip: GossipNode | undefined;
-  private waiting: (() => void)[] = [];
+  private readonly startedOrClosed = deferred<void>();
   private isClosed = false;
 
   constructor(deps: DirectorGossipDependencies) {
@@ -40,7 +40,7 @@ export class DirectorGossip {
 
   /** Resolves with the gossip node when there is one, or with `undefined` when the director closes before that. */
   async started(): Promise<GossipNode | undefined> {
-    if (this.gossip === undefined && !this.isClosed) await new Promise<void>((resolve) => this.waiting.push(resolve));
+    if (this.gossip === undefined) await this.startedOrClosed.promise;
     return this.gossip;
   }
 
@@ -80,7 +80,7 @@ export class DirectorGossip {
   close(): void {
     this.isClosed = true;
     this.gossip?.close();
-    this.wake();
+    this.startedOrClosed.resolve();
   }
 
   private start(keys: readonly Uint8Array[]): void {
@@ -106,7 +106,7 @@ export class DirectorGossip {
     });
     liveness.follow(this.gossip);
     this.join();
-    this.wake();
+    this.startedOrClosed.resolve();
   }
 
   /** Some registered workers from which gossip has heard nothing. They tell the others. */
@@ -114,10 +114,6 @@ export class DirectorGossip {
     const { workers, runtime } = this.deps;
     const unknown = workers().filter(({ id }) => gossip.member(id)?.state !== 'alive');
     return sample(unknown, MET_MAX, runtime.random);
-  }
-
-  private wake(): void {
-    for (const resolve of this.waiting.splice(0)) resolve();
   }
 }
 

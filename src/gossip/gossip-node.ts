@@ -1,6 +1,7 @@
 import {
   type Clock,
   DeadlineTimer,
+  deferred,
   FlotillaError,
   formatAddress,
   type Logger,
@@ -55,7 +56,7 @@ export class GossipNode {
   private readonly hub: EventHub<MembershipEvent>;
   private readonly timer: DeadlineTimer;
   private readonly joinWaiters = new Set<() => void>();
-  private leaveWaiters: (() => void)[] = [];
+  private readonly leftOrClosed = deferred<void>();
   private hasLeft = false;
   private isClosed = false;
 
@@ -168,10 +169,9 @@ export class GossipNode {
    */
   async leave(): Promise<void> {
     if (this.isClosed || this.hasLeft) return;
-    const done = new Promise<void>((resolve) => this.leaveWaiters.push(resolve));
     this.core.leave(this.clock.nowMs());
     this.pump();
-    await done;
+    await this.leftOrClosed.promise;
   }
 
   /**
@@ -186,7 +186,7 @@ export class GossipNode {
     this.calls.close();
     this.hub.end();
     for (const wake of [...this.joinWaiters]) wake();
-    for (const resolve of this.leaveWaiters.splice(0)) resolve();
+    this.leftOrClosed.resolve();
   }
 
   /**
@@ -250,7 +250,7 @@ export class GossipNode {
     for (const event of events) this.publish(event);
     if (leaveDone) {
       this.hasLeft = true;
-      for (const resolve of this.leaveWaiters.splice(0)) resolve();
+      this.leftOrClosed.resolve();
     }
     if (!this.isClosed) this.timer.fireAt(this.core.nextDeadlineMs(), this.clock.nowMs());
   }

@@ -1,4 +1,5 @@
 import {
+  deferred,
   type FlotillaError,
   formatAddress,
   linkSignals,
@@ -36,7 +37,7 @@ export class WorkerGossip {
   private readonly deps: WorkerGossipDependencies;
   private readonly ended = new AbortController();
   private gossip: GossipNode | undefined;
-  private startWaiters: (() => void)[] = [];
+  private readonly startedOrClosed = deferred<void>();
   /** Ends the pause between two attempts to join. */
   private resting = new AbortController();
   private running: Promise<void> | undefined;
@@ -58,9 +59,7 @@ export class WorkerGossip {
 
   /** Waits until there is a gossip node. Resolves with `undefined` when the worker is closed before. */
   async started(): Promise<GossipNode | undefined> {
-    if (this.gossip === undefined && !this.ended.signal.aborted) {
-      await new Promise<void>((resolve) => this.startWaiters.push(resolve));
-    }
+    if (this.gossip === undefined) await this.startedOrClosed.promise;
     return this.gossip;
   }
 
@@ -121,7 +120,7 @@ export class WorkerGossip {
   close(): void {
     this.ended.abort();
     this.gossip?.close();
-    this.wakeStartWaiters();
+    this.startedOrClosed.resolve();
   }
 
   private async run(): Promise<void> {
@@ -167,7 +166,7 @@ export class WorkerGossip {
       ...gossipNodeOptions(settings),
     });
     this.gossip = gossip;
-    this.wakeStartWaiters();
+    this.startedOrClosed.resolve();
     await gossip.join(this.deps.seeds(), { timeoutMs: 0 });
   }
 
@@ -198,10 +197,6 @@ export class WorkerGossip {
     } finally {
       this.isRefreshing = false;
     }
-  }
-
-  private wakeStartWaiters(): void {
-    for (const resolve of this.startWaiters.splice(0)) resolve();
   }
 }
 
