@@ -85,17 +85,13 @@ export class DirectorGossip {
 
   private start(keys: readonly Uint8Array[]): void {
     const { runtime, address, clusterId, channels, settings, liveness, onDirector } = this.deps;
-    const { endpoint, clock, random, logger } = runtime;
     this.gossip = new GossipNode({
+      ...runtime,
       id: runtime.identity.id,
       role: 'director',
       address,
       clusterId,
-      endpoint,
       channels,
-      clock,
-      random,
-      logger,
       knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),

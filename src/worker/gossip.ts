@@ -124,15 +124,11 @@ export class WorkerGossip {
   }
 
   private async run(): Promise<void> {
-    const { runtime, seeds, reconnect } = this.deps;
+    const { runtime, reconnect } = this.deps;
     for (let attempt = 0; !this.ended.signal.aborted; attempt += 1) {
       this.resting = new AbortController();
       try {
-        const secrets = await fetchGossipSecrets({
-          channels: this.deps.channels,
-          seeds: seeds(),
-          timeoutMs: ASK_TIMEOUT_MS,
-        });
+        const secrets = await this.fetchSecrets();
         if (this.ended.signal.aborted) return;
         await this.join(secrets);
         return;
@@ -146,21 +142,22 @@ export class WorkerGossip {
     }
   }
 
+  private fetchSecrets(): ReturnType<typeof fetchGossipSecrets> {
+    const { channels, seeds } = this.deps;
+    return fetchGossipSecrets({ channels, seeds: seeds(), timeoutMs: ASK_TIMEOUT_MS });
+  }
+
   private async join(secrets: Awaited<ReturnType<typeof fetchGossipSecrets>>): Promise<void> {
     const { runtime, id, tags, settings } = this.deps;
-    const { endpoint, clock, random, logger } = runtime;
     const { clusterId, keys } = secrets;
     const gossip = new GossipNode({
+      ...runtime,
       id,
       role: 'worker',
       address: this.addressFrom(secrets.observed),
       tags,
       clusterId,
-      endpoint,
       channels: this.deps.channels,
-      clock,
-      random,
-      logger,
       knowsDenied: this.deps.knowsDenied,
       keyring: new Keyring(clusterId, keys),
       ...gossipNodeOptions(settings),
@@ -180,15 +177,11 @@ export class WorkerGossip {
   }
 
   private async refresh(): Promise<void> {
-    const { runtime, seeds } = this.deps;
+    const { runtime } = this.deps;
     if (this.isRefreshing || this.gossip === undefined) return;
     this.isRefreshing = true;
     try {
-      const { keys } = await fetchGossipSecrets({
-        channels: this.deps.channels,
-        seeds: seeds(),
-        timeoutMs: ASK_TIMEOUT_MS,
-      });
+      const { keys } = await this.fetchSecrets();
       this.gossip.keyring.replace(keys);
     } catch (thrown) {
       // So the next reply of a director, which names the version, leads to another attempt.
