@@ -1,12 +1,10 @@
-import type { AccessFollower } from '../access/index.js';
 import { ClusterAdmin, type ClusterMember, ClusterService, type ClusterStatus } from '../admin/index.js';
 import { pause, RpcError } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
-import type { RegistryWatcher, WorkerRecord } from '../registry/index.js';
+import type { WorkerRecord } from '../registry/index.js';
 import {
   type Caller,
-  type ClientInterceptor,
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
@@ -52,29 +50,19 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   readonly registry: WorkerRegistry;
   /** Operations on the cluster itself: members, leadership, backups. */
   readonly admin: ClusterAdmin;
+  private readonly deps: ClusterClientDependencies;
   private readonly env: CallEnvironment;
-  private readonly watcher: RegistryWatcher;
   private readonly director: FollowedDirector;
-  private readonly openMetadata: () => Metadata;
-  private readonly measure: () => readonly Metric[];
   private openedMetadata: Metadata | undefined;
-  private readonly accessFollower: AccessFollower | undefined;
-  private readonly dispose: () => Promise<void>;
-  private readonly interceptors: readonly ClientInterceptor<ClusterCallOptions>[];
   private readonly invoke: ClientInvoke<ClusterCallOptions> | undefined;
   private readonly services = new WeakMap<Service, unknown>();
 
   private constructor(deps: ClusterClientDependencies) {
+    this.deps = deps;
     this.env = deps.env;
     this.registry = deps.registry;
-    this.watcher = deps.watcher;
-    this.openMetadata = deps.openMetadata;
-    this.measure = deps.measure;
-    this.accessFollower = deps.accessFollower;
-    this.dispose = deps.dispose;
     this.director = new FollowedDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
-    this.interceptors = deps.interceptors;
     if (deps.interceptors.length > 0) {
       this.invoke = chainClient<ClusterCallOptions>(deps.interceptors, (request) => this.dispatch(request));
     }
@@ -116,7 +104,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    * it is first used, and is closed with the client.
    */
   get metadata(): Metadata {
-    this.openedMetadata ??= this.openMetadata();
+    this.openedMetadata ??= this.deps.openMetadata();
     return this.openedMetadata;
   }
 
@@ -169,7 +157,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       .route(method, filter ?? options?.filter)
       .links.filter((link) => link.record.state === 'active')
       .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
-    return await broadcast(this.env, links, { method: ref, input, options: options ?? {} }, this.interceptors);
+    return await broadcast(this.env, links, { method: ref, input, options: options ?? {} }, this.deps.interceptors);
   }
 
   /** Returns the workers that are known now, like `registry.workers(filter)`. */
@@ -189,12 +177,12 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
 
   /** Returns what the client measures; `formatMetrics` makes text of it. */
   metrics(): readonly Metric[] {
-    return [...this.measure(), ...clientMetrics(this.env, this.stats())];
+    return [...this.deps.measure(), ...clientMetrics(this.env, this.stats())];
   }
 
   /** Returns the client's counters and the state of each worker at this moment. */
   stats(): ClientStats {
-    return clientStats(this.env, this.watcher.isConnected);
+    return clientStats(this.env, this.deps.watcher.isConnected);
   }
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
@@ -237,8 +225,8 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     // The report needs the connection to the director that the registry is followed at.
     const registryClosed = this.env.reporter.close().then(() => this.registry.close());
     await Promise.all([registryClosed, this.env.links.close(), this.openedMetadata?.close()]);
-    await this.accessFollower?.close();
-    await this.dispose();
+    await this.deps.accessFollower?.close();
+    await this.deps.dispose();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -251,9 +239,9 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    * @internal
    */
   async begin(connectTimeoutMs: number): Promise<void> {
-    this.watcher.start();
-    this.accessFollower?.start();
-    await this.watcher.firstSnapshot(connectTimeoutMs);
+    this.deps.watcher.start();
+    this.deps.accessFollower?.start();
+    await this.deps.watcher.firstSnapshot(connectTimeoutMs);
     this.env.links.start();
   }
 

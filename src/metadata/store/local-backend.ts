@@ -18,45 +18,39 @@ export interface LocalBackendDependencies {
 
 /** Gives `director.metadata` direct access to the director's own store, with a user's rights. */
 export class LocalBackend implements MetadataBackend {
-  private readonly store: MetadataStore;
-  private readonly guard: RequestGuard;
-  private readonly user: MetadataUser;
-  private readonly clock: Clock;
+  private readonly deps: LocalBackendDependencies;
   private readonly reader: ReplyReader;
   private readonly ended = new AbortController();
   private readonly pulse: WatchPulse;
 
   /** @param deps.user the director itself */
   constructor(deps: LocalBackendDependencies) {
-    this.store = deps.store;
-    this.guard = deps.guard;
-    this.user = deps.user;
+    this.deps = deps;
     this.reader = { user: deps.user.id, unsentBytes: 0 };
-    this.clock = deps.clock;
     this.pulse = new WatchPulse(deps.clock, HEARTBEAT_MS / 2);
   }
 
   execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void {
     let admitted: AdmittedRequest;
     try {
-      admitted = this.guard.admit(request, this.user);
+      admitted = this.deps.guard.admit(request, this.deps.user);
     } catch (error) {
       settle.reject(RpcError.from(error));
       return;
     }
-    this.store.submitAdmitted(admitted, this.reader, { timeoutMs, priority }, settle);
+    this.deps.store.submitAdmitted(admitted, this.reader, { timeoutMs, priority }, settle);
   }
 
   range(request: Uint8Array, asked: AskedConsistency, timeoutMs: number, settle: CommandSettle): void {
-    const consistency = consistencyUnder(this.store.readPolicy, asked);
-    this.store.rangeEncoded(request, { consistency, timeoutMs, reader: this.reader }).then(
+    const consistency = consistencyUnder(this.deps.store.readPolicy, asked);
+    this.deps.store.rangeEncoded(request, { consistency, timeoutMs, reader: this.reader }).then(
       (reply) => settle.resolve(reply),
       (error: unknown) => settle.reject(RpcError.from(error)),
     );
   }
 
   async *watch(request: MetadataWatchRequest, given: AbortSignal): AsyncGenerator<WatchMessage, void, undefined> {
-    const { store } = this;
+    const { store } = this.deps;
     const { signal, unlink } = linkSignals(given, this.ended.signal);
     try {
       yield* watchStream({
@@ -66,7 +60,7 @@ export class LocalBackend implements MetadataBackend {
         pulse: this.pulse,
         heartbeatMs: HEARTBEAT_MS,
         sendsHeartbeats: false,
-        user: this.user.id,
+        user: this.deps.user.id,
       });
     } finally {
       unlink();

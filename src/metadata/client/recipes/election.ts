@@ -22,14 +22,12 @@ export class MetadataElection {
   private readonly metadata: MetadataApi;
   private readonly clock: Clock;
   private readonly queue: LockQueue;
-  private readonly prefix: string;
   private leadership: MetadataLeadership | undefined;
 
   constructor(metadata: MetadataApi, clock: Clock, name: string, prefix: string) {
     this.metadata = metadata;
     this.clock = clock;
     this.name = name;
-    this.prefix = prefix;
     this.queue = new LockQueue(metadata, prefix);
   }
 
@@ -89,7 +87,7 @@ export class MetadataElection {
     const byKey = new Map(places.map((entry) => [entry.key, entry]));
     yield oldest(byKey.values());
     for await (const { events } of this.metadata
-      .watch({ prefix: this.prefix }, { fromRevision, signal, waitForRoom: true })
+      .watch({ prefix: this.queue.prefix }, { fromRevision, signal, waitForRoom: true })
       .batches()) {
       for (const { key, entry } of events) {
         if (entry === undefined) byKey.delete(key);
