@@ -15,9 +15,9 @@ import {
   type SocketAddress,
 } from '../../base/index.js';
 import type { NodeRuntime } from '../../node/index.js';
-import { backoffMs, type ChannelPool, type MethodRef, methodRef } from '../../rpc/index.js';
+import { backoffMs, type ChannelPool, methodRef } from '../../rpc/index.js';
 import { foundGroups, type GroupsDependencies, METADATA_GROUP, prepareGroups } from '../groups/director-groups.js';
-import { askDirector, type DirectorPlace } from '../members/director-search.js';
+import { askDirector } from '../members/director-search.js';
 import type { ClusterRecord, NodeMemory } from '../node-record.js';
 import { clusterIdOf, Founding } from './founding.js';
 
@@ -68,7 +68,7 @@ export class ClusterEntry {
   }
 
   private async found(): Promise<ClusterRecord> {
-    const { node, address, memory, runtime, timeoutMs, signal, storage, machine } = this.deps;
+    const { node, address, memory, runtime, timeoutMs, signal, storage, machine, channels } = this.deps;
     const peers = this.deps.peers ?? new Map([[node, address]]);
     if (!peers.has(node)) {
       throw new FlotillaError('OPTION_INVALID', `option peers does not name this director, ${node}`);
@@ -78,8 +78,8 @@ export class ClusterEntry {
       self: { node, dataId: memory.record.dataId },
       peers,
       initial: initial?.checksum ?? '',
-      ask: (to, at, introduction) =>
-        this.ask({ address: at, id: to }, INTRODUCE, introduction, decodeIntroductionReply),
+      ask: async (to, at, introduction) =>
+        decodeIntroductionReply(await askDirector(channels, { address: at, id: to }, INTRODUCE, introduction)),
       ...runtime,
       timeoutMs,
       signal,
@@ -122,7 +122,7 @@ export class ClusterEntry {
     for (let attempt = 0; ; attempt += 1) {
       const address = directors[attempt % directors.length] as SocketAddress;
       try {
-        return await this.ask({ address, id: undefined }, ADMIT, request, decodeAdmissionReply);
+        return decodeAdmissionReply(await askDirector(this.deps.channels, { address, id: undefined }, ADMIT, request));
       } catch (thrown) {
         const error = RpcError.from(thrown);
         const final = refusal(error);
@@ -144,15 +144,6 @@ export class ClusterEntry {
 
   private groupIds(): number[] {
     return [METADATA_GROUP, ...this.deps.userGroups.map((group) => group.id)];
-  }
-
-  private async ask<Reply>(
-    place: DirectorPlace,
-    method: MethodRef,
-    request: unknown,
-    decode: (reply: unknown) => Reply,
-  ): Promise<Reply> {
-    return decode(await askDirector(this.deps.channels, place, method, request));
   }
 }
 
