@@ -7,10 +7,11 @@ import {
 } from '../admin/index.js';
 import { formatAddress, type NodeId, type SocketAddress } from '../base/index.js';
 import { datagramStatus, type NodeRuntime } from '../node/index.js';
-import type { ClusterConfig, Member, RaftGroup } from '../raft/index.js';
+import type { ClusterConfig, Member } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import { type Implementation, implement, type RpcServer } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
+import type { NamedGroup } from './groups/director-groups.js';
 import type { DirectorStorage } from './storage.js';
 
 export interface ClusterHandlersDependencies {
@@ -37,15 +38,18 @@ export function implementCluster(deps: ClusterHandlersDependencies): Implementat
 export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   const { runtime, address, version, leaseMs, startedAtMs, watchers } = deps;
   const { identity, clock, endpoint } = runtime;
+  const nowMs = clock.nowMs();
   const cluster = deps.cluster();
   const disk = deps.storage.room?.();
   const workers = cluster?.registry.snapshot().workers ?? [];
   const draining = workers.filter((worker) => worker.state === 'draining').length;
+  const waitingGroups = cluster?.joiningGroups.waiting() ?? [];
+  const backups = cluster?.backups.status;
   return {
     id: identity.id,
     version,
     address: formatAddress(address),
-    uptimeMs: clock.nowMs() - startedAtMs,
+    uptimeMs: nowMs - startedAtMs,
     wallMs: clock.wallMs(),
     certificateNotAfterMs: endpoint.identity?.notAfterMs,
     leaseMs,
@@ -56,21 +60,16 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
       watchers: watchers.count,
     },
     ...(cluster === undefined ? {} : { clusterId: cluster.clusterId, featureLevel: cluster.metadata.machine.level }),
-    groups: cluster === undefined ? [] : groupsOf(cluster, clock.nowMs()),
-    ...waitingOf(cluster),
+    groups: cluster === undefined ? [] : [...cluster.groups.all].map((entry) => groupStatus(cluster, entry, nowMs)),
+    ...(waitingGroups.length === 0 ? {} : { waitingGroups }),
     ...noticedBy(cluster),
     ...(disk === undefined ? {} : { disk }),
     ...metadataOf(cluster),
-    ...backupsOf(cluster),
+    ...(backups === undefined ? {} : { backups }),
     inFlight: deps.server().inFlight,
     ...datagramStatus(runtime),
     counters: { ...deps.server().counters, ...endpoint.counters, ...cluster?.network.counters },
   };
-}
-
-function waitingOf(cluster: ClusterRuntime | undefined): Pick<ClusterStatus, 'waitingGroups'> {
-  const waitingGroups = cluster?.joiningGroups.waiting() ?? [];
-  return waitingGroups.length === 0 ? {} : { waitingGroups };
 }
 
 /** What only this director knows of clients and workers that fail. */
@@ -98,16 +97,7 @@ function metadataOf(cluster: ClusterRuntime | undefined): Pick<ClusterStatus, 'm
   return { metadata: { keys, bytes, memoryBytes: memory.bytes, fullness } };
 }
 
-function backupsOf(cluster: ClusterRuntime | undefined): Pick<ClusterStatus, 'backups'> {
-  const backups = cluster?.backups.status;
-  return backups === undefined ? {} : { backups };
-}
-
-function groupsOf(cluster: ClusterRuntime, nowMs: number): GroupStatus[] {
-  return [...cluster.groups.all].map(([id, { name, group }]) => groupStatus(cluster, id, name, group, nowMs));
-}
-
-function groupStatus(cluster: ClusterRuntime, id: number, name: string, group: RaftGroup, nowMs: number): GroupStatus {
+function groupStatus(cluster: ClusterRuntime, [id, { name, group }]: [number, NamedGroup], nowMs: number): GroupStatus {
   const status = group.status();
   const { leader } = group.leadership;
   return {
