@@ -132,7 +132,7 @@ export interface FollowedCluster {
 
 /** Writes what this director sees of its cluster into a feed. Returns a function that ends it. */
 function followCluster(cluster: FollowedCluster, feed: EventFeed): () => void {
-  const stops = [followLeaders(cluster, feed), followWorkers(cluster, feed), followKeys(cluster, feed)];
+  const stops = [...followLeaders(cluster, feed), followWorkers(cluster, feed), ...followKeys(cluster, feed)];
   let hasEnded = false;
   void cluster.gossip.started().then((gossip) => {
     if (gossip !== undefined && !hasEnded) stops.push(gossip.onEvent((event) => addMembership(event, feed)));
@@ -143,8 +143,8 @@ function followCluster(cluster: FollowedCluster, feed: EventFeed): () => void {
   };
 }
 
-function followLeaders({ groups }: FollowedCluster, feed: EventFeed): () => void {
-  const stops = [...groups.all.values()].map(({ name, group }) => {
+function followLeaders({ groups }: FollowedCluster, feed: EventFeed): (() => void)[] {
+  return [...groups.all.values()].map(({ name, group }) => {
     let known: string | undefined;
     const follow = (): void => {
       const { leader, term } = group.leadership;
@@ -156,9 +156,6 @@ function followLeaders({ groups }: FollowedCluster, feed: EventFeed): () => void
     follow();
     return group.onLeadership(follow);
   });
-  return () => {
-    for (const stop of stops) stop();
-  };
 }
 
 function followWorkers({ registry }: FollowedCluster, feed: EventFeed): () => void {
@@ -179,10 +176,10 @@ function followWorkers({ registry }: FollowedCluster, feed: EventFeed): () => vo
   return watch.type === 'watching' ? watch.stop : () => undefined;
 }
 
-function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed): () => void {
+function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed): (() => void)[] {
   let { version } = gossipKeys.current ?? { version: undefined };
   let { currentId } = ticketKeys;
-  const stops = [
+  return [
     gossipKeys.changes.add((next) => {
       // The first keys of a cluster replace none.
       if (version !== undefined && next !== version) feed.add('rotated', `the gossip keys are at version ${next}`);
@@ -194,9 +191,6 @@ function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed
       currentId = next;
     }),
   ];
-  return () => {
-    for (const stop of stops) stop();
-  };
 }
 
 function addMembership(event: MembershipEvent, feed: EventFeed): void {
