@@ -30,13 +30,23 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
   return report.failed === 0 ? EXIT_OK : EXIT_FAILED;
 }
 
+/** Writes or reads a thousand keys in turn. They begin with a prefix of their own, and are deleted at the end. */
 async function measureMetadata(client: ClusterClient, method: string, flags: LoadFlags): Promise<LoadReport> {
-  const calls = new MetadataCalls(client, method, flags.payload);
-  await calls.begin();
+  const { metadata } = client;
+  const prefix = `loadtest-${randomUUID()}/`;
+  const value = Buffer.alloc(flags.payload, 0x61);
+  const isWrite = method === 'kv.put';
+  let next = 0;
+  const call = (): Promise<unknown> => {
+    const key = prefix + next;
+    next = (next + 1) % KEYS;
+    return isWrite ? metadata.put(key, value) : metadata.get(key);
+  };
+  await Promise.all(Array.from({ length: KEYS }, (_, at) => metadata.put(prefix + at, value)));
   try {
-    return await measure(client, method, flags, () => calls.call());
+    return await measure(client, method, flags, call);
   } finally {
-    await calls.end();
+    await metadata.delete({ prefix });
   }
 }
 
@@ -117,36 +127,6 @@ function payloadFor(method: string, sizeBytes: number): unknown {
 
 /** The names under which a load test writes and reads the metadata instead of calling workers. */
 const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];
-
-/** Writes or reads a thousand keys in turn. They begin with a prefix of their own, and `end` deletes them. */
-class MetadataCalls {
-  private readonly client: ClusterClient;
-  private readonly prefix = `loadtest-${randomUUID()}/`;
-  private readonly value: Uint8Array;
-  private readonly isWrite: boolean;
-  private next = 0;
-
-  constructor(client: ClusterClient, method: string, payloadBytes: number) {
-    this.client = client;
-    this.value = Buffer.alloc(payloadBytes, 0x61);
-    this.isWrite = method === 'kv.put';
-  }
-
-  async begin(): Promise<void> {
-    const keys = Array.from({ length: KEYS }, (_, at) => this.client.metadata.put(this.prefix + at, this.value));
-    await Promise.all(keys);
-  }
-
-  call(): Promise<unknown> {
-    const key = this.prefix + this.next;
-    this.next = (this.next + 1) % KEYS;
-    return this.isWrite ? this.client.metadata.put(key, this.value) : this.client.metadata.get(key);
-  }
-
-  async end(): Promise<void> {
-    await this.client.metadata.delete({ prefix: this.prefix });
-  }
-}
 
 const CLOSED_CONCURRENCY = 64;
 const OPEN_CONCURRENCY = 4_096;
