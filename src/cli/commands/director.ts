@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { formatAddress } from '../../base/index.js';
 import { ensureNodeCertificate } from '../../certs/index.js';
-import { type Duration, mergeOptions, type Options, type Size } from '../../config/index.js';
+import { type Duration, definedOnly, mergeOptions, type Options, type Size } from '../../config/index.js';
 import { Director } from '../../director/index.js';
 import { letHeapGrow } from '../../system/index.js';
 import { type Finish, UsageError } from '../failure.js';
@@ -186,8 +186,6 @@ function addBackupFlags(command: Command): Command {
 function backupOptions(flags: BackupFlags): Options {
   const { backupFolder: folder, backupCommand: command, backupInterval: intervalMs } = flags;
   const { backupKeep: keepCount, backupKeepFor: keepMs } = flags;
-  const given = Object.entries({ folder, command, intervalMs, keepCount, keepMs }).filter(
-    ([, value]) => value !== undefined,
-  );
-  return given.length === 0 ? {} : { backup: Object.fromEntries(given) };
+  const backup = definedOnly({ folder, command, intervalMs, keepCount, keepMs });
+  return Object.keys(backup).length === 0 ? {} : { backup };
 }

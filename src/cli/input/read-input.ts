@@ -1,11 +1,12 @@
 import { createInterface } from 'node:readline';
+import { buffer } from 'node:stream/consumers';
 import { messageOf } from '../../base/index.js';
 import { UsageError } from '../failure.js';
 
 /** Parses the JSON argument of a command. The argument `-` stands for standard input. */
 export async function readJson(text: string): Promise<unknown> {
   return text === '-'
-    ? parseJson((await readBytes()).toString('utf8'), 'standard input')
+    ? parseJson((await buffer(process.stdin)).toString('utf8'), 'standard input')
     : parseJson(text, 'argument JSON');
 }
 
@@ -30,13 +31,6 @@ export function parseJson(text: string, what: string): unknown {
       `${what} '${shown}' is not JSON (${messageOf(error)}); write it in single quotes, such as '{"text":"a b"}'`,
     );
   }
-}
-
-/** Reads standard input to its end. */
-export async function readBytes(): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk as Uint8Array));
-  return Buffer.concat(chunks);
 }
 
 const SHOWN_MAX = 80;

@@ -1,7 +1,7 @@
+import { buffer } from 'node:stream/consumers';
 import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../../metadata/index.js';
 import { withDirectors } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, UsageError } from '../failure.js';
-import { readBytes } from '../input/read-input.js';
 import type { ConnectFlags } from '../input/shared-options.js';
 import { print, printError, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
@@ -75,7 +75,7 @@ export interface DeleteFlags extends KvFlags {
 
 /** Runs `kv put`, which prints the revision of the change. */
 export async function runPut(key: string, text: string, flags: PutFlags): Promise<number> {
-  const value = text === '-' ? await readBytes() : text;
+  const value = text === '-' ? await buffer(process.stdin) : text;
   const { timeout: timeoutMs, lease: ttlMs, json } = flags;
   const { revision, lease } = await withDirectors(flags, async ({ metadata }) => {
     // The lease is never renewed, so the key is deleted when `ttlMs` is over.
