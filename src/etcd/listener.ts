@@ -1,6 +1,7 @@
 import { METHODS } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
-import { FlotillaError, formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
+import { formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
+import { listenOn } from '../system/index.js';
 
 /** What a connection speaks, according to its first bytes. */
 export type Protocol = 'tls' | 'http2' | 'http1';
@@ -20,7 +21,7 @@ export type OnConnection = (socket: Socket, protocol: Protocol, onKnown: () => v
  * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`
  */
 export async function listenForEtcd(
-  { host, port }: SocketAddress,
+  address: SocketAddress,
   onConnection: OnConnection,
 ): Promise<{ readonly server: Server; readonly address: SocketAddress }> {
   const unknown = new Set<Socket>();
@@ -47,15 +48,7 @@ export async function listenForEtcd(
       if (protocol !== 'tls') socket.resume();
     });
   });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', (error: NodeJS.ErrnoException) => reject(listenError(error, formatAddress({ host, port }))));
-    server.listen({ host, port, exclusive: true }, () => {
-      server.removeAllListeners('error');
-      resolve();
-    });
-  });
-  const bound = server.address();
-  return { server, address: { host, port: typeof bound === 'object' && bound !== null ? bound.port : port } };
+  return { server, address: await listenOn(server, address, `--etcd ${formatAddress(address)}`) };
 }
 
 function protocolOf(chunk: Buffer): Protocol | undefined {
@@ -63,12 +56,6 @@ function protocolOf(chunk: Buffer): Protocol | undefined {
   const [word = ''] = chunk.subarray(0, WORD_BYTES).toString('latin1').split(' ', 1);
   if (word.startsWith('PRI')) return 'http2';
   return METHODS.some((method) => method.startsWith(word)) ? 'http1' : undefined;
-}
-
-function listenError(error: NodeJS.ErrnoException, address: string): FlotillaError {
-  const isInUse = error.code === 'EADDRINUSE';
-  const why = isInUse ? 'is in use; choose another port' : `cannot be listened on (${error.code ?? error.message})`;
-  return new FlotillaError(isInUse ? 'ADDRESS_IN_USE' : 'ADDRESS_UNREACHABLE', `--etcd ${address} ${why}`);
 }
 
 /** Where clients of etcd are served, and whether they may do without TLS. */

@@ -4,7 +4,7 @@ import { createServer as createTlsServer, Server as TlsServer } from 'node:https
 import type { Socket } from 'node:net';
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
-import { paceServer } from '../system/index.js';
+import { listenOn, paceServer } from '../system/index.js';
 import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
 import { type HttpAccess, httpRefusal } from './http-access.js';
 import { toJson } from './json.js';
@@ -61,11 +61,9 @@ export async function startHttpEndpoint(options: HttpEndpointOptions): Promise<H
   paceServer(server);
   // To load what formats the metrics takes 100 ms, for which the node has time only now.
   await formatProcessMetrics();
-  await listen(server, host, port, options.listen);
+  const address = formatAddress(await listenOn(server, { host, port }, `--http ${options.listen}`));
   // Errors of a listening server concern single connections, so they are logged and the endpoint goes on.
   server.on('error', (error) => options.logger.warn({ error }, 'error of the http endpoint'));
-  const bound = server.address();
-  const address = formatAddress({ host, port: typeof bound === 'object' && bound !== null ? bound.port : port });
   const scheme = server instanceof TlsServer ? 'https' : 'http';
   const url = `${scheme}://${address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'localhost:')}/`;
   return { address, url, close: () => close(server) };
@@ -189,20 +187,6 @@ async function metricsOf(node: NodeView): Promise<string> {
 
 function health(problem: string | undefined): Answer {
   return { status: problem === undefined ? 200 : 503, type: TEXT, body: `${problem ?? 'ok'}\n` };
-}
-
-function listen(server: Server, host: string, port: number, text: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once('error', (error: NodeJS.ErrnoException) => {
-      const inUse = error.code === 'EADDRINUSE';
-      const why = inUse ? 'is in use; choose another port' : `cannot be listened on (${error.code ?? error.message})`;
-      reject(new FlotillaError(inUse ? 'ADDRESS_IN_USE' : 'ADDRESS_UNREACHABLE', `--http ${text} ${why}`));
-    });
-    server.listen({ host, port, exclusive: true }, () => {
-      server.removeAllListeners('error');
-      resolve();
-    });
-  });
 }
 
 function close(server: Server): Promise<void> {

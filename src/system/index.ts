@@ -1,5 +1,6 @@
 export { systemClock } from './clock.js';
 export { systemCrc32 } from './crc32.js';
+export { listenOn } from './listen.js';
 export { LongChunks } from './long-chunks.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
 export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';

@@ -1,0 +1,18 @@
+import { once } from 'node:events';
+import type { AddressInfo, Server } from 'node:net';
+import { FlotillaError, type SocketAddress } from '../base/index.js';
+
+/**
+ * Lets a TCP server listen, and returns its address with the actual port.
+ *
+ * @param name how errors name the address, such as `--http 127.0.0.1:8080`
+ * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`
+ */
+export async function listenOn(server: Server, { host, port }: SocketAddress, name: string): Promise<SocketAddress> {
+  server.listen({ host, port, exclusive: true });
+  await once(server, 'listening').catch(({ code, message }: NodeJS.ErrnoException) => {
+    if (code === 'EADDRINUSE') throw new FlotillaError('ADDRESS_IN_USE', `${name} is in use; choose another port`);
+    throw new FlotillaError('ADDRESS_UNREACHABLE', `${name} cannot be listened on (${code ?? message})`);
+  });
+  return { host, port: (server.address() as AddressInfo).port };
+}
