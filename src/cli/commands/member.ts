@@ -117,9 +117,8 @@ async function changeMember(
     // A director that is being removed is asked only if no other one answers.
     const { address } = directorFor(survey, action.name === 'remove' ? id : undefined);
     const timeoutMs = Math.max(1, Math.round(deadlineMs - performance.now()));
-    const watch = action.name === 'promote' ? new CatchUpWatch(client, id, leaderOf(survey) ?? address) : undefined;
+    const stop = action.name === 'promote' ? showCatchUp(client, id, leaderOf(survey) ?? address) : undefined;
     try {
-      watch?.start();
       const groups = await action.request(client.admin(address), id, { timeoutMs, group: flags.group });
       // An earlier attempt, whose answer was lost, has made the change.
       return { groups: mayBeDone ? groups.map(({ unchanged: _, ...group }) => group) : groups, directors };
@@ -128,7 +127,7 @@ async function changeMember(
       mayBeDone ||= error.maybeExecuted;
       if (!isWorthRepeating(error) || performance.now() >= deadlineMs - PAUSE_MS) throw error;
     } finally {
-      watch?.stop();
+      stop?.();
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
   }
@@ -146,42 +145,30 @@ function isWorthRepeating({ reason }: RpcError): boolean {
   return REASONS[reason].passing === 'yes' && reason !== 'GROUP_WAITING';
 }
 
-/** Shows on stderr how much of the log a learner has, while `member promote` waits for it to catch up. */
-class CatchUpWatch {
-  private readonly client: DirectorClient;
-  private readonly id: string;
-  private readonly leader: string;
-  private readonly line = new ProgressLine();
-  private timer: NodeJS.Timeout | undefined;
-  private isStopped = false;
-
-  /** @param leader `HOST:PORT` of the leader: only the leader knows how far the other members are */
-  constructor(client: DirectorClient, id: string, leader: string) {
-    this.client = client;
-    this.id = id;
-    this.leader = leader;
-  }
-
-  start(): void {
-    this.timer = setTimeout(() => void this.refresh(), INTERVAL_MS);
-  }
-
-  stop(): void {
-    this.isStopped = true;
-    clearTimeout(this.timer);
-    this.line.end();
-  }
-
-  private async refresh(): Promise<void> {
+/**
+ * Shows on stderr how much of the log a learner has, while `member promote` waits for it to catch up. Returns a function that
+ * ends it.
+ *
+ * @param leader `HOST:PORT` of the leader: only the leader knows how far the other members are
+ */
+function showCatchUp(client: DirectorClient, id: string, leader: string): () => void {
+  const line = new ProgressLine();
+  let isStopped = false;
+  const timer = setTimeout(async () => {
     try {
-      const { groups } = await this.client.status(this.leader, { timeoutMs: ASK_TIMEOUT_MS });
-      const texts = groups.flatMap((group) => catchUpText(group, this.id) ?? []);
-      if (!this.isStopped && texts[0] !== undefined) this.line.show(texts[0]);
+      const { groups } = await client.status(leader, { timeoutMs: ASK_TIMEOUT_MS });
+      const texts = groups.flatMap((group) => catchUpText(group, id) ?? []);
+      if (!isStopped && texts[0] !== undefined) line.show(texts[0]);
     } catch {
       // The membership change that runs meanwhile reports the error.
     }
-    if (!this.isStopped) this.start();
-  }
+    if (!isStopped) timer.refresh();
+  }, INTERVAL_MS);
+  return () => {
+    isStopped = true;
+    clearTimeout(timer);
+    line.end();
+  };
 }
 
 /**
