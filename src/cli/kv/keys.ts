@@ -32,17 +32,13 @@ export async function runRange(prefix: string | undefined, flags: RangeFlags): P
     const other = flags.keysOnly ? 'keys-only' : 'limit';
     throw new UsageError(`option '--count' cannot be used with option '--${other}'`);
   }
-  return await withDirectors(flags, async ({ metadata }) => {
-    if (flags.count) return await printCount(metadata, keys, flags);
-    const { limit, keysOnly } = flags;
-    return await printPages(metadata, keys, { ...readOptions(flags), limit, keysOnly }, flags.json);
+  await withDirectors(flags, async ({ metadata }) => {
+    const { limit, keysOnly, json } = flags;
+    if (!flags.count) return await printPages(metadata, keys, { ...readOptions(flags), limit, keysOnly }, json);
+    const count = await metadata.count(keys, readOptions(flags));
+    if (json) printJson({ count });
+    else print(String(count));
   });
-}
-
-async function printCount(metadata: Metadata, keys: KeySelector, flags: RangeFlags): Promise<number> {
-  const count = await metadata.count(keys, readOptions(flags));
-  if (flags.json) printJson({ count });
-  else print(String(count));
   return EXIT_OK;
 }
 
@@ -52,7 +48,7 @@ async function printPages(
   keys: KeySelector,
   options: RangeKeysOptions,
   json: boolean,
-): Promise<number> {
+): Promise<void> {
   const { keysOnly = false } = options;
   const collected: MetadataEntry[] = [];
   let end = { revision: 0, more: false };
@@ -62,7 +58,6 @@ async function printPages(
     else for (const item of items) print(keysOnly ? oneLine(item.key) : entryLine(item));
   }
   if (json) printJson({ items: collected.map((item) => entryJson(item, keysOnly)), ...end });
-  return EXIT_OK;
 }
 
 export interface PutFlags extends KvFlags {
