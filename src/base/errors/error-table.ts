@@ -5,7 +5,7 @@
  */
 
 import { CONSENSUS_REASONS } from './consensus-reasons.js';
-import type { ReasonRow } from './reason-row.js';
+import { FINAL_REJECTION, type ReasonRow } from './reason-row.js';
 import { SETUP_REASONS } from './setup-reasons.js';
 
 /** The reasons of errors with which a call can fail. */
@@ -232,11 +232,7 @@ export const RPC_REASONS = {
   },
   FORBIDDEN: {
     code: 'PERMISSION_DENIED',
-    retryable: false,
-    maybeExecuted: false,
-    arrived: 'atHandler',
-    againstPeer: false,
-    passing: 'no',
+    ...FINAL_REJECTION,
     meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right',
     remedy: 'use another certificate, or give the right with `flotilla access set`',
   },

@@ -49,3 +49,9 @@ export interface ReasonRow {
   readonly meaning: string;
   readonly remedy: string;
 }
+
+const REJECTION = { maybeExecuted: false, arrived: 'atHandler', againstPeer: false } as const;
+/** The columns of a request that a healthy peer's handler has rejected without executing it, for a cause that ends soon. */
+export const TRANSIENT_REJECTION = { ...REJECTION, retryable: true, passing: 'yes' } as const;
+/** The same for a cause that remains until somebody acts. */
+export const FINAL_REJECTION = { ...REJECTION, retryable: false, passing: 'no' } as const;
