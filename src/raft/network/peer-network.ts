@@ -1,8 +1,8 @@
 import { assert, type NodeId, RpcError } from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type { InstallSnapshot, RaftMessage } from '../core/message.js';
+import { GroupTurns } from '../group/group-turns.js';
 import type { GroupInbox, HandoverNote, RaftNetwork } from '../group/network.js';
-import { GroupTurns } from '../group/turns/group-turns.js';
 import type { MemberId } from '../log-entry.js';
 import { priorityIn } from '../priority-header.js';
 import type { GroupId, ProposeOptions } from '../replicated-group.js';

@@ -3,8 +3,8 @@ import { decodeByteList, FlotillaError, LIMITS, nodeId, RpcError, silentLogger }
 import { KvMachine } from '../../../src/metadata/index.js';
 import type { RaftMessage } from '../../../src/raft/core/message.js';
 import type { RaftCore } from '../../../src/raft/core/raft-core.js';
+import { deferringWith } from '../../../src/raft/group/group-turns.js';
 import type { Liveness } from '../../../src/raft/group/network.js';
-import { deferringWith } from '../../../src/raft/group/turns/group-turns.js';
 import {
   type GroupId,
   type LogIndex,

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { type Clock, loopBudget, WorkSlices } from '../../../../src/base/index.js';
 import { ReadTurns } from '../../../../src/metadata/store/read-turns.js';
-import { GroupTurns } from '../../../../src/raft/group/turns/group-turns.js';
+import { GroupTurns } from '../../../../src/raft/group/group-turns.js';
 import { HttpTurns } from '../../../../src/system/index.js';
 
 const STEP_MS = 1 / 16;

@@ -1,5 +1,5 @@
 import { expect } from 'chai';
-import { GroupTurns } from '../../../../src/raft/group/turns/group-turns.js';
+import { GroupTurns } from '../../../../src/raft/group/group-turns.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { bytes, GroupCluster } from '../../../support/group-cluster.js';
 

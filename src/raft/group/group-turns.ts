@@ -1,4 +1,4 @@
-import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../../base/index.js';
+import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../base/index.js';
 
 /**
  * The turns of all groups of a director. Those that are due run together, in the order in which they were asked for. A thousand busy
