@@ -2204,7 +2204,7 @@ class LatencyHistogram {
     filled(): number[];
     merge(other: LatencyHistogram): void;
     percentile(p: number): number;
-    record(ms: number): void;
+    record(ms: number, times?: number): void;
     snapshot(): LatencySummary;
     subtract(earlier: LatencyHistogram): void;
     get sumMs(): number;
@@ -4253,7 +4253,7 @@ class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     denyCertificates(fingerprints: readonly string[]): void;
     ended(connection: QuicConnection): void;
     forget(connection: QuicConnection): void;
-    readonly garbage: YoungGarbage;
+    readonly garbage: YoungGarbage | undefined;
     get identity(): PeerIdentity;
     readonly inbox: Inbox<QuicConnection>;
     readonly lateAcks: LateAcks;
@@ -4352,7 +4352,7 @@ interface ReaderContext {
     readonly budget: LoopBudget;
     readonly clock: Clock;
     readonly counters: EndpointCounters;
-    readonly garbage: YoungGarbage;
+    readonly garbage: YoungGarbage | undefined;
     readonly receiveBuffer: Buffer;
 }
 
@@ -4563,32 +4563,32 @@ const RPC_CODES: readonly ['CANCELLED', 'UNKNOWN', 'INVALID_ARGUMENT', 'DEADLINE
 
 const RPC_REASONS: {
     readonly NOT_LEADER: {
-        readonly code: 'UNAVAILABLE';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'UNAVAILABLE';
         readonly meaning: 'the director is not the leader at the moment';
         readonly remedy: 'nothing: the client finds the leader by itself';
     };
     readonly NO_LEADER: {
-        readonly code: 'UNAVAILABLE';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'UNAVAILABLE';
         readonly meaning: 'no leader was found in time, because one is being elected or too few directors can be reached; nothing was executed';
         readonly remedy: 'retry; if it lasts, check with `flotilla status` how many directors run';
     };
     readonly PROPOSAL_LOST: {
-        readonly code: 'ABORTED';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'ABORTED';
         readonly meaning: 'the leader changed before the command was committed, and it was not executed';
         readonly remedy: 'retry the command; the next leader accepts it';
     };
@@ -4603,42 +4603,42 @@ const RPC_REASONS: {
         readonly remedy: 'retry it in the same session, or read what it would have changed';
     };
     readonly PROPOSALS_FULL: {
-        readonly code: 'RESOURCE_EXHAUSTED';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'RESOURCE_EXHAUSTED';
         readonly meaning: 'the commands that wait to be committed have reached raft.uncommittedBytesMax';
         readonly remedy: 'send fewer commands at a time; check whether a follower or a disk is slow';
     };
     readonly MEMBERSHIP_BUSY: {
-        readonly code: 'FAILED_PRECONDITION';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'FAILED_PRECONDITION';
         readonly meaning: 'another membership change or a transfer of leadership is in progress, or the leader has only just been elected';
         readonly remedy: 'retry when that has ended';
     };
     readonly MEMBERSHIP_INVALID: {
-        readonly code: 'INVALID_ARGUMENT';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'INVALID_ARGUMENT';
         readonly meaning: 'the membership change is not possible: a member is unknown, named twice or has the wrong role, or no voter would be left';
         readonly remedy: 'check the members with `flotilla status` and correct the command';
     };
     readonly MEMBER_NOT_CAUGHT_UP: {
-        readonly code: 'FAILED_PRECONDITION';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'FAILED_PRECONDITION';
         readonly meaning: 'the learner does not have enough of the log to become a voter';
         readonly remedy: 'wait until `flotilla status` shows that it has caught up, then promote it';
     };
@@ -4653,22 +4653,22 @@ const RPC_REASONS: {
         readonly remedy: 'add it with `flotilla member add`';
     };
     readonly MEMBER_CLAIMED: {
-        readonly code: 'FAILED_PRECONDITION';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'FAILED_PRECONDITION';
         readonly meaning: 'the membership belongs to another data directory, with which the director was started before';
         readonly remedy: 'remove it with `flotilla member remove`, add it again, and start it with --join';
     };
     readonly CLUSTER_MISMATCH: {
-        readonly code: 'FAILED_PRECONDITION';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'FAILED_PRECONDITION';
         readonly meaning: 'the director belongs to another cluster';
         readonly remedy: 'check --peers and --join, or the data directory';
     };
@@ -4683,22 +4683,22 @@ const RPC_REASONS: {
         readonly remedy: 'register the group at all directors (option groups)';
     };
     readonly GROUP_WAITING: {
-        readonly code: 'UNAVAILABLE';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'UNAVAILABLE';
         readonly meaning: 'the group was added to an existing cluster and does not run at this director yet';
         readonly remedy: 'add the group to the options of the directors that the message names (option groups), and restart them';
     };
     readonly LEASE_UNKNOWN: {
-        readonly code: 'NOT_FOUND';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'NOT_FOUND';
         readonly meaning: 'the registration’s lease has expired or was never granted here';
         readonly remedy: 'nothing: the worker registers again by itself';
     };
@@ -4713,32 +4713,32 @@ const RPC_REASONS: {
         readonly remedy: 'stop the worker that the message names, or start this one with another id (option id)';
     };
     readonly KV_INVALID: {
-        readonly code: 'INVALID_ARGUMENT';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'INVALID_ARGUMENT';
         readonly meaning: 'a metadata command is malformed: an empty key, a key written twice in one transaction, a bad number';
         readonly remedy: 'correct the command';
     };
     readonly KV_TOO_LARGE: {
-        readonly code: 'OUT_OF_RANGE';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'OUT_OF_RANGE';
         readonly meaning: 'a key, value, transaction or range of the metadata store is larger than its limit';
         readonly remedy: 'split it, or store large values elsewhere and only their address here';
     };
     readonly KV_RESERVED: {
-        readonly code: 'PERMISSION_DENIED';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'PERMISSION_DENIED';
         readonly meaning: 'the key belongs to the cluster’s own records (it begins with U+0000)';
         readonly remedy: 'choose another key';
     };
@@ -4753,72 +4753,72 @@ const RPC_REASONS: {
         readonly remedy: 'delete keys, or raise `metadata.memoryBytesMax` of all directors or the limit for the prefix';
     };
     readonly KV_COMPACTED: {
-        readonly code: 'OUT_OF_RANGE';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'OUT_OF_RANGE';
         readonly meaning: 'the requested revision has been removed from the history';
         readonly remedy: 'read the current state and watch from its revision';
     };
     readonly KV_WATCH_LIMIT: {
-        readonly code: 'RESOURCE_EXHAUSTED';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'RESOURCE_EXHAUSTED';
         readonly meaning: 'for five seconds the directors had no room for a new watch of this client';
         readonly remedy: 'close watches, watch one prefix instead of many keys, or raise the option that the message names';
     };
     readonly KV_REVISION_FUTURE: {
-        readonly code: 'OUT_OF_RANGE';
-        readonly retryable: true;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: true;
         readonly passing: 'yes';
+        readonly code: 'OUT_OF_RANGE';
         readonly meaning: 'this director has not reached the requested revision yet';
         readonly remedy: 'retry later, or read without a revision';
     };
     readonly KV_LEASE_UNKNOWN: {
-        readonly code: 'NOT_FOUND';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'NOT_FOUND';
         readonly meaning: 'the lease has expired, was revoked or was never granted';
         readonly remedy: 'grant a lease and put the keys again';
     };
     readonly KV_LEASE_EXISTS: {
-        readonly code: 'ALREADY_EXISTS';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'ALREADY_EXISTS';
         readonly meaning: 'a lease was to be created with an id that is in use';
         readonly remedy: 'choose another id, or let the store choose one';
     };
     readonly KV_KEY_UNKNOWN: {
-        readonly code: 'NOT_FOUND';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'NOT_FOUND';
         readonly meaning: 'the value or the lease of a key was to be kept, but the key does not exist';
         readonly remedy: 'put the key with a value and a lease';
     };
     readonly KV_NOT_CAPABLE: {
-        readonly code: 'FAILED_PRECONDITION';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'FAILED_PRECONDITION';
         readonly meaning: 'a director of the cluster has an older version, which does not know the command';
         readonly remedy: 'upgrade all directors';
     };
@@ -5083,12 +5083,12 @@ const RPC_REASONS: {
         readonly remedy: 'renew the certificate or take it off the deny list';
     };
     readonly FORBIDDEN: {
-        readonly code: 'PERMISSION_DENIED';
-        readonly retryable: false;
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
+        readonly retryable: false;
         readonly passing: 'no';
+        readonly code: 'PERMISSION_DENIED';
         readonly meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right';
         readonly remedy: 'use another certificate, or give the right with `flotilla access set`';
     };
@@ -6361,7 +6361,7 @@ type WritePriority = Exclude<CommandPriority, 'urgent'>;
 interface WriterContext {
     readonly clock: Clock;
     readonly counters: EndpointCounters;
-    readonly garbage: YoungGarbage;
+    readonly garbage: YoungGarbage | undefined;
     readonly scheduler: SendSchedulerFactory;
 }
 
