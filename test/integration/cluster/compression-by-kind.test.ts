@@ -31,10 +31,16 @@ interface Nodes {
   readonly client: ClusterClient;
 }
 
-/** What the data socket of all directors and workers together send and receive while `use` runs. */
+/**
+ * What all directors and workers together send and receive on streams while `use` runs. The bytes of their sockets would include
+ * gossip and retransmissions, which depend on the load of the machine.
+ */
 async function bytesOf(compression: Options['compression'], use: (nodes: Nodes) => Promise<void>, directors = 1) {
   await using cluster = await Cluster.local({
-    ...{ directors, workers: 1, services: [text], compression },
+    directors,
+    workers: 1,
+    services: [text],
+    compression,
     network: { isolation: 'streams' },
   });
   const client = await cluster.client();
@@ -42,8 +48,9 @@ async function bytesOf(compression: Options['compression'], use: (nodes: Nodes) 
   const count = () =>
     [...cluster.directors, ...cluster.workers]
       .flatMap((node) => node.metrics())
-      .filter(({ name }) => name === 'bytes_sent_total' || name === 'bytes_received_total')
-      .reduce((sum, { samples }) => sum + (samples[0]?.value ?? 0), 0);
+      .filter(({ name }) => name === 'stream_bytes_sent_total' || name === 'stream_bytes_received_total')
+      .flatMap(({ samples }) => samples)
+      .reduce((sum, { value }) => sum + value, 0);
   const before = count();
   await use({ cluster, client });
   return count() - before;
