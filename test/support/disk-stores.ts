@@ -25,7 +25,11 @@ export class DiskStores {
     this.disks.set(node, disk);
     return (): { log: LogStore; snapshots: SnapshotStore } => ({
       log: new DiskLogStore({
-        ...{ files: disk.directory('log'), group: TEST_GROUP, clock, random, logger: silentLogger },
+        files: disk.directory('log'),
+        group: TEST_GROUP,
+        clock,
+        random,
+        logger: silentLogger,
         segmentBytes: 64 * 1024,
       }),
       snapshots: new DiskSnapshotStore({ files: disk.directory('snapshots'), group: TEST_GROUP, logger: silentLogger }),

@@ -76,7 +76,10 @@ export class FakeMember implements ReplicatedGroup {
     this.node = node;
     const { clock } = cluster;
     this.store = new MetadataStore({
-      ...{ group: this, machine: this.machine, clock, logger: silentLogger },
+      group: this,
+      machine: this.machine,
+      clock,
+      logger: silentLogger,
       ...testMetadataOptions(history),
     });
   }

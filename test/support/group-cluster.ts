@@ -77,7 +77,13 @@ export class GroupCluster<M extends StateMachine = ListMachine> {
   async add(node: NodeId, member: MemberId, open = this.storesOf(node)): Promise<GroupNode<M>> {
     const machine = this.makeMachine();
     const made: GroupNode<M> = {
-      ...{ node, member, open, machine, isUp: true, events: [], failures: [] },
+      node,
+      member,
+      open,
+      machine,
+      isUp: true,
+      events: [],
+      failures: [],
       group: undefined as never,
     };
     made.group = this.makeGroup(made);
@@ -141,12 +147,15 @@ export class GroupCluster<M extends StateMachine = ListMachine> {
     const { log, snapshots } = member.open();
     const isAlive = () => member.group === group;
     const group: RaftGroup = new RaftGroup({
-      ...{ id: TEST_GROUP, node: member.node, member: member.member, store: log, snapshots, machine: member.machine },
-      ...{
-        network: this.network.portOf(member.node, isAlive),
-        clock: this.clock,
-        logger: this.settings.logger?.(member.node) ?? silentLogger,
-      },
+      id: TEST_GROUP,
+      node: member.node,
+      member: member.member,
+      store: log,
+      snapshots,
+      machine: member.machine,
+      network: this.network.portOf(member.node, isAlive),
+      clock: this.clock,
+      logger: this.settings.logger?.(member.node) ?? silentLogger,
       random: this.random.fork(`${member.node}/${this.clock.nowMs()}`),
       options: testGroupOptions(this.settings.options),
       onFailed: (error) => isAlive() && member.failures.push(error),

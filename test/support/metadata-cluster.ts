@@ -153,7 +153,10 @@ export class MetadataCluster {
     const group = this.raft.add(identity.id);
     const { clock, random, access } = this;
     const store = new MetadataStore({
-      ...{ group, machine: group.machine, clock, logger: silentLogger },
+      group,
+      machine: group.machine,
+      clock,
+      logger: silentLogger,
       ...testMetadataOptions(),
     });
     group.onForwarded = (command, options) => group.propose(store.withLeaderTime(command), options);
@@ -176,7 +179,10 @@ export class MetadataCluster {
     const guard = new RequestGuard({ machine, random });
     const services = [
       implementMetadata({
-        ...{ store, guard, clock, access },
+        store,
+        guard,
+        clock,
+        access,
         addressOf: (node) => this.addresses.get(node),
         directors: () => [...this.addresses.values()],
         ending: ending.signal,

@@ -11,7 +11,11 @@ describe('the deny list in the file of a director', () => {
     const denyFile = join(temporaryDirectory(), 'denied.txt');
     const { files } = await testTls({ role: 'director', id: 'd1' });
     await using director = await Director.start({
-      ...{ id: 'd1', listen: '127.0.0.1:0', http: '0.0.0.0:0', etcd: '127.0.0.1:0', logger: silentLogger },
+      id: 'd1',
+      listen: '127.0.0.1:0',
+      http: '0.0.0.0:0',
+      etcd: '127.0.0.1:0',
+      logger: silentLogger,
       tls: { ...files, denyFile, reloadIntervalMs: 20 },
     });
     const urls = [`https://${formatAddress(director.etcdAddress!)}/kv/a`, `${director.dashboardUrl}metrics`];

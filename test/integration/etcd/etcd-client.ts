@@ -16,7 +16,11 @@ type Service = Client & Record<string, (request: object, options: CallOptions, a
 
 const definition = loadSync(['rpc.proto', 'v3lock.proto', 'v3election.proto'], {
   includeDirs: [join(PROJECT_ROOT, 'test/integration/etcd/api')],
-  ...{ keepCase: true, longs: Number, enums: String, defaults: true, oneofs: true },
+  keepCase: true,
+  longs: Number,
+  enums: String,
+  defaults: true,
+  oneofs: true,
 });
 const packages = loadPackageDefinition(definition) as unknown as Record<
   string,

@@ -22,7 +22,12 @@ describe('a director that sends what it should not', () => {
     const identity = testIdentity('director', 'evil');
     const target = { address: victim.endpoint.address, role: 'director' } as const;
     channel = new RpcChannel({
-      ...{ endpoint, identity, target, clock: world.clock, random: world.random, logger: silentLogger },
+      endpoint,
+      identity,
+      target,
+      clock: world.clock,
+      random: world.random,
+      logger: silentLogger,
     });
   });
   afterEach(async () => {

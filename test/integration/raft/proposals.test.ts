@@ -104,7 +104,10 @@ onBothTransports('the service between directors', (current) => {
       const channel = new RpcChannel({
         endpoint: await world.endpointOf(role, `${role}1`),
         target: { address: b.endpoint.address, role: 'director' },
-        ...{ identity, clock: world.clock, random: world.random, logger: silentLogger },
+        identity,
+        clock: world.clock,
+        random: world.random,
+        logger: silentLogger,
       });
       const propose = { name: 'flotilla.raft.propose', definition: unary() };
       const refused = await world.run(channel.unary(propose, Buffer.of(0, 0, 0, 0)).catch((error: Error) => error));
@@ -137,7 +140,10 @@ onBothTransports('the service between directors', (current) => {
     const channel = new RpcChannel({
       endpoint: await world.endpointOf('director', 'd3'),
       target: { address: b.endpoint.address, role: 'director' },
-      ...{ identity: testIdentity('director', 'd3'), clock: world.clock, random: world.random, logger: silentLogger },
+      identity: testIdentity('director', 'd3'),
+      clock: world.clock,
+      random: world.random,
+      logger: silentLogger,
     });
     for (const parts of [[], [PART], [LAST, LAST], [PART, 'text'], [Buffer.alloc(0)], [Buffer.of(9)], [PART, LAST]]) {
       const refused = await world.run(channel.clientStream(method, parts).catch((error: Error) => error));

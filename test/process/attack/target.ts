@@ -94,13 +94,11 @@ export class Target {
   /** A socket of an attacker with a certificate. `close` ends it. */
   async endpoint(role: 'client' | 'worker', id: string, transport: TransportOptions = {}): Promise<QuicEndpoint> {
     const endpoint = await createQuicEndpoint({
-      ...{
-        clock: systemClock,
-        random: systemRandom,
-        logger: silentLogger,
-        transport,
-        scheduler: () => new ClassScheduler(),
-      },
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
+      transport,
+      scheduler: () => new ClassScheduler(),
       listen: { host: '127.0.0.1', port: 0 },
       tls: await this.certificate(role, id),
     });
@@ -112,8 +110,12 @@ export class Target {
   channel(endpoint: QuicEndpoint, node: string): RpcChannel {
     const { role, id, address } = this.node(node);
     return new RpcChannel({
-      ...{ endpoint, identity: endpoint.identity, target: { role, id, address } },
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+      endpoint,
+      identity: endpoint.identity,
+      target: { role, id, address },
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
     });
   }
 

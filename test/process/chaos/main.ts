@@ -33,15 +33,13 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(sign
 const print = (line: string): void => void (json ? process.stderr : process.stdout).write(`chaos: ${line}\n`);
 print(`${minutes} minutes, ${directors} directors, ${workers} workers, seed ${seed}`);
 const report = await runChaos({
-  ...{
-    seed,
-    minutes: Number(minutes),
-    directors: Number(directors),
-    workers: Number(workers),
-    clients: 3,
-    etcdClients: 2,
-    kinds,
-  },
+  seed,
+  minutes: Number(minutes),
+  directors: Number(directors),
+  workers: Number(workers),
+  clients: 3,
+  etcdClients: 2,
+  kinds,
   onProgress: print,
 });
 const { rounds, faults, operations, calls, locks, failures, undecided, writeAfterMs, backAfterMs, lostMs } = report;

@@ -146,13 +146,20 @@ class ChaosRun {
       for (const user of etcdUsers) user.close();
     }
     return {
-      ...{ seed, minutes, rounds: this.rounds, faults: Object.fromEntries(faults.counts) },
-      ...{ operations: this.keys.begun, calls: this.calls.begun, locks: this.locks.acquired },
+      seed,
+      minutes,
+      rounds: this.rounds,
+      faults: Object.fromEntries(faults.counts),
+      operations: this.keys.begun,
+      calls: this.calls.begun,
+      locks: this.locks.acquired,
       failures: Object.fromEntries(this.failures.counts),
       undecided: this.keys.undecided,
-      ...{ writeAfterMs: Math.round(this.writeAfterMs), backAfterMs: Math.round(this.backAfterMs) },
+      writeAfterMs: Math.round(this.writeAfterMs),
+      backAfterMs: Math.round(this.backAfterMs),
       lostMs: Math.round(this.clock.lostMs),
-      ...{ violation: this.violation, dir: this.violation === undefined ? undefined : dir },
+      violation: this.violation,
+      dir: this.violation === undefined ? undefined : dir,
     };
   }
 

@@ -55,7 +55,9 @@ while (isWorker) await setTimeout(20);`;
     const up = startUp("if (isWorker) process.once('SIGTERM', () => console.log('cleaned up'));", '--exit-with-parent');
     await up.sees(/role=cluster/);
     up.child.send('shutdown');
-    expect(await up.ended).to.have.property('stdout').that.includes('cleaned up');
+    expect(await up.ended)
+      .to.have.property('stdout')
+      .that.includes('cleaned up');
   });
 
   it('drains a worker that also receives the signal, as from a service manager', async () => {

@@ -41,7 +41,10 @@ function measure(dataDir: string | undefined): Sample {
   collectGarbage();
   const { rss, heapUsed } = process.memoryUsage();
   return {
-    ...{ atMs: Date.now(), memoryBytes: rss, heapBytes: heapUsed, timers: timers.size },
+    atMs: Date.now(),
+    memoryBytes: rss,
+    heapBytes: heapUsed,
+    timers: timers.size,
     handles: existsSync(DESCRIPTORS) ? readdirSync(DESCRIPTORS).length : process.getActiveResourcesInfo().length,
     ...(dataDir !== undefined && { logBytes: sizeOf(join(dataDir, 'groups/0/log')), diskBytes: sizeOf(dataDir) }),
   };

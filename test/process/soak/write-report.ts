@@ -43,7 +43,9 @@ function draw(charts: readonly Chart[]): void {
   for (const { title, lines } of charts) {
     const tables = lines.map(({ points }) => [points.map(([x]) => x), points.map(([, y]) => y)]);
     const options = {
-      ...{ title, width: 1_000, height: 260 },
+      title,
+      width: 1_000,
+      height: 260,
       scales: { x: { time: false } },
       axes: [{ label: 'minutes' }, {}],
       series: [{}, ...lines.map(({ label }, index) => ({ label, stroke: colors[index], spanGaps: true }))],

@@ -210,7 +210,12 @@ export class SimulatedCluster {
       ...memory,
       group: async (group) => ({
         store: new DiskLogStore({
-          ...{ files: disk.directory(`${group}/log`), group, clock, random, logger, segmentBytes },
+          files: disk.directory(`${group}/log`),
+          group,
+          clock,
+          random,
+          logger,
+          segmentBytes,
         }),
         snapshots: new DiskSnapshotStore({ files: disk.directory(`${group}/snapshots`), group, logger }),
       }),

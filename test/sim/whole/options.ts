@@ -107,17 +107,20 @@ export function drawOptions(random: Prng): WorldOptions {
 
 /** A near and fast network, and directors with fast disks, for runs that look at one fault. */
 export const GOOD_WEATHER = {
-  ...{ directors: 3, workers: 3, clients: 2 },
-  ...{ latencyMsMax: 0.5, lossRate: 0, diskMsMax: 2, valueBytesMax: 4_000 },
-  ...{
-    hasBulkSockets: true,
-    hasClosedPorts: false,
-    hasResets: true,
-    hasNames: false,
-    pauseFactor: 1,
-    hasList: false,
-    isListIdle: false,
-    oldLevel: undefined,
-  },
+  directors: 3,
+  workers: 3,
+  clients: 2,
+  latencyMsMax: 0.5,
+  lossRate: 0,
+  diskMsMax: 2,
+  valueBytesMax: 4_000,
+  hasBulkSockets: true,
+  hasClosedPorts: false,
+  hasResets: true,
+  hasNames: false,
+  pauseFactor: 1,
+  hasList: false,
+  isListIdle: false,
+  oldLevel: undefined,
   settings: { raft: { persistence: { segmentBytes: 64 * 1_024 } } },
 } as const;

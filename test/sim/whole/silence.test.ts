@@ -37,9 +37,9 @@ describe('nodes notice, and log, in virtual time', () => {
   it('a restarted director soon, also when the first new handshake came too early', async () => {
     const { world } = await started({ directors: 1, hasResets: false });
     const [director] = world.directors as [DirectorMachine];
-    const { deps } = world.workers[0]!.worker as unknown as { readonly deps: { readonly channels: ChannelPool } };
+    const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };
     const target = { address: director.address, role: 'director', id: nodeId('d1') } as const;
-    const ping = () => deps.channels.ask(target, methodRef(NodeService, 'ping'), {}, { timeoutMs: 10_000 });
+    const ping = () => channels.ask(target, methodRef(NodeService, 'ping'), {}, { timeoutMs: 10_000 });
     void ping();
     await world.run(1_500);
     director.kill();

@@ -44,11 +44,11 @@ describe('the trust in certificates, in virtual time', () => {
   it('does not reach the gossip keys at a director that is starting and has no deny list yet', async () => {
     const world = await started();
     const [first] = world.directors as [DirectorMachine];
-    const { deps } = world.workers[0]!.worker as unknown as { readonly deps: { readonly channels: ChannelPool } };
+    const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };
     const ask = async (): Promise<string> => {
       let outcome = '';
       const target = { address: first.address, role: 'director', id: undefined } as const;
-      void deps.channels
+      void channels
         .ask(target, methodRef(GossipService, 'secrets'), {}, { timeoutMs: 5_000, waitForReady: true })
         .then(
           () => 'the keys',

@@ -3,7 +3,11 @@ import { drawPlot } from '../../../benches/harness/plot.js';
 
 describe('the plot of a bench', () => {
   const row = (system: string, metric: string, value: number) => ({
-    ...{ suite: 'rpc', case: 'echo', system, metric, value },
+    suite: 'rpc',
+    case: 'echo',
+    system,
+    metric,
+    value,
     unit: metric === 'rps' ? 'calls/s' : 'ms',
   });
   const rows = [row('flotilla', 'rps', 1_234), row('http2', 'rps', 87), row('http2', 'p99Ms', 3), row('http2', 'x', 5)];

@@ -8,7 +8,9 @@ const LIST: MethodRef = { name: 'kv.list', definition: { kind: 'serverStream', i
 const LOAD: MethodRef = { name: 'kv.load', definition: { kind: 'clientStream' } };
 const SYNC: MethodRef = { name: 'kv.sync', definition: { kind: 'bidiStream' } };
 const METHODS = [GET, PUT, LIST, LOAD, SYNC].map(({ name, definition: { kind, idempotent = false } }) => ({
-  ...{ name, kind, idempotent },
+  name,
+  kind,
+  idempotent,
 }));
 
 type Ending = 'message' | 'end' | RpcError;

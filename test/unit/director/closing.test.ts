@@ -69,8 +69,15 @@ class World {
     const runtime = { identity, endpoint, bulkEndpoint: undefined, clock, random, logger: silentLogger };
     const { raft, compression, reconnect, gossip, lease, backup } = settings;
     this.director = Director.assemble({
-      ...{ runtime, address, raft, compression, reconnect, gossip, userGroups },
-      ...{ backups: backup, dataDir: undefined },
+      runtime,
+      address,
+      raft,
+      compression,
+      reconnect,
+      gossip,
+      userGroups,
+      backups: backup,
+      dataDir: undefined,
       storage: this.storage(),
       peers: undefined,
       join: [],

@@ -24,7 +24,9 @@ class Director {
     const { clock } = cluster;
     const common = { metadata: this.member.store, clock, random: new Prng(id), logger: silentLogger };
     this.ticketKeys = new TicketKeys({
-      ...{ ...common, node: this.id, rotationMs },
+      ...common,
+      node: this.id,
+      rotationMs,
       onKey: ({ key }) => this.keys.push(Buffer.from(key).toString('hex')),
     });
     this.directors = new DirectorDirectory({ ...common, reconnect: parseOptions().reconnect });

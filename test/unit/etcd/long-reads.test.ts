@@ -29,12 +29,14 @@ describe('etcd: ranges that take several turns to read', () => {
     group: { leadership: { term: 1 }, readBarrier: () => Promise.resolve() },
   };
   const guard = { admitRange: () => undefined };
-  const host = { ...{ store, guard, clock, node: 'd1', clusterId: 'c' } } as unknown as EtcdHost;
+  const host = { store, guard, clock, node: 'd1', clusterId: 'c' } as unknown as EtcdHost;
   const context = new EtcdContext(host, memory, { denied: () => undefined, acted: () => undefined });
   const request = decodeMessage(RangeRequest, encodeMessage(RangeRequest, { key: 'k', range_end: 'l', sort_order: 2 }));
 
   const callOf = (id: string, signal = new AbortController().signal): Call<MetadataUser> => ({
-    ...{ timeoutMs: 10_000, waitingBytes: 0, signal },
+    timeoutMs: 10_000,
+    waitingBytes: 0,
+    signal,
     user: { role: 'client', id: id as NodeId, may: () => true, demand: () => undefined },
   });
 

@@ -8,7 +8,12 @@ import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js
 
 const CALLS = { inFlight: 0, started: 0, failed: 0, handlerMs: none(), recentHandlerMs: none() };
 const STATS = {
-  ...{ id: 'w1', role: 'worker', uptimeMs: 1, isDraining: false, connections: 0, inFlight: 0 },
+  id: 'w1',
+  role: 'worker',
+  uptimeMs: 1,
+  isDraining: false,
+  connections: 0,
+  inFlight: 0,
   calls: { control: CALLS, data: CALLS, bulk: CALLS },
 };
 

@@ -7,10 +7,24 @@ import { SimulatedClock } from '../../../src/testing/index.js';
 import { newEndpointCounters } from '../../../src/transport/endpoint-counters.js';
 
 const COUNTERS = {
-  ...{ callsStarted: 9, controlCallsStarted: 2, dataCallsStarted: 6, bulkCallsStarted: 1 },
-  ...{ callsSucceeded: 5, callsFailed: 3, controlCallsFailed: 1, dataCallsFailed: 2, bulkCallsFailed: 0 },
-  ...{ callsCancelled: 0, refusedOverload: 0, refusedDraining: 0, refusedEarlyData: 0, refusedUnknownMethod: 0 },
-  ...{ refusedUndecodable: 0, refusedForbidden: 0, refusedConnections: 0, violations: 0 },
+  callsStarted: 9,
+  controlCallsStarted: 2,
+  dataCallsStarted: 6,
+  bulkCallsStarted: 1,
+  callsSucceeded: 5,
+  callsFailed: 3,
+  controlCallsFailed: 1,
+  dataCallsFailed: 2,
+  bulkCallsFailed: 0,
+  callsCancelled: 0,
+  refusedOverload: 0,
+  refusedDraining: 0,
+  refusedEarlyData: 0,
+  refusedUnknownMethod: 0,
+  refusedUndecodable: 0,
+  refusedForbidden: 0,
+  refusedConnections: 0,
+  violations: 0,
 };
 
 function reporterWith(loop?: ConstructorParameters<typeof NodeReporter>[0]['loop']) {
@@ -18,14 +32,12 @@ function reporterWith(loop?: ConstructorParameters<typeof NodeReporter>[0]['loop
   const handlerLatency = new ClassLatency();
   const latencies: MethodLatency[] = [];
   const server = {
-    ...{
-      counters: COUNTERS,
-      handlerLatency,
-      methods: { latencies: () => latencies },
-      inFlight: 3,
-      draining: false,
-      connectionCount: 4,
-    },
+    counters: COUNTERS,
+    handlerLatency,
+    methods: { latencies: () => latencies },
+    inFlight: 3,
+    draining: false,
+    connectionCount: 4,
     inFlightOf: (trafficClass: string) => (trafficClass === 'data' ? 2 : 0),
   };
   const reporter = new NodeReporter({

@@ -9,8 +9,17 @@ import { newPeerNetworkCounters } from '../../../src/raft/network/counters.js';
 import { readProjectFile } from './project-root.js';
 
 const GROUP: GroupStatus = {
-  ...{ id: 0, name: 'metadata', role: 'leader', term: 2, leader: 'd1' },
-  ...{ commitIndex: 1, appliedIndex: 1, lastIndex: 1, durableLag: 0, snapshotIndex: 0, isDiskFull: false },
+  id: 0,
+  name: 'metadata',
+  role: 'leader',
+  term: 2,
+  leader: 'd1',
+  commitIndex: 1,
+  appliedIndex: 1,
+  lastIndex: 1,
+  durableLag: 0,
+  snapshotIndex: 0,
+  isDiskFull: false,
   members: [{ id: 1, node: 'd1', role: 'voter' }],
   counters: { ...newGroupCounters() },
 };

@@ -17,7 +17,9 @@ describe('the options of QUIC connections', () => {
         transport: recordReads(parseTransportOptions({ certificateCheckMs: 10 }), reads[role], 'transport'),
         buffers: new BufferBudget(bufferBytesMax(parseOptions(), 2 ** 30)),
         scheduler: () => new ClassScheduler(),
-        ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+        clock: systemClock,
+        random: systemRandom,
+        logger: silentLogger,
       });
     const [worker, client] = await Promise.all([open('worker'), open('client')]);
     listenEcho(worker);

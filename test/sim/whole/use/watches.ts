@@ -35,7 +35,11 @@ function startWatch(user: User, prefix: string, isRestless: boolean): void {
   const begin = async (): Promise<void> => {
     const { revision } = await client.metadata.range(keys, { timeoutMs: 5_000 });
     const record: WatchRecord = {
-      ...{ client: machine.id, prefix, afterRevision: revision, events: [], lastRevision: revision },
+      client: machine.id,
+      prefix,
+      afterRevision: revision,
+      events: [],
+      lastRevision: revision,
       isOver: () => isLeft || !isAlive(),
     };
     let isLeft = false;

@@ -20,8 +20,17 @@ function member(node: string, more: Partial<GroupMember> = {}): GroupMember {
 
 function group(more: Partial<GroupStatus> = {}): GroupStatus {
   return {
-    ...{ id: 0, name: 'metadata', role: 'follower', term: 4, leader: 'd1' },
-    ...{ commitIndex: 100, appliedIndex: 99, lastIndex: 101, durableLag: 1, snapshotIndex: 50, isDiskFull: false },
+    id: 0,
+    name: 'metadata',
+    role: 'follower',
+    term: 4,
+    leader: 'd1',
+    commitIndex: 100,
+    appliedIndex: 99,
+    lastIndex: 101,
+    durableLag: 1,
+    snapshotIndex: 50,
+    isDiskFull: false,
     members: [member('d1'), member('d2')],
     counters: { elections: 2 },
     ...more,
@@ -30,7 +39,12 @@ function group(more: Partial<GroupStatus> = {}): GroupStatus {
 
 function status(id: string, groups: readonly GroupStatus[]): ClusterStatus {
   return {
-    ...{ id, version: '1', address: `127.0.0.1:740${id.slice(1)}`, uptimeMs: 5, leaseMs: 3_000, clusterId: 'c' },
+    id,
+    version: '1',
+    address: `127.0.0.1:740${id.slice(1)}`,
+    uptimeMs: 5,
+    leaseMs: 3_000,
+    clusterId: 'c',
     workers: { active: 1, draining: 0 },
     registry: { epoch: 'c', revision: 7, watchers: 0 },
     groups,

@@ -12,7 +12,12 @@ function answer(id: string, uptimeMs: number, data: Partial<NodeStats['calls']['
     member: { id, role, address: `127.0.0.1:${7_000 + Number(id.slice(1))}`, state: 'active', ...fields },
     ok: true,
     stats: {
-      ...{ id, role, uptimeMs, isDraining: false, connections: 1, inFlight: data.inFlight ?? 0 },
+      id,
+      role,
+      uptimeMs,
+      isDraining: false,
+      connections: 1,
+      inFlight: data.inFlight ?? 0,
       calls: { control: { ...IDLE, started: uptimeMs }, data: { ...IDLE, ...data }, bulk: IDLE },
     },
   };

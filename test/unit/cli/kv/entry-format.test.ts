@@ -27,7 +27,9 @@ describe('keys and values on the command line', () => {
     const counts = { createRevision: 3, modRevision: 5, version: 2 };
     expect(entryJson(entry('a', 'ä\n'))).to.deep.equal({ key: 'a', value: 'ä\n', ...counts });
     expect(entryJson(entry('a', Buffer.from([0xff]), 9))).to.deep.equal({
-      ...{ key: 'a', base64: '/w==', lease: 9 },
+      key: 'a',
+      base64: '/w==',
+      lease: 9,
       ...counts,
     });
     expect(entryJson(entry('a', 'x'), true)).to.deep.equal({ key: 'a', ...counts });

@@ -31,7 +31,9 @@ class World {
       settings: { ...parseOptions({ backup: { folder: join(this.dir, id), intervalMs: '1h' } }).backup, ...options },
       dataDir: join(this.dir, 'data', id),
       backup: { chunks: () => this.counted(backup.chunks()) },
-      ...{ metadata: member.store, clock: this.clock, logger: silentLogger },
+      metadata: member.store,
+      clock: this.clock,
+      logger: silentLogger,
     });
     this.opened.push(backups);
     return { member, backups };

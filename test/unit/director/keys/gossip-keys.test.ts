@@ -104,7 +104,8 @@ describe('the liveness of workers', () => {
     expect(changes).to.equal(3);
     // What was said of a process does not hold for the next one under its name.
     const process = (instance: string, port: number) => ({
-      ...{ id: nodeId('w1'), instance },
+      id: nodeId('w1'),
+      instance,
       address: { host: '127.0.0.1', port },
     });
     liveness.registered(process('first', 1));

@@ -63,7 +63,8 @@ function world() {
   const records = new GroupRecords(metadata);
   const admission = new Admission({
     groups: directors,
-    ...{ metadata, records },
+    metadata,
+    records,
     cluster: { id: 'c', founders: { d1: 'disk-1', d2: 'disk-2' }, members: { 0: 1, 1: 1 } },
     addresses: new DirectorAddresses({}, () => undefined),
   });

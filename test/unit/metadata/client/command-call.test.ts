@@ -16,7 +16,10 @@ async function answeredWith(bytes: Uint8Array): Promise<unknown> {
   const request = {
     command: { type: 'compact', revision: 7 } as const,
     retry: 'idempotent' as const,
-    ...{ consistency: undefined, priority: 'normal' as const, timeoutMs: 1_000, signal: undefined },
+    consistency: undefined,
+    priority: 'normal' as const,
+    timeoutMs: 1_000,
+    signal: undefined,
   };
   return await runCommand({ ...host, sessions: NO_SESSIONS, lowSessions: NO_SESSIONS }, request).catch(
     (error: unknown) => error,

@@ -59,8 +59,12 @@ describe('metadata: requests that cost much and are short', () => {
 
   it('a count cannot go through the log of the cluster either', async () => {
     const command: KvCommand = {
-      ...{ type: 'range', range: { from: 'k/', to: undefined }, limit: 0, revision: 0 },
-      ...{ keysOnly: false, countOnly: true },
+      type: 'range',
+      range: { from: 'k/', to: undefined },
+      limit: 0,
+      revision: 0,
+      keysOnly: false,
+      countOnly: true,
     };
     const request = encodeRequest({ command, origin: 'user', session: undefined });
     const sent = new Promise((resolve, reject) =>

@@ -14,11 +14,18 @@ describe('the keys that a command looks up', () => {
     machine.apply(1 as LogIndex, [encodeRequest({ command, origin: 'user', session: undefined })]);
   const remove = { type: 'delete', range: prefixRange('gone/'), returnPrevious: false } as const;
   const read = (prefix: string, changes?: Partial<RangeOp>): RangeOp => ({
-    ...{ type: 'range', range: prefixRange(prefix), limit: 0, revision: 0, keysOnly: false, countOnly: false },
+    type: 'range',
+    range: prefixRange(prefix),
+    limit: 0,
+    revision: 0,
+    keysOnly: false,
+    countOnly: false,
     ...changes,
   });
   const repeated = (length: number, op: RangeOp | typeof remove): KvCommand => ({
-    ...{ type: 'txn', compare: [], elseOps: [] },
+    type: 'txn',
+    compare: [],
+    elseOps: [],
     thenOps: Array.from({ length }, () => op),
   });
 

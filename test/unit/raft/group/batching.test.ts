@@ -107,7 +107,8 @@ describe('raft/group: batches', () => {
 
   it('a list whose time is over before it is proposed is refused whole', async () => {
     const { cluster, leader } = await quiet({
-      ...{ raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 }, batch: { timeThresholdMs: 0 } },
+      raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 },
+      batch: { timeThresholdMs: 0 },
     });
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const first = endOf(leader.group.propose(bytes('a'.repeat(150))));
@@ -208,7 +209,8 @@ describe('raft/group: batches', () => {
 
   it('while too much is uncommitted commands wait, and are refused only at their deadline', async () => {
     const { cluster, leader } = await quiet({
-      ...{ raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 }, batch: { timeThresholdMs: 0 } },
+      raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 },
+      batch: { timeThresholdMs: 0 },
     });
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const first = endOf(leader.group.propose(bytes('a'.repeat(150))));

@@ -105,16 +105,17 @@ function makeGroup() {
   const machine = new ListMachine();
   const network = new GroupNetwork(clock);
   const group = new RaftGroup({
-    ...{
-      id: TEST_GROUP,
-      node: nodeId('d1'),
-      member: 1 as MemberId,
-      store,
-      snapshots,
-      machine,
-      options: testGroupOptions(),
-    },
-    ...{ clock, random: new Prng(1), logger: silentLogger, network: network.portOf(nodeId('d1'), () => true) },
+    id: TEST_GROUP,
+    node: nodeId('d1'),
+    member: 1 as MemberId,
+    store,
+    snapshots,
+    machine,
+    options: testGroupOptions(),
+    clock,
+    random: new Prng(1),
+    logger: silentLogger,
+    network: network.portOf(nodeId('d1'), () => true),
     onFailed: (error) => expect.fail(String(error)),
   });
   return { group, clock, store, snapshots, machine, network };

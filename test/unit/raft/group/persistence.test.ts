@@ -88,7 +88,8 @@ describe('raft/group: persistence', () => {
 
   it('memFirst with a batch policy writes when enough entries wait, or after its interval', async () => {
     const { cluster, leader } = await onDisks({
-      ...{ persistence: 'memFirst', flush: { type: 'batch', threshold: 4, intervalMs: 500 } },
+      persistence: 'memFirst',
+      flush: { type: 'batch', threshold: 4, intervalMs: 500 },
       batch: { commandsMax: 1 },
     });
     await cluster.until(() => leader.group.status().durableLag === 0, 'the disk has caught up');
@@ -149,7 +150,8 @@ describe('raft/group: persistence', () => {
   it('a group of the metadata machine recovers to equal states after crashes of every member', async () => {
     const stores = new DiskStores();
     const cluster = await GroupCluster.start<KvMachine>({
-      ...{ stores: stores.stores, machine: () => new KvMachine(systemCrc32) },
+      stores: stores.stores,
+      machine: () => new KvMachine(systemCrc32),
       options: { snapshot: { logEntries: 15, keepEntries: 3 }, batch: { commandsMax: 1 } },
     });
     for (let round = 0; round < 6; round += 1) {

@@ -10,7 +10,9 @@ describe('raft/group: proposals', () => {
     expect(leader.group.status().role).to.equal('leader');
     for (const other of cluster.others(leader)) {
       expect(other.group.leadership).to.deep.equal({
-        ...{ term: leader.group.leadership.term, leader: leader.node, isLeading: false },
+        term: leader.group.leadership.term,
+        leader: leader.node,
+        isLeading: false,
       });
     }
     expect(text(await cluster.run(leader.group.propose(bytes('a'))))).to.equal('1');
@@ -97,7 +99,8 @@ describe('raft/group: proposals', () => {
     let refused = 0;
     cluster.network.drops = (_message, from) => from === leader.node;
     cluster.network.attach(leader.node, {
-      ...{ id: leader.group.id, snapshots: leader.group.snapshots },
+      id: leader.group.id,
+      snapshots: leader.group.snapshots,
       receive: () => undefined,
       unreachable: () => undefined,
       proposeHere: async () => {

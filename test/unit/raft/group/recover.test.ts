@@ -9,7 +9,9 @@ const [D1, D2, D3] = ['d1', 'd2', 'd3'].map(nodeId) as [NodeId, NodeId, NodeId];
 const CONFIG = encodeConfig({
   members: [D1, D2, D3].map((node, at) => ({ id: (at + 1) as MemberId, node })),
   voters: [1, 2, 3] as MemberId[],
-  ...{ outgoing: [], learners: [], learnersNext: [] },
+  outgoing: [],
+  learners: [],
+  learnersNext: [],
 });
 const SNAPSHOT: SnapshotMeta = { index: 3 as LogIndex, term: 1 as Term, config: CONFIG };
 

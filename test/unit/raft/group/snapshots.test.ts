@@ -209,7 +209,8 @@ describe('raft/group: snapshots', () => {
   it('two snapshots are kept, and the log on disk reaches back to the older one', async () => {
     const stores = new DiskStores();
     const cluster = await GroupCluster.start({
-      ...{ stores: stores.stores, options: { batch: { commandsMax: 1 }, snapshot: { keepEntries: 0 } } },
+      stores: stores.stores,
+      options: { batch: { commandsMax: 1 }, snapshot: { keepEntries: 0 } },
     });
     const leader = await cluster.leader();
     const indices: number[] = [];

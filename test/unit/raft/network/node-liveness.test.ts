@@ -12,7 +12,8 @@ class Harness {
   readonly liveness = new NodeLiveness({
     clock: this.clock,
     random: new Prng('liveness'),
-    ...{ intervalMs: 100, silentAfterMs: 400 },
+    intervalMs: 100,
+    silentAfterMs: 400,
     tell: (epoch) => this.told.push(epoch),
     onChange: (node) => this.changes.push({ node, heardMs: this.liveness.heardMs(node), atMs: this.clock.nowMs() }),
   });

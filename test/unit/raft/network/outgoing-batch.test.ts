@@ -117,7 +117,10 @@ describe('messages with log entries', () => {
 
   /** A request with one entry. Its commit index tells it apart. */
   const append = (number: number, bytes: number): RaftMessage => ({
-    ...{ type: 'appendRequest', to: 2 as MemberId, term: 1 as Term, commit: number as LogIndex },
+    type: 'appendRequest',
+    to: 2 as MemberId,
+    term: 1 as Term,
+    commit: number as LogIndex,
     previous: { index: 0 as LogIndex, term: 0 as Term },
     entries: [{ index: 1 as LogIndex, term: 1 as Term, type: 'commands', data: Buffer.alloc(bytes) }],
   });

@@ -35,7 +35,12 @@ class Wires {
     const { clock } = this;
     const options = testPeerNetworkOptions(given);
     const network = new PeerNetwork({
-      ...{ node, clusterId: 'c', clock, random: new Prng(name), logger: silentLogger, options },
+      node,
+      clusterId: 'c',
+      clock,
+      random: new Prng(name),
+      logger: silentLogger,
+      options,
       channels: new ChannelPool((target) => this.channel(node, target), clock),
       addressOf: () => ({ host: '10.0.0.1', port: 1 }),
     });

@@ -41,7 +41,9 @@ class Director {
   constructor(cluster: FakeCluster, id: string) {
     this.member = cluster.join(id);
     this.store = new RegistryStore({
-      ...{ metadata: this.member.store, clusterId: 'c', clock: cluster.clock },
+      metadata: this.member.store,
+      clusterId: 'c',
+      clock: cluster.clock,
       answers: async () => undefined,
     });
     this.store.watch(this.store.revision, (change) => this.changes.push(textOf(change)));
@@ -153,7 +155,9 @@ describe('the registry in the metadata', () => {
     const { cluster, first, run, reasonOf } = start();
     const answering = (instance: string | undefined) =>
       new RegistryStore({
-        ...{ metadata: first.member.store, clusterId: 'c', clock: cluster.clock },
+        metadata: first.member.store,
+        clusterId: 'c',
+        clock: cluster.clock,
         answers: async () => instance,
       });
     await run(first.store.register(registration('w1', 1, 'old'), LEASE_MS, false));

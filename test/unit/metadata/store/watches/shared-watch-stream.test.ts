@@ -29,8 +29,14 @@ describe('a director’s stream of watches', () => {
       }
     }
     return sharedWatchStream({
-      ...{ store: cluster.leader.store, user: 'user', heartbeatMs: 1_000, sendsHeartbeats: false, places },
-      ...{ requests: requests(), peer: { demand: () => undefined }, signal: new AbortController().signal },
+      store: cluster.leader.store,
+      user: 'user',
+      heartbeatMs: 1_000,
+      sendsHeartbeats: false,
+      places,
+      requests: requests(),
+      peer: { demand: () => undefined },
+      signal: new AbortController().signal,
       pulse: new WatchPulse(cluster.clock, 500),
       receiver: { user: 'user', unsentBytes: 0 },
     });

@@ -13,7 +13,11 @@ describe('a watch reads many changes only when its client has taken what was sen
       if (isPast) await cluster.run(metadata.txn({ do: puts }));
       const receiver = { user: 'historian', unsentBytes: 100_000_000 };
       const stream = watchStream({
-        ...{ store, receiver, user: 'historian', heartbeatMs: 1_000, sendsHeartbeats: false },
+        store,
+        receiver,
+        user: 'historian',
+        heartbeatMs: 1_000,
+        sendsHeartbeats: false,
         request: { range: prefixRange('a'), fromRevision: isPast ? 1 : undefined, withPrevious: false },
         signal: new AbortController().signal,
         pulse: new WatchPulse(cluster.clock, 500),

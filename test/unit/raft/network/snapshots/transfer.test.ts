@@ -89,7 +89,13 @@ class TransferWorld {
   sender(message = install(), store: SnapshotStore = this.source): SnapshotSender {
     const { clock, counters, transfer } = this;
     const host = {
-      ...{ clusterId: 'c', clock, random: new Prng(1), logger: silentLogger, counters, transfer, zip: promptDeflate },
+      clusterId: 'c',
+      clock,
+      random: new Prng(1),
+      logger: silentLogger,
+      counters,
+      transfer,
+      zip: promptDeflate,
       throttle: new Throttle(clock, transfer.bytesPerSecond),
       channelTo: () => this.channel(),
     };

@@ -56,7 +56,8 @@ describe('ConnectionTimer', () => {
   it('does not fire for nothing when the deadline of a quiet connection moves far away', async () => {
     let fired = 0;
     const counting = {
-      ...{ nowMs: () => clock.nowMs(), wallMs: () => clock.wallMs() },
+      nowMs: () => clock.nowMs(),
+      wallMs: () => clock.wallMs(),
       setTimer: (delayMs: number, fire: () => void) =>
         clock.setTimer(delayMs, () => {
           fired += 1;
