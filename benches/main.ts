@@ -37,8 +37,8 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
   // An unusable file is reported before the run.
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, '[]\n');
   if (options.plotFile !== undefined) await writeFile(options.plotFile, '');
-  const { datagramBytes = 'auto', longPackets, socketBufferBytes } = options;
-  useTransport({ datagramBytesMax: datagramBytes, longPackets, socketBufferBytes });
+  const { datagramBytes = 'auto', longPackets, socketBufferBytes, collectAfterBytes } = options;
+  useTransport({ datagramBytesMax: datagramBytes, longPackets, socketBufferBytes, collectAfterBytes });
   if (options.profileDir !== undefined) await profileChildren(options.profileDir);
   const progress = new Progress();
   const rows = await suite.run(options, progress).finally(() => progress.clear());

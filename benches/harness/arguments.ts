@@ -21,6 +21,8 @@ export interface BenchOptions {
   readonly longPackets: LongPackets;
   /** `transport.socketBufferBytes` of all nodes; `undefined` for the default. */
   readonly socketBufferBytes: number | undefined;
+  /** `transport.collectAfterBytes` of all nodes. */
+  readonly collectAfterBytes: number;
   /** The cases to run; empty for all. */
   readonly cases: readonly string[];
   /** The systems to run; empty for all. */
@@ -82,6 +84,7 @@ export function parseBenchArguments(
     profileDir: values.profile,
     longPackets: longPacketsFlag(values['long-packets']),
     socketBufferBytes: values.buffer === undefined ? undefined : integerFlag('buffer', values.buffer, 0, 0, 2 ** 30),
+    collectAfterBytes: integerFlag('collect', values.collect, 6 * 2 ** 20, 0, 2 ** 30),
     datagramBytes:
       values.datagram === undefined ? undefined : integerFlag('datagram', values.datagram, 1_350, 1_200, 65_507),
     cases: listFlag('case', values.case, names.cases),
@@ -116,6 +119,7 @@ options
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
   --long-packets off|bulk|directors|all   transport.longPackets (default directors); off is what public addresses get
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
+  --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library has 0
   --plot FILE    draw the results as an SVG image
   --profile DIR  write a processor profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }
@@ -139,6 +143,7 @@ function parse(argv: readonly string[]) {
         profile: { type: 'string' },
         datagram: { type: 'string' },
         buffer: { type: 'string' },
+        collect: { type: 'string' },
         'long-packets': { type: 'string' },
         case: { type: 'string', multiple: true },
         system: { type: 'string', multiple: true },

@@ -12,6 +12,7 @@ interface BenchTransport {
   readonly datagramBytesMax: 'auto' | number;
   readonly longPackets?: LongPackets;
   readonly socketBufferBytes?: number | undefined;
+  readonly collectAfterBytes?: number;
 }
 
 export const LONG_PACKETS = ['off', 'bulk', 'directors', 'all'] as const;

@@ -17,6 +17,7 @@ describe('the command line of the benches', () => {
       datagramBytes: undefined,
       longPackets: 'directors',
       socketBufferBytes: undefined,
+      collectAfterBytes: 6_291_456,
       cases: [],
       systems: [],
       ratePerSecond: undefined,
