@@ -12,6 +12,12 @@ export interface MethodOptions<In, Out> {
    */
   readonly idempotent?: boolean;
   /**
+   * Maximum number of calls of this method that one worker runs concurrently, a positive integer. Further calls of a
+   * `ClusterClient` wait in the caller until their deadline, and go to the first worker with a free slot. The value in
+   * the worker's definition counts. Default: no limit for the method.
+   */
+  readonly concurrency?: number;
+  /**
    * Whether the messages of a streaming method are compressed according to the settings of both sides. With false, only
    * a call that asks for it is compressed. Use that for messages that are compressed already, or that must not be
    * delayed. Default true.
@@ -77,7 +83,8 @@ export function bidiStream<In, Out>(options: MethodOptions<In, Out> = {}): Metho
  *
  * On the wire a method is called `service.method`.
  *
- * @throws FlotillaError `SERVICE_INVALID` when a name is not an identifier (dots are allowed in the service's name)
+ * @throws FlotillaError `SERVICE_INVALID` when a name is not an identifier (dots are allowed in the service's name), or
+ * a `concurrency` is not a positive integer
  */
 export function defineService<const M extends Methods>(name: string, methods: M): Service<M> {
   if (!SERVICE_NAME.test(name)) {
@@ -91,6 +98,13 @@ export function defineService<const M extends Methods>(name: string, methods: M)
       throw new FlotillaError(
         'SERVICE_INVALID',
         `method name ${JSON.stringify(method)} of service ${name} is not an identifier`,
+      );
+    }
+    const concurrency = methods[method]?.concurrency;
+    if (concurrency !== undefined && !(Number.isSafeInteger(concurrency) && concurrency > 0)) {
+      throw new FlotillaError(
+        'SERVICE_INVALID',
+        `concurrency of ${methodName(name, method)} must be a positive integer, not ${String(concurrency)}`,
       );
     }
   }
