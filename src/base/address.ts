@@ -29,6 +29,18 @@ export function parseAddresses(text: string): SocketAddress[] {
   return text.split(',').map(parseAddress);
 }
 
+/** Reads the addresses that a peer has named. Those that are malformed or have port 0 are left out. */
+export function validAddresses(texts: readonly string[]): SocketAddress[] {
+  return texts.flatMap((text) => {
+    try {
+      const address = parseAddress(text);
+      return address.port === 0 ? [] : [address];
+    } catch {
+      return [];
+    }
+  });
+}
+
 export function formatAddress(address: SocketAddress): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`;
 }
@@ -36,6 +48,32 @@ export function formatAddress(address: SocketAddress): string {
 /** Compares host and port as they are written: `localhost` and `127.0.0.1` differ. */
 export function sameAddress(a: SocketAddress, b: SocketAddress): boolean {
   return a === b || (a.port === b.port && a.host === b.host);
+}
+
+/** Whether a host is an IP address and not a name. It checks only the form. */
+export function isIp(host: string): boolean {
+  return host.includes(':') || /^\d+\.\d+\.\d+\.\d+$/.test(host);
+}
+
+/** Whether a host stands for all interfaces. A socket can be bound to it, but nobody can connect to it. */
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || host === '::';
+}
+
+/** Returns `a.b.c.d` for `::ffff:a.b.c.d`, which is how a dual-stack socket reports IPv4 peers, and any other host unchanged. */
+export function unmapped(host: string): string {
+  return host.startsWith('::ffff:') && host.includes('.') ? host.slice('::ffff:'.length) : host;
+}
+
+/** {@link unmapped} for an address. Returns the same object if nothing changes. */
+export function unmappedAddress(address: SocketAddress): SocketAddress {
+  const host = unmapped(address.host);
+  return host === address.host ? address : { host, port: address.port };
+}
+
+/** Whether a socket that is bound to the IP address `bound` has the address family of `ip`. One on `::` has both. */
+export function canReach(bound: string, ip: string): boolean {
+  return bound === '::' || unmapped(bound).includes(':') === unmapped(ip).includes(':');
 }
 
 /** Whether a host is this machine: 127.0.0.0/8, ::1 or `localhost`. */

@@ -1,0 +1,40 @@
+import dns from 'node:dns/promises';
+import { networkInterfaces } from 'node:os';
+import { FlotillaError } from '../base/index.js';
+
+/**
+ * Returns all IP addresses of a name, of both families, in the order of the system's resolver. Nothing is cached. Concurrent
+ * callers share one lookup, because a resolver that does not answer blocks a thread of the pool that also writes files.
+ *
+ * @throws FlotillaError `ADDRESS_UNREACHABLE`
+ */
+export function resolveHost(name: string): Promise<readonly string[]> {
+  let lookup = lookups.get(name);
+  if (lookup === undefined) {
+    lookup = lookUp(name).finally(() => lookups.delete(name));
+    lookups.set(name, lookup);
+  }
+  return lookup;
+}
+
+/** Whether this machine has an IPv6 address, if only `::1`. */
+export function hasIpv6(): boolean {
+  try {
+    return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ family }) => family === 'IPv6'));
+  } catch {
+    return false; // Some sandboxes forbid listing the interfaces.
+  }
+}
+
+async function lookUp(name: string): Promise<readonly string[]> {
+  try {
+    return [...new Set((await dns.lookup(name, { all: true })).map(({ address }) => address))];
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    const why = code === 'EAI_AGAIN' ? 'no DNS server answered' : code;
+    const message = `name not found: ${JSON.stringify(name)} does not resolve (${why})`;
+    throw new FlotillaError('ADDRESS_UNREACHABLE', message, { cause });
+  }
+}
+
+const lookups = new Map<string, Promise<readonly string[]>>();
