@@ -41,6 +41,7 @@ export {
 } from './errors/errors.js';
 export { RPC_CODES, type RpcCode } from './errors/reason-row.js';
 export { SETUP_REASONS } from './errors/setup-reasons.js';
+export { escapeLines, escapeText } from './escape-text.js';
 export { FixedQueue } from './fixed-queue.js';
 export { forEachConcurrently } from './for-each-concurrently.js';
 export { formatDuration } from './format-duration.js';
@@ -72,4 +73,13 @@ export { IdleTimer } from './time/idle-timer.js';
 export { type LoopBudget, loopBudget } from './time/loop-budget.js';
 export { patientTimer, pause, pollUntil, READ_MS, STALL_MS } from './time/waiting.js';
 export { WorkSlices } from './time/work-slices.js';
+export {
+  DURATION_FORMS,
+  type Duration,
+  parseDuration,
+  parseNumber,
+  parseSize,
+  SIZE_FORMS,
+  type Size,
+} from './units.js';
 export { PACKAGE_VERSION } from './version.js';

@@ -1,3 +1,4 @@
+export type { Duration, Size } from '../base/index.js';
 export { mistakesIn } from './check-combinations.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export {
@@ -27,7 +28,6 @@ export { PRESET_NAMES, PRESET_TEXTS, PRESETS, type PresetName } from './presets.
 export { definedOnly, numberOption, type OwnOptions, optionGroups, parseDirectors } from './role-options.js';
 export type { BackupSettings } from './schema/backup.js';
 export { type CompressionSettings, STRATEGY_NAMES, type StrategyName } from './schema/calls.js';
-export type { Duration, Size } from './schema/field.js';
 export { type GossipSettings, gossipNodeOptions } from './schema/gossip.js';
 export type { MetadataSettings } from './schema/metadata.js';
 export type {

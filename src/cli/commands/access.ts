@@ -6,7 +6,7 @@ import { type NodeRole, nodeId } from '../../base/index.js';
 import { readCertificate } from '../../certs/index.js';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish, UsageError } from '../failure.js';
-import { sizeInBytes, wholeNumber } from '../input/flags.js';
+import { size, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatBytes, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
@@ -52,11 +52,7 @@ export function addAccess(program: Command, finish: Finish): void {
   addConnect(access.command('limit'))
     .argument('[PREFIX]', 'the beginning of the keys; without it, all limits are printed')
     .description('Limit what the keys of the metadata that begin with PREFIX may have together.')
-    .option(
-      '--bytes <SIZE>',
-      'most bytes of these keys and their values, such as 100MiB (default: no limit)',
-      sizeInBytes,
-    )
+    .option('--bytes <SIZE>', 'most bytes of these keys and their values, such as 100MiB (default: no limit)', size())
     .option('--keys <N>', 'most keys (default: no limit)', wholeNumber(0, Number.MAX_SAFE_INTEGER))
     .option('--reset', 'remove the limit', false)
     .action((prefix: string | undefined, flags: LimitFlags) => finish(limit(prefix, flags)));

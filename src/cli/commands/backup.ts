@@ -5,7 +5,7 @@ import { FlotillaError } from '../../base/index.js';
 import { type BackupHeader, restoreBackup, verifyBackup } from '../../director/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish, systemCode } from '../failure.js';
-import { wholeNumber } from '../input/flags.js';
+import { duration } from '../input/flags.js';
 import {
   addCerts,
   addConnect,
@@ -29,7 +29,12 @@ export function addBackup(program: Command, finish: Finish): void {
     .command('backup')
     .description("Save the users' metadata to a file. The file is written only after the backup has been verified.")
     .argument('<FILE>', 'the file to write; an existing one is replaced')
-    .option('--timeout <MS>', 'time for the whole backup in milliseconds', wholeNumber(1, 86_400_000), 600_000);
+    .option(
+      '--timeout <MS>',
+      'time for the whole backup in milliseconds',
+      duration('milliseconds', 1, 86_400_000),
+      600_000,
+    );
   addConnect(command).action((file: string, flags: BackupFlags) => finish(runBackup(file, flags)));
 }
 

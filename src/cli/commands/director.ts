@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { formatAddress } from '../../base/index.js';
 import { ensureNodeCertificate } from '../../certs/index.js';
-import { type Duration, definedOnly, mergeOptions, type Options, type Size } from '../../config/index.js';
+import { definedOnly, mergeOptions, type Options } from '../../config/index.js';
 import { Director } from '../../director/index.js';
 import { letHeapGrow } from '../../system/index.js';
 import { type Finish, UsageError } from '../failure.js';
 import {
   address,
   addressList,
-  durationText,
+  durationWithUnit,
   ETCD_HTTP_WRITES,
   etcdAddress,
   httpAddress,
@@ -16,7 +16,7 @@ import {
   identifierList,
   peerList,
   reachableAddress,
-  sizeText,
+  size,
   wholeNumber,
 } from '../input/flags.js';
 import {
@@ -41,7 +41,7 @@ interface DirectorFlags extends NodeServingFlags, HttpFlags, BackupFlags {
   readonly peers?: Readonly<Record<string, string>>;
   readonly join?: readonly string[];
   readonly advertise?: string;
-  readonly metadataMemory?: Size;
+  readonly metadataMemory?: number;
   readonly etcd?: string;
   readonly etcdHttpWrites?: boolean;
   readonly httpMetadata: MetadataAccess;
@@ -80,7 +80,7 @@ export function addDirector(program: Command, finish: Finish): void {
     .option(
       '--metadata-memory <SIZE>',
       'memory for keys and values, such as 2GiB; writes beyond it are refused (default: half of the memory of the machine or container)',
-      sizeText,
+      size(),
     )
     .option('--http <HOST:PORT>', `${HTTP}, with the dashboard at /`, httpAddress)
     .option('--http-token <FILE>', HTTP_TOKEN)
@@ -159,9 +159,9 @@ function checkMembership({ id, data, peers, join }: DirectorFlags): void {
 interface BackupFlags {
   readonly backupFolder?: string;
   readonly backupCommand?: string;
-  readonly backupInterval?: Duration;
+  readonly backupInterval?: number;
   readonly backupKeep?: number;
-  readonly backupKeepFor?: Duration;
+  readonly backupKeepFor?: number;
 }
 
 function addBackupFlags(command: Command): Command {
@@ -174,13 +174,17 @@ function addBackupFlags(command: Command): Command {
       '--backup-command <COMMAND>',
       'run this in a shell for each scheduled backup, with its path as FLOTILLA_BACKUP (default: none)',
     )
-    .option('--backup-interval <TIME>', 'time between two scheduled backups, such as 30m (default: 6h)', durationText)
+    .option(
+      '--backup-interval <TIME>',
+      'time between two scheduled backups, such as 30m (default: 6h)',
+      durationWithUnit,
+    )
     .option(
       '--backup-keep <COUNT>',
       'number of backups that stay in the folder (default: 28)',
       wholeNumber(1, 1_000_000),
     )
-    .option('--backup-keep-for <TIME>', 'remove older ones, such as 720h (default: any age stays)', durationText);
+    .option('--backup-keep-for <TIME>', 'remove older ones, such as 30d (default: any age stays)', durationWithUnit);
 }
 
 function backupOptions(flags: BackupFlags): Options {

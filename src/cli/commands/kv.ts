@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Finish } from '../failure.js';
-import { wholeNumber } from '../input/flags.js';
+import { duration, wholeNumber } from '../input/flags.js';
 import { addConnect } from '../input/shared-options.js';
 import type { DeleteFlags, PutFlags, RangeFlags, WatchFlags } from '../kv/keys.js';
 import { addKv, addRead, addSelection, type KvFlags, MAX_REVISION, type ReadFlags } from '../kv/options.js';
@@ -39,7 +39,7 @@ function addPut(kv: Command, finish: Finish): void {
     .option(
       '--lease <MS>',
       'delete the key after this many milliseconds, unless it is put again before (default: keep it)',
-      wholeNumber(100, 604_800_000),
+      duration('milliseconds', 100, 604_800_000),
     );
   addKv(put).action((key: string, value: string, flags: PutFlags) =>
     finish(import('../kv/keys.js').then(({ runPut }) => runPut(key, value, flags))),

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { Finish } from '../failure.js';
-import { filter, positiveNumber, wholeNumber } from '../input/flags.js';
+import { duration, filter, positiveNumber, size, wholeNumber } from '../input/flags.js';
 import { addConnect } from '../input/shared-options.js';
 import type { LoadFlags } from '../load/run-loadtest.js';
 
@@ -16,7 +16,12 @@ export function addLoadtest(program: Command, finish: Finish): void {
       'number of calls in progress; with --rate the maximum (default: 64, with --rate 4096)',
       wholeNumber(1, 100_000),
     )
-    .option('--duration <S>', 'length of the test in seconds; Ctrl-C ends it early', positiveNumber(86_400), 10)
+    .option(
+      '--duration <S>',
+      'length of the test in seconds; Ctrl-C ends it early',
+      duration('seconds', 0.001, 86_400),
+      10,
+    )
     .option(
       '--rate <R>',
       'start this many calls per second, even while earlier ones are unanswered, and measure latency from the scheduled start (default: start a call when one ends)',
@@ -25,7 +30,7 @@ export function addLoadtest(program: Command, finish: Finish): void {
     .option(
       '--payload <BYTES>',
       'size of the input, for echo.echo, text.count and methods that take bytes',
-      wholeNumber(0, 16_777_216),
+      size(0, 16_777_216),
       64,
     )
     .option(
@@ -37,7 +42,7 @@ export function addLoadtest(program: Command, finish: Finish): void {
       'call only workers that match, such as role=worker,zone=a (default: any worker)',
       filter,
     )
-    .option('--timeout <MS>', 'time for each call in milliseconds', wholeNumber(1, 86_400_000), 30_000);
+    .option('--timeout <MS>', 'time for each call in milliseconds', duration('milliseconds', 1, 86_400_000), 30_000);
   addConnect(command).action(async (method: string, flags: LoadFlags) => {
     // Imported on demand, so that nodes and other commands do not load the histogram library.
     const { runLoadtest } = await import('../load/run-loadtest.js');

@@ -14,7 +14,7 @@ import {
 import { formatDuration, REASONS, RpcError } from '../../base/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import { identifier, reachableAddress, wholeNumber } from '../input/flags.js';
+import { duration, identifier, reachableAddress, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { formatCount } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
@@ -58,7 +58,12 @@ function subcommand(member: Command, name: string, description: string): Command
     .description(description)
     .argument('<ID>', 'node id of the director', identifier)
     .option('--group <N>', 'change only this group; 0 is the metadata (default: all groups)', wholeNumber(0, 65_535))
-    .option('--timeout <MS>', 'time for the whole change in milliseconds', wholeNumber(1, 86_400_000), 60_000);
+    .option(
+      '--timeout <MS>',
+      'time for the whole change in milliseconds',
+      duration('milliseconds', 1, 86_400_000),
+      60_000,
+    );
   return addConnect(command);
 }
 

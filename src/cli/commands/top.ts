@@ -5,7 +5,7 @@ import { formatDuration } from '../../base/index.js';
 import type { NodeStats } from '../../node/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, errorLine, type Finish } from '../failure.js';
-import { positiveNumber } from '../input/flags.js';
+import { duration } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 import { type Column, formatCount, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
@@ -24,7 +24,7 @@ export function addTop(program: Command, finish: Finish): void {
     .option(
       '--interval <SECONDS>',
       'time between two updates; rates are averages over this time',
-      positiveNumber(3_600, 0.1),
+      duration('seconds', 0.1, 3_600),
       1,
     )
     .option('--once', 'measure over one interval, print the result and end', false);

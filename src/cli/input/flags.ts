@@ -2,9 +2,17 @@
  * Parsers for the values of flags. Their errors name the allowed values; commander adds the flag and the given value.
  */
 import { InvalidArgumentError } from 'commander';
-import { type FlotillaError, formatAddress, nodeId, parseAddress } from '../../base/index.js';
+import {
+  type FlotillaError,
+  formatAddress,
+  nodeId,
+  parseAddress,
+  parseDuration,
+  parseNumber,
+  parseSize,
+  SIZE_FORMS,
+} from '../../base/index.js';
 import { parseFilter } from '../../client/index.js';
-import type { Duration, Size } from '../../config/index.js';
 
 /** A whole number between `min` and `max`. */
 export function wholeNumber(min: number, max: number): (text: string) => number {
@@ -26,32 +34,37 @@ export function positiveNumber(max: number, min = 0): (text: string) => number {
   };
 }
 
-/** Zero, or a number from `min` to `max`. */
-export function zeroOrNumber(min: number, max: number): (text: string) => number {
+/**
+ * A duration from `min` to `max` in the flag's own unit, in which a plain number is read. `30s` and `1m30s` work for every
+ * such flag. With `zero`, 0 is allowed too.
+ */
+export function duration(unit: keyof typeof UNIT_MS, min: number, max: number, zero?: 'off'): (text: string) => number {
   return (text) => {
-    const value = /^\d{1,15}(?:\.\d+)?$/.test(text) ? Number(text) : Number.NaN;
-    if (value !== 0 && !(value >= min && value <= max)) throw allowed(`0 (off), or a number from ${min} to ${max}`);
-    return value;
+    const plain = parseNumber(text);
+    const value = Number.isNaN(plain) ? parseDuration(text) / UNIT_MS[unit] : plain;
+    if ((value === 0 && zero !== undefined) || (value >= min && value <= max)) {
+      return unit === 'milliseconds' ? Math.round(value) : value;
+    }
+    const range = `${unit} from ${min} to ${max}, or a duration such as 30s or 1m30s`;
+    throw allowed(zero === undefined ? range : `0 (${zero}), ${range}`);
   };
 }
 
-/** `500ms`, `30s`, `5m` or `6h`. The options check the range. */
-export function durationText(text: string): Duration {
-  if (!/^\d+(?:\.\d+)?(?:ms|s|m|h)$/.test(text)) throw allowed('a time such as 30s, 5m or 6h');
-  return text as Duration;
+/** Bytes from `min` to `max`, such as `4096`, `64KiB` or `8MB`. */
+export function size(min = 0, max = Number.MAX_SAFE_INTEGER): (text: string) => number {
+  return (text) => {
+    const bytes = parseSize(text);
+    if (Number.isNaN(bytes)) throw allowed(SIZE_FORMS);
+    if (bytes < min || bytes > max) throw allowed(`from ${min} to ${max} bytes`);
+    return bytes;
+  };
 }
 
-/** `512MiB` or `2GiB`. The options check the range. */
-export function sizeText(text: string): Size {
-  if (!/^\d+(?:\.\d+)?(?:B|KiB|MiB|GiB)$/.test(text)) throw allowed('a size such as 512MiB or 2GiB');
-  return text as Size;
-}
-
-/** Like {@link sizeText}, in bytes. */
-export function sizeInBytes(text: string): number {
-  const size = sizeText(text) as string;
-  const power = ['B', 'KiB', 'MiB', 'GiB'].indexOf(size.replace(/^[\d.]+/, ''));
-  return Math.floor(Number.parseFloat(size) * 1_024 ** power);
+/** Milliseconds, from text that has a unit, such as `30s` or `6h`. The options check the range. */
+export function durationWithUnit(text: string): number {
+  const durationMs = parseDuration(text);
+  if (Number.isNaN(durationMs) || parseNumber(text) > 0) throw allowed('a duration such as 30s, 1h30m or 30d');
+  return durationMs;
 }
 
 export function address(text: string): string {
@@ -66,13 +79,13 @@ export function reachableAddress(text: string): string {
 }
 
 export function addressList(text: string): string[] {
-  return text.split(',').map(reachableAddress);
+  return text.split(',').map((each) => reachableAddress(each.trim()));
 }
 
 /** `d1=HOST:PORT,d2=HOST:PORT`: at most nine pairs, without repeated ids or addresses. */
 export function peerList(text: string): Record<string, string> {
   const pairs = text.split(',').map((pair): [string, string] => {
-    const [, id, at] = /^\s*([^=]*)=(.*?)\s*$/.exec(pair) ?? [];
+    const [, id, at] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(pair) ?? [];
     if (id === undefined || at === undefined) throw allowed('ID=HOST:PORT pairs, separated by commas');
     return [identifier(id), reachableAddress(at)];
   });
@@ -122,7 +135,7 @@ export function hostList(text: string): string[] {
 /** `zone=a,role=worker`, without repeated keys. */
 export function tagList(text: string): Record<string, string> {
   const pairs = text.split(',').map((pair): [string, string] => {
-    const [, key, value] = /^\s*([\w./:@+*-]{1,64})=([^,]{0,256})$/.exec(pair) ?? [];
+    const [, key, value] = /^\s*([\w./:@+*-]{1,64})\s*=([^,]{0,256})$/.exec(pair) ?? [];
     if (key === undefined || value === undefined)
       throw allowed('KEY=VALUE pairs, separated by commas, such as zone=a,disk=ssd');
     return [key, value.trim()];
@@ -145,8 +158,9 @@ export function filter(text: string): string {
 
 export function oneOf(names: readonly string[]): (text: string) => string {
   return (text) => {
-    if (!names.includes(text)) throw allowed(names.join(', '));
-    return text;
+    const name = names.find((known) => known.toLowerCase() === text.trim().toLowerCase());
+    if (name === undefined) throw allowed(names.join(', '));
+    return name;
   };
 }
 
@@ -163,6 +177,7 @@ function allowed(what: string): InvalidArgumentError {
   return new InvalidArgumentError(`Allowed: ${what}.`);
 }
 
+const UNIT_MS = { milliseconds: 1, seconds: 1_000, days: 86_400_000 };
 /** A cluster is founded by at most this many directors. */
 const PEERS_MAX = 9;
 

@@ -4,7 +4,7 @@ import { readDenyList } from '../../certs/index.js';
 import { loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
 import { UsageError } from '../failure.js';
 import { LOG_LEVELS } from '../serving/logging.js';
-import { addressList, identifier, oneOf, wholeNumber, zeroOrNumber } from './flags.js';
+import { addressList, duration, identifier, oneOf, wholeNumber } from './flags.js';
 
 /** Flags of every command. */
 export interface CommonFlags {
@@ -89,7 +89,7 @@ export function addServing(command: Command, logLevel = 'info'): Command {
     .option(
       '--watchdog <SECONDS>',
       'kill a process whose event loop has run for so many seconds of processor time without a turn; 0 turns this off',
-      zeroOrNumber(0.5, 3_600),
+      duration('seconds', 0.5, 3_600, 'off'),
       10,
     )
     .option(
@@ -99,7 +99,7 @@ export function addServing(command: Command, logLevel = 'info'): Command {
     .option(
       '--drain-timeout <MS>',
       'time that calls in progress have to finish after SIGTERM, in milliseconds; 0 stops at once',
-      zeroOrNumber(1, 3_600_000),
+      duration('milliseconds', 1, 3_600_000, 'off'),
       10_000,
     )
     .addOption(new Option('--exit-with-parent', 'stop when the process that started this one has ended').hideHelp());

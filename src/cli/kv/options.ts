@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import type { KeySelector, ReadOptions } from '../../metadata/index.js';
 import { UsageError } from '../failure.js';
-import { oneOf, wholeNumber } from '../input/flags.js';
+import { duration, oneOf, wholeNumber } from '../input/flags.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
 
 export interface KvFlags extends ConnectFlags {
@@ -16,7 +16,7 @@ export interface ReadFlags extends KvFlags {
 /** Adds the flags of all subcommands of `kv` except `watch`, which runs until it is stopped. */
 export function addKv(command: Command): Command {
   const what = 'time for the whole command in milliseconds';
-  return addConnect(command).option('--timeout <MS>', what, wholeNumber(1, 86_400_000), 10_000);
+  return addConnect(command).option('--timeout <MS>', what, duration('milliseconds', 1, 86_400_000), 10_000);
 }
 
 export function addRead(command: Command): Command {

@@ -4,6 +4,15 @@
  * `check-options.ts` adds the key and the given value.
  */
 import * as v from 'valibot';
+import {
+  DURATION_FORMS,
+  type Duration,
+  parseDuration,
+  parseNumber,
+  parseSize,
+  SIZE_FORMS,
+  type Size,
+} from '../../base/index.js';
 
 /** The documentation of one option, except for what its schema says already. */
 export interface FieldText {
@@ -22,11 +31,6 @@ export interface FieldMetadata extends FieldText {
   readonly allowed: string;
 }
 
-/** Milliseconds, or a string with a unit: `250`, `'250ms'`, `'30s'`, `'5m'`, `'1h'`. */
-export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h'}`;
-/** Bytes, or a string with a unit: `65536`, `'64KiB'`, `'4MiB'`, `'1GiB'`. */
-export type Size = number | `${number}${'B' | 'KiB' | 'MiB' | 'GiB'}`;
-
 export interface Range {
   readonly min: number;
   readonly max: number;
@@ -35,11 +39,11 @@ export interface Range {
 }
 
 export function duration(range: Range, text: FieldText) {
-  return numeric<Duration>('duration', range, text, (input) => withUnit(input, DURATION_UNITS));
+  return numeric<Duration>('duration', range, text, parseDuration);
 }
 
 export function size(range: Range, text: FieldText) {
-  return numeric<Size>('size', range, text, (input) => wholeNumber(withUnit(input, SIZE_UNITS)));
+  return numeric<Size>('size', range, text, parseSize);
 }
 
 export function integer(range: Range, text: FieldText) {
@@ -47,7 +51,7 @@ export function integer(range: Range, text: FieldText) {
 }
 
 export function ratio(range: Range, text: FieldText) {
-  return numeric<number>('ratio', range, text, (input) => input);
+  return numeric<number>('ratio', range, text, parseNumber);
 }
 
 export function choice<const Choice extends string>(choices: readonly Choice[], text: FieldText) {
@@ -62,10 +66,9 @@ export function choice<const Choice extends string>(choices: readonly Choice[], 
 export function sizeOr<const Word extends string>(words: readonly Word[], range: Range, text: FieldText) {
   const allowed = `${words.join(', ')} or ${rangeText(range)}`;
   const isWord = (input: unknown): input is Word => words.some((word) => word === input);
-  const read = (input: unknown): number => wholeNumber(withUnit(input, SIZE_UNITS));
   return v.pipe(
-    v.custom<Word | Size>((input) => isWord(input) || within(read(input), range), allowed),
-    v.transform((input): Word | number => (isWord(input) ? input : read(input))),
+    v.custom<Word | Size>((input) => isWord(input) || within(parseSize(input), range), explained('size', allowed)),
+    v.transform((input): Word | number => (isWord(input) ? input : parseSize(input))),
     v.metadata({ ...text, kind: 'size', allowed } satisfies FieldMetadata),
   );
 }
@@ -104,34 +107,33 @@ function numeric<Input>(
   kind: 'duration' | 'size' | 'integer' | 'ratio',
   range: Range,
   text: FieldText,
-  read: (input: unknown) => unknown,
+  read: (input: unknown) => number,
 ) {
   const allowed = rangeText(range);
   return v.pipe(
-    v.custom<Input>((input) => within(read(input), range), allowed),
-    v.transform((input): number => Number(read(input))),
+    v.custom<Input>((input) => within(read(input), range), explained(kind, allowed)),
+    v.transform((input): number => read(input)),
     v.metadata({ ...text, kind, allowed } satisfies FieldMetadata),
   );
 }
+
+/** The message of a numeric option. Only for a value that was given as text does it add the units. */
+function explained(kind: FieldMetadata['kind'], allowed: string): (issue: { readonly input: unknown }) => string {
+  const forms = FORMS[kind] ?? 'a number without a unit';
+  return ({ input }) => (typeof input === 'string' ? `${allowed} (${forms})` : allowed);
+}
+
+const FORMS: Readonly<Record<string, string>> = { duration: DURATION_FORMS, size: SIZE_FORMS };
 
 function rangeText({ min, max, zero }: Range): string {
   return zero === undefined ? `${min}..${max}` : `0 (${zero}) or ${min}..${max}`;
 }
 
-function within(value: unknown, { min, max, zero }: Range): boolean {
-  if (typeof value !== 'number') return false;
+function within(value: number, { min, max, zero }: Range): boolean {
   return (value === 0 && zero !== undefined) || (value >= min && value <= max);
 }
 
 function wholeNumber(input: unknown): number {
-  return Number.isSafeInteger(input) ? Number(input) : Number.NaN;
+  const value = parseNumber(input);
+  return Number.isSafeInteger(value) ? value : Number.NaN;
 }
-
-function withUnit(input: unknown, units: Readonly<Record<string, number>>): unknown {
-  if (typeof input !== 'string') return input;
-  const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([A-Za-z]+)$/.exec(input) ?? [];
-  return Object.hasOwn(units, unit) ? Number(digits) * (units[unit] ?? 0) : Number.NaN;
-}
-
-const DURATION_UNITS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000 };
-const SIZE_UNITS = { B: 1, KiB: 2 ** 10, MiB: 2 ** 20, GiB: 2 ** 30 };

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import * as fc from 'fast-check';
-import { FlotillaError, LIMITS } from '../../../src/base/index.js';
+import { DURATION_FORMS, FlotillaError, LIMITS, SIZE_FORMS } from '../../../src/base/index.js';
 import {
   gossipNodeOptions,
   OPTION_DOCS,
@@ -47,7 +47,10 @@ describe('parseOptions', () => {
   it('names the option, its value and what is allowed', () => {
     const cases: [unknown, string][] = [
       [{ transport: { idleTimeoutMs: -5 } }, 'option transport.idleTimeoutMs is -5; allowed: 100..3600000'],
-      [{ transport: { idleTimeoutMs: '5 days' } }, 'option transport.idleTimeoutMs is "5 days"; allowed: 100..3600000'],
+      [
+        { transport: { idleTimeoutMs: '5 days' } },
+        `option transport.idleTimeoutMs is "5 days"; allowed: 100..3600000 (${DURATION_FORMS})`,
+      ],
       [
         { transport: { connectionAgeMsMax: 5 } },
         'option transport.connectionAgeMsMax is 5; allowed: 0 (off) or 1000..2592000000',
@@ -59,14 +62,14 @@ describe('parseOptions', () => {
       [{ transport: { earlyData: 1 } }, 'option transport.earlyData is 1; allowed: true, false'],
       [
         { transport: { datagramBytesMax: 'big' } },
-        'option transport.datagramBytesMax is "big"; allowed: auto or 1200..65507',
+        `option transport.datagramBytesMax is "big"; allowed: auto or 1200..65507 (${SIZE_FORMS})`,
       ],
       [{ transport: [] }, 'option transport is []; allowed: a group of options'],
       [{ rpc: { lanes: 2.5 } }, 'option rpc.lanes is 2.5; allowed: 1..64'],
-      [{ rpc: { lanes: '4' } }, 'option rpc.lanes is "4"; allowed: 1..64'],
+      [{ rpc: { lanes: '4k' } }, 'option rpc.lanes is "4k"; allowed: 1..64 (a number without a unit)'],
       [
         { rpc: { messageBytesMax: '65MiB' } },
-        `option rpc.messageBytesMax is "65MiB"; allowed: 1024..${LIMITS.messageBytesMax}`,
+        `option rpc.messageBytesMax is "65MiB"; allowed: 1024..${LIMITS.messageBytesMax} (${SIZE_FORMS})`,
       ],
       [{ rpc: { timeoutMs: Number.NaN } }, 'option rpc.timeoutMs is NaN; allowed: 1..86400000'],
       [
@@ -76,7 +79,7 @@ describe('parseOptions', () => {
       [{ balancing: { zone: 'a b' } }, 'option balancing.zone is "a b"; allowed: 1..64 characters without white space'],
       [
         { compression: { streams: 'on' } },
-        `option compression.streams is "on"; allowed: off, auto or 0..${LIMITS.messageBytesMax}`,
+        `option compression.streams is "on"; allowed: off, auto or 0..${LIMITS.messageBytesMax} (${SIZE_FORMS})`,
       ],
       [5, 'options are 5; allowed: an object'],
       [null, 'options are null; allowed: an object'],
@@ -114,8 +117,18 @@ describe('parseOptions', () => {
     expect(message).to.equal('option rpc.lanes is 0; allowed: 1..64; option lease.renewRatio is 1; allowed: 0.05..0.8');
   });
 
+  it('reads sizes, durations and quoted numbers as people write them', () => {
+    const { rpc, transport, backup } = parseOptions({
+      rpc: { messageBytesMax: '8MB', concurrentCallsMax: '4000' },
+      transport: { idleTimeoutMs: '1m30s' },
+      backup: { folder: 'backups', keepMs: '30d' },
+    });
+    expect([rpc.messageBytesMax, rpc.concurrentCallsMax]).to.deep.equal([8_000_000, 4_000]);
+    expect([transport.idleTimeoutMs, backup.keepMs]).to.deep.equal([90_000, 2_592_000_000]);
+  });
+
   it('cuts long values short', () => {
-    expect(messageOf(() => parseOptions({ rpc: { lanes: 'x'.repeat(10_000) } })).length).to.be.below(120);
+    expect(messageOf(() => parseOptions({ rpc: { lanes: 'x'.repeat(10_000) } })).length).to.be.below(150);
   });
 
   it('answers any input with settings or OPTION_INVALID', () => {

@@ -3,6 +3,8 @@ import { InvalidArgumentError } from 'commander';
 import {
   address,
   addressList,
+  duration,
+  durationWithUnit,
   filter,
   hostList,
   httpAddress,
@@ -11,9 +13,9 @@ import {
   oneOf,
   positiveNumber,
   reachableAddress,
+  size,
   tagList,
   wholeNumber,
-  zeroOrNumber,
 } from '../../../../src/cli/input/flags.js';
 
 function refused(read: (text: string) => unknown, ...texts: string[]): void {
@@ -33,8 +35,20 @@ describe('flag values', () => {
   it('that are numbers may have a fraction', () => {
     expect(positiveNumber(10)('0.5')).to.equal(0.5);
     refused(positiveNumber(10), '0', '10.1', '-1', '.5', 'NaN', 'Infinity', '');
-    expect(['0', '0.5', '60'].map(zeroOrNumber(0.5, 60))).to.deep.equal([0, 0.5, 60]);
-    refused(zeroOrNumber(0.5, 60), '0.1', '61', '-0', 'off');
+  });
+
+  it('that are durations have the unit of the flag, or any other', () => {
+    const seconds = duration('seconds', 0.5, 90, 'off');
+    expect(['0', '0.5', '60', '1m30s', '500ms'].map(seconds)).to.deep.equal([0, 0.5, 60, 90, 0.5]);
+    refused(seconds, '0.1', '91', '2m', '-0', 'off', '');
+    expect(['250', '5s'].map(duration('milliseconds', 1, 9_000))).to.deep.equal([250, 5_000]);
+    expect(['30d', '0'].map(durationWithUnit)).to.deep.equal([2_592_000_000, 0]);
+    refused(durationWithUnit, '30', 'daily');
+  });
+
+  it('that are sizes are bytes, or have a unit', () => {
+    expect(['64', '8MB', '1MiB'].map(size(0, 8e6))).to.deep.equal([64, 8e6, 1_048_576]);
+    refused(size(0, 8e6), '8MiB', '8M', '-1', '');
   });
 
   it('that are addresses are HOST:PORT', () => {
