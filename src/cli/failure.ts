@@ -1,5 +1,5 @@
 import { CommanderError } from 'commander';
-import { FlotillaError, messageOf, RpcError } from '../base/index.js';
+import { escapeText, FlotillaError, messageOf, RpcError } from '../base/index.js';
 
 export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
@@ -32,7 +32,7 @@ export function exitCodeOf(error: unknown): number {
 
 /** An error as one line without a newline, which begins like `flotilla: UNAVAILABLE (NO_WORKER): no worker serves a.b`. */
 export function errorLine(error: unknown): string {
-  return `flotilla: ${oneLine(errorText(error))}`;
+  return `flotilla: ${escapeText(oneLine(errorText(error)))}`;
 }
 
 /** The object that is printed for an error with `--json`. */

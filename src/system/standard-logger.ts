@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import type { Logger } from '../base/index.js';
+import { escapeLines, escapeText, type Logger } from '../base/index.js';
 
 /** The lowest level that is logged. */
 export type LogLevel = (typeof LOG_LEVELS)[number];
@@ -23,7 +23,7 @@ export interface StandardLoggerOptions {
  */
 export function standardLogger(options: StandardLoggerOptions = {}): Logger {
   const { who = () => '', write = (text) => void process.stderr.write(text) } = options;
-  const lowest = LOG_LEVELS.indexOf(options.level ?? levelOfEnvironment());
+  const lowest = LOG_LEVELS.indexOf(options.level ?? levelOfEnvironment(write));
   const limited = new LimitedWriter(write);
   const at = (level: LogLevel): Logger['warn'] => {
     if (LOG_LEVELS.indexOf(level) < lowest) return () => undefined;
@@ -32,18 +32,18 @@ export function standardLogger(options: StandardLoggerOptions = {}): Logger {
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
-/** Formats one entry: a line, and the stacks of the errors among its fields. */
+/** Formats one entry: a line, and the stacks of the errors among its fields. They are indented, so none can pass for an entry. */
 function logLine(level: LogLevel, who: string, fields: object, message: string): string {
   const errors: string[] = [];
   const rest: string[] = [];
   for (const [key, value] of Object.entries(fields)) {
-    if (value instanceof Error) errors.push(`${inspect(value)}\n`);
+    if (value instanceof Error) errors.push(`${escapeLines(inspect(value)).replace(/^/gm, '  ')}\n`);
     else if (value !== undefined) rest.push(`${key}=${typeof value === 'string' ? value : inspect(value, ONE_LINE)}`);
   }
   const time = new Date().toISOString().slice(11, 23);
   const node = who === '' ? 'flotilla' : `flotilla ${who}`;
   const details = rest.length === 0 ? '' : ` (${rest.join(', ')})`;
-  return `${time} ${level.padEnd(5)} ${node}: ${message}${details}\n${errors.join('')}`;
+  return `${time} ${level.padEnd(5)} ${escapeText(`${node}: ${message}${details}`)}\n${errors.join('')}`;
 }
 
 /** Writes at most `LINES_PER_SECOND_MAX` entries in a second. */
@@ -72,10 +72,27 @@ class LimitedWriter {
   }
 }
 
-function levelOfEnvironment(): LogLevel {
-  const wanted = process.env.FLOTILLA_LOG;
-  return LOG_LEVELS.find((level) => level === wanted) ?? 'warn';
+/** A value that names no level is reported once. It does not stop a program, which may not control its environment. */
+function levelOfEnvironment(write: (text: string) => void): LogLevel {
+  const given = process.env.FLOTILLA_LOG ?? '';
+  const wanted = given.trim().toLowerCase() || 'warn';
+  const level = LOG_LEVELS.find((known) => known === wanted) ?? LEVEL_ALIASES.get(wanted);
+  if (level === undefined && given !== reportedLevel) {
+    reportedLevel = given;
+    const problem = `FLOTILLA_LOG is ${JSON.stringify(given)}; allowed: ${LOG_LEVELS.join(', ')}; using warn`;
+    write(logLine('warn', '', {}, problem));
+  }
+  return level ?? 'warn';
 }
 
+let reportedLevel: string | undefined;
+/** The names that other loggers have. */
+const LEVEL_ALIASES: ReadonlyMap<string, LogLevel> = new Map([
+  ['trace', 'debug'],
+  ['warning', 'warn'],
+  ['fatal', 'silent'],
+  ['off', 'silent'],
+  ['none', 'silent'],
+]);
 const ONE_LINE = { breakLength: Number.POSITIVE_INFINITY, depth: 3 };
 const LINES_PER_SECOND_MAX = 100;

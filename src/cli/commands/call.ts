@@ -4,10 +4,10 @@ import type { ClusterClient, WorkerResult } from '../../client/index.js';
 import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import { CONNECT_TIMEOUT_MS, findMethod, withClient } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, errorJson, errorLine, type Finish, UsageError } from '../failure.js';
-import { filter, wholeNumber } from '../input/flags.js';
+import { duration, filter } from '../input/flags.js';
 import { readJson, readJsonLines } from '../input/read-input.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
-import { print, printJson, toReadable } from '../output/print.js';
+import { print, printData, printJson, toReadable } from '../output/print.js';
 
 interface CallFlags extends ConnectFlags {
   readonly filter?: string;
@@ -35,7 +35,12 @@ export function addCall(program: Command, finish: Finish): void {
       'call only workers that match, such as role=worker,zone=a (default: any worker)',
       filter,
     )
-    .option('--timeout <MS>', 'time for the whole call in milliseconds', wholeNumber(1, 86_400_000), 30_000)
+    .option(
+      '--timeout <MS>',
+      'time for the whole call in milliseconds',
+      duration('milliseconds', 1, 86_400_000),
+      30_000,
+    )
     .option('--stream', 'send each line of the input as one message, for methods that take a stream', false)
     .option('--all', 'call every worker that serves the method and matches the filter, and print each reply', false);
   addConnect(command).action((method: string, input: string, flags: CallFlags) =>
@@ -117,11 +122,13 @@ async function printStream(flags: CallFlags, replies: AsyncIterable<unknown>): P
 
 function printReply({ json }: CallFlags, reply: unknown): void {
   if (json) printJson(reply);
-  else print(toReadable(reply));
+  else printData(toReadable(reply));
 }
 
 function printResult(result: WorkerResult): void {
-  print(`${result.worker}: ${result.ok ? toReadable(result.value) : errorLine(result.error)}`);
+  const text = result.ok ? toReadable(result.value) : errorLine(result.error);
+  // Further lines of text are indented, so that a reply cannot pass for that of another worker.
+  print(`${result.worker}: ${result.ok && typeof result.value === 'string' ? text.replaceAll('\n', '\n  ') : text}`);
 }
 
 function resultJson(result: WorkerResult): unknown {

@@ -1,3 +1,4 @@
+import { escapeText } from '../../base/index.js';
 import type { MetadataEntry, MetadataEvent } from '../../metadata/index.js';
 
 /** A value for `--json`: text when it is valid UTF-8, otherwise base64. */
@@ -34,7 +35,7 @@ export function eventLine({ type, key, revision, entry }: MetadataEvent): string
 
 /** Escapes tabs, newlines, other control characters and backslashes as JSON does. */
 export function oneLine(text: string): string {
-  return text.replaceAll(CONTROL, (character) => JSON.stringify(character).slice(1, -1));
+  return escapeText(text.replaceAll('\\', '\\\\'));
 }
 
 function valueText(value: Uint8Array): string {
@@ -51,5 +52,3 @@ function utf8Of(value: Uint8Array): string | undefined {
 }
 
 const STRICT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-// biome-ignore lint/suspicious/noControlCharactersInRegex: the expression finds control characters to escape them
-const CONTROL = /[\u0000-\u001f\\\u007f]/g;

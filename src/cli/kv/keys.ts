@@ -3,7 +3,7 @@ import type { KeySelector, Metadata, MetadataEntry, RangeKeysOptions } from '../
 import { withDirectors } from '../connect-client.js';
 import { CommandFailure, EXIT_OK, UsageError } from '../failure.js';
 import type { ConnectFlags } from '../input/shared-options.js';
-import { print, printError, printJson } from '../output/print.js';
+import { print, printData, printError, printJson } from '../output/print.js';
 import { StopRequest } from '../serving/stop-request.js';
 import { entryJson, entryLine, eventJson, eventLine, oneLine } from './entry-format.js';
 import { type KvFlags, type ReadFlags, readOptions, type SelectionFlags, selectionOf } from './options.js';
@@ -19,10 +19,7 @@ export async function runGet(key: string, flags: ReadFlags): Promise<number> {
   const entry = await withDirectors(flags, ({ metadata }) => metadata.get(key, readOptions(flags)));
   if (entry === undefined) throw new CommandFailure(`there is no key ${JSON.stringify(key)}`, 'KEY_MISSING');
   if (flags.json) printJson(entryJson(entry));
-  else {
-    process.stdout.write(entry.value);
-    process.stdout.write('\n');
-  }
+  else printData(entry.value);
   return EXIT_OK;
 }
 

@@ -1,12 +1,17 @@
+import { escapeText } from '../../base/index.js';
+
 export interface Column<Row> {
   readonly title: string;
   readonly value: (row: Row) => string;
   readonly align?: 'left' | 'right';
 }
 
-/** Formats rows as a table with titles. Columns are aligned and two spaces apart; lines have no trailing spaces. */
+/** Formats rows as a table with titles. Cells are escaped. Columns are aligned and two spaces apart; lines have no trailing spaces. */
 export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string {
-  const cells = [columns.map(({ title }) => title), ...rows.map((row) => columns.map(({ value }) => value(row)))];
+  const cells = [
+    columns.map(({ title }) => title),
+    ...rows.map((row) => columns.map(({ value }) => escapeText(value(row)))),
+  ];
   const widths = columns.map((_, index) => Math.max(...cells.map((line) => (line[index] ?? '').length)));
   return cells
     .map((line) =>
@@ -24,7 +29,7 @@ export function formatTable<Row>(columns: readonly Column<Row>[], rows: readonly
 /** Formats pairs as lines `name  value`, with the values aligned. */
 export function formatPairs(pairs: readonly (readonly [string, string])[]): string {
   const width = Math.max(...pairs.map(([name]) => name.length));
-  return pairs.map(([name, value]) => `${name.padEnd(width)}  ${value}`.trimEnd()).join('\n');
+  return pairs.map(([name, value]) => escapeText(`${name.padEnd(width)}  ${value}`).trimEnd()).join('\n');
 }
 
 /** `1,234`, in every locale. */

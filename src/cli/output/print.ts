@@ -1,13 +1,27 @@
+import { escapeLines } from '../../base/index.js';
 import { toJson, toPlain } from '../../observability/index.js';
 
-/** Prints a line to stdout, which is for the results of a command. */
+/**
+ * Prints lines to stdout, which is for the results of a command. No control character but line feed and tab gets out; pass
+ * foreign text through `escapeText`, which escapes those too.
+ */
 export function print(line: string): void {
-  process.stdout.write(`${line}\n`);
+  process.stdout.write(`${escapeLines(line)}\n`);
 }
 
 /** Prints a line to stderr, which is for errors, progress and logs. */
 export function printError(line: string): void {
-  process.stderr.write(`${line}\n`);
+  process.stderr.write(`${escapeLines(line)}\n`);
+}
+
+/** Prints the user's own data, such as a value or a reply: unchanged into a pipe or file, escaped on a terminal. */
+export function printData(data: string | Uint8Array): void {
+  if (process.stdout.isTTY) {
+    print(Buffer.from(data).toString());
+    return;
+  }
+  process.stdout.write(data);
+  process.stdout.write('\n');
 }
 
 /** Prints a value to stdout as one line of JSON. */

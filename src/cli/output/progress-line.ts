@@ -1,3 +1,5 @@
+import { escapeText } from '../../base/index.js';
+
 /** A stream to show progress on: a terminal, or a file or pipe. */
 export interface ProgressOutput {
   readonly isTTY?: boolean;
@@ -22,7 +24,8 @@ export class ProgressLine {
     this.lastMs = nowMs() - PLAIN_INTERVAL_MS + PLAIN_FIRST_MS;
   }
 
-  show(text: string): void {
+  show(progress: string): void {
+    const text = escapeText(progress);
     const { output } = this;
     if (output.isTTY === true) {
       output.write(`\r\u001b[K${text.slice(0, (output.columns ?? 80) - 1)}`);

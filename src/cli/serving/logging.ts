@@ -1,6 +1,6 @@
 import { appendFile } from 'node:fs/promises';
 import { type LoggerOptions, pino, stdSerializers, stdTimeFunctions } from 'pino';
-import type { Logger } from '../../base/index.js';
+import { escapeLines, type Logger } from '../../base/index.js';
 import type { AuditEntry } from '../../node/index.js';
 import { type LogLevel, standardLogger } from '../../system/index.js';
 
@@ -41,6 +41,8 @@ function loggerAt({ level, base }: LogOptions): Logger {
     base,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
+    // JSON escapes only the control characters of ASCII.
+    hooks: { streamWrite: escapeLines },
     serializers: { error: stdSerializers.err, err: stdSerializers.err },
   };
   if (process.stderr.isTTY) {
@@ -59,7 +61,7 @@ export function auditFile(file: string, logger: Logger): (entry: AuditEntry) => 
   let last: Promise<void> = Promise.resolve();
   return (entry) => {
     last = last
-      .then(() => appendFile(file, `${JSON.stringify(entry)}\n`, { mode: 0o600 }))
+      .then(() => appendFile(file, `${escapeLines(JSON.stringify(entry))}\n`, { mode: 0o600 }))
       .catch((error: unknown) => logger.error({ file, error, audit: entry }, 'audit log not written'));
   };
 }

@@ -22,9 +22,37 @@ describe('the standard logger', () => {
     log.error({ method: 'shop.buy', err: new TypeError('no row', { cause: new Error('closed') }) }, 'handler failed');
     const [line, error, frame] = (written[0] ?? '').split('\n');
     expect(line).to.match(/error flotilla worker w1: handler failed \(method=shop\.buy\)$/);
-    expect(error).to.equal('TypeError: no row');
+    expect(error).to.equal('  TypeError: no row');
     expect(frame).to.match(/^ +at .*standard-logger\.test/);
     expect(written[0]).to.include('[cause]: Error: closed');
+  });
+
+  it('lets no foreign text forge an entry or reach the terminal', () => {
+    const { log, written } = logger('warn');
+    const odd = 'x\n12:00:00.000 error flotilla: forged\r\u001b[2J\u202e';
+    log.warn({ method: odd, tags: { [odd]: odd }, err: new Error(odd, { cause: odd }) }, odd);
+    const lines = written.join('').trimEnd().split('\n');
+    expect(lines.filter((line) => !line.startsWith('  '))).to.have.length(1);
+    expect(lines.join('')).to.not.match(/[\p{Cc}\p{Bidi_Control}]/u);
+    expect(lines[0]).to.include(String.raw`method=x\n12:00:00.000 error flotilla: forged\r\u001b[2J\u202e`);
+  });
+
+  it('reads FLOTILLA_LOG in any letter case, and reports a value that is no level', () => {
+    const before = process.env.FLOTILLA_LOG;
+    const linesWith = (value: string): string[] => {
+      process.env.FLOTILLA_LOG = value;
+      const lines: string[] = [];
+      standardLogger({ write: (text) => lines.push(text) }).debug({}, 'detail');
+      return lines;
+    };
+    try {
+      expect(linesWith(' DEBUG').join()).to.include('detail');
+      expect(linesWith('')).to.deep.equal([]);
+      expect(linesWith('verbose').join()).to.include('FLOTILLA_LOG is "verbose"; allowed: debug, info');
+    } finally {
+      if (before === undefined) delete process.env.FLOTILLA_LOG;
+      else process.env.FLOTILLA_LOG = before;
+    }
   });
 
   it('leaves out what is below its level', () => {
