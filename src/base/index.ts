@@ -1,11 +1,17 @@
 export {
+  canReach,
   formatAddress,
+  isIp,
   isLoopback,
   isPrivateAddress,
+  isWildcard,
   parseAddress,
   parseAddresses,
   type SocketAddress,
   sameAddress,
+  unmapped,
+  unmappedAddress,
+  validAddresses,
 } from './address.js';
 export { assert, unreachable } from './assert.js';
 export type { Brand } from './brand.js';

@@ -4,6 +4,7 @@ export { listenOn } from './listen.js';
 export { LongChunks } from './long-chunks.js';
 export { systemBusyMs, systemLoopMeter } from './loop-meter.js';
 export { heapBytesMax, letHeapGrow, systemMemoryBytes } from './memory.js';
+export { hasIpv6, resolveHost } from './network.js';
 export { isOwnHost } from './own-host.js';
 export { endLongQueues, HttpTurns, PacedSocket, paceServer } from './paced-http.js';
 export { systemRandom } from './random.js';
