@@ -11,43 +11,82 @@ export interface LinkedSignal {
 export function linkSignals(...sources: readonly AbortSignal[]): LinkedSignal {
   const controller = new AbortController();
   const unlink = (): void => {
-    for (const source of sources) unfollow(source, onAbort);
+    for (const source of sources) offAbort(source, abort);
   };
-  const onAbort = (): void => {
+  const abort = (): void => {
     unlink();
     controller.abort(sources.find((source) => source.aborted)?.reason);
   };
-  for (const source of sources) follow(source, onAbort);
-  if (sources.some((source) => source.aborted)) onAbort();
+  for (const source of sources) onAbort(source, abort);
+  if (sources.some((source) => source.aborted)) abort();
   return { signal: controller.signal, unlink };
 }
 
-/** A source, with those that are linked to it. They share one event listener. */
-interface Followed {
-  readonly followers: Set<() => void>;
-  readonly onAbort: () => void;
+/** What cancels a call: one signal, or the first of two. */
+export type AbortSource = AbortSignal | SignalPair;
+
+/** Combines two signals for {@link onAbort}. Unlike {@link linkSignals}, it holds nothing at them while nobody listens. */
+export function eitherSignal(first: AbortSignal | undefined, second: AbortSignal | undefined): AbortSource | undefined {
+  return first === undefined || second === undefined ? (first ?? second) : new SignalPair(first, second);
 }
 
-/** Node.js warns of a leak when a signal has more than ten listeners, and a director's signal may end thousands of watches. */
-const followed = new WeakMap<AbortSignal, Followed>();
+class SignalPair {
+  readonly first: AbortSignal;
+  readonly second: AbortSignal;
 
-function follow(source: AbortSignal, follower: () => void): void {
-  let entry = followed.get(source);
-  if (entry === undefined) {
-    const followers = new Set<() => void>();
-    const onAbort = (): void => {
-      for (const each of [...followers]) each();
-    };
-    entry = { followers, onAbort };
-    followed.set(source, entry);
-    source.addEventListener('abort', onAbort, { once: true });
+  constructor(first: AbortSignal, second: AbortSignal) {
+    this.first = first;
+    this.second = second;
   }
-  entry.followers.add(follower);
+
+  get aborted(): boolean {
+    return this.first.aborted || this.second.aborted;
+  }
+
+  get reason(): unknown {
+    return this.first.aborted ? this.first.reason : this.second.reason;
+  }
 }
 
-function unfollow(source: AbortSignal, follower: () => void): void {
-  const entry = followed.get(source);
-  if (entry === undefined || !entry.followers.delete(follower) || entry.followers.size > 0) return;
-  followed.delete(source);
-  source.removeEventListener('abort', entry.onAbort);
+/**
+ * Calls `listener` when the signal is aborted, or each signal of a pair, until {@link offAbort}. All listeners of a signal share one
+ * event listener, because Node.js warns of a leak at more than ten, and searches them all to add or remove one.
+ */
+export function onAbort(source: AbortSource | undefined, listener: () => void): void {
+  if (source === undefined) return;
+  if (source instanceof SignalPair) {
+    onAbort(source.first, listener);
+    onAbort(source.second, listener);
+    return;
+  }
+  let shared = sharedListeners.get(source);
+  if (shared === undefined) {
+    const listeners = new Set<() => void>();
+    const notify = (): void => {
+      for (const each of [...listeners]) if (listeners.has(each)) each();
+    };
+    shared = { listeners, notify };
+    sharedListeners.set(source, shared);
+    source.addEventListener('abort', notify, { once: true });
+  }
+  shared.listeners.add(listener);
 }
+
+/** Removes a listener of {@link onAbort}. After the last one, nothing remains at the signal. */
+export function offAbort(source: AbortSource | undefined, listener: () => void): void {
+  if (source === undefined) return;
+  if (source instanceof SignalPair) {
+    offAbort(source.first, listener);
+    offAbort(source.second, listener);
+    return;
+  }
+  const shared = sharedListeners.get(source);
+  if (shared === undefined || !shared.listeners.delete(listener) || shared.listeners.size > 0) return;
+  sharedListeners.delete(source);
+  source.removeEventListener('abort', shared.notify);
+}
+
+const sharedListeners = new WeakMap<
+  AbortSignal,
+  { readonly listeners: Set<() => void>; readonly notify: () => void }
+>();
