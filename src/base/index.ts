@@ -67,7 +67,7 @@ export {
 export { isRecord } from './is-record.js';
 export { LatencyHistogram, type LatencySummary } from './latency-histogram.js';
 export { LIMITS } from './limits.js';
-export { linkSignals } from './linked-signals.js';
+export { type AbortSource, eitherSignal, linkSignals, offAbort, onAbort } from './linked-signals.js';
 export { Listeners } from './listeners.js';
 export { type Logger, silentLogger } from './logger.js';
 export { Quota } from './quota.js';
