@@ -67,7 +67,10 @@ export class Cluster implements AsyncDisposable {
     const cluster = new Cluster(options, ca, directors);
     try {
       directors.push(...(await cluster.startDirectors(count)));
-      await Promise.all(Array.from({ length: options.workers ?? 3 }, () => cluster.addWorker()));
+      const starting = Array.from({ length: options.workers ?? 3 }, () => cluster.addWorker());
+      // After a failure, the workers that are still starting have to be closed too.
+      await Promise.allSettled(starting);
+      await Promise.all(starting);
     } catch (error) {
       await cluster.close();
       throw error;
@@ -135,6 +138,8 @@ export class Cluster implements AsyncDisposable {
   private async startDirectors(count: number): Promise<Director[]> {
     const peers: Record<string, string> = {};
     const known = deferred<Record<string, string>>();
+    // If every director fails before it asks for its peers, nothing else handles the rejection.
+    known.promise.catch(() => undefined);
     const starting = Array.from({ length: count }, async (_, index) => {
       const id = `d${index + 1}`;
       const node = await this.nodeOptions('director', id);
