@@ -104,6 +104,11 @@ export class MetadataLeadership implements AsyncDisposable {
   readonly fencingToken: number;
   /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can be elected, but not by {@link resign}. */
   readonly lost: AbortSignal;
+  /**
+   * The leader's key in the store. During the leadership its `createRevision` equals `fencingToken`: compare them in
+   * transactions that only the leader may make.
+   */
+  readonly key: string;
   private readonly metadata: MetadataApi;
   private readonly place: QueuePlace;
   private readonly what: string;
@@ -112,6 +117,7 @@ export class MetadataLeadership implements AsyncDisposable {
     this.metadata = metadata;
     this.place = place;
     this.what = `election ${JSON.stringify(name)}`;
+    this.key = place.key;
     this.fencingToken = place.revision;
     this.lost = lostSignal(place, this.what);
   }
