@@ -4,6 +4,7 @@ export type { WorkerResult } from './calls/broadcast.js';
 export { ClusterClient } from './cluster-client.js';
 export { connectDirectors, connectWorkerRegistry } from './connect.js';
 export { ContextClient } from './context-client.js';
+export { type DrainOptions, drainTimeoutMs } from './drain.js';
 export { NodeClient } from './node-client.js';
 export type { ClusterClientOptions, DirectoryOptions } from './options.js';
 export type { ClientStats, WorkerStats } from './stats.js';

@@ -53,6 +53,11 @@ export class NodeClient implements ClientOfNode {
     return new ContextClient(this, context);
   }
 
+  /** Releases the locks and resigns the leaderships of the client, and closes it. */
+  async drain(): Promise<void> {
+    await this.opened?.drain({ timeoutMs: 0 });
+  }
+
   async close(): Promise<void> {
     await this.opened?.close();
   }

@@ -1,6 +1,7 @@
 import { AccessControl, AccessService } from '../access/index.js';
 import type { ClusterStatus } from '../admin/index.js';
 import { deferred, FlotillaError, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
+import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
 import type { EtcdGateway } from '../etcd/index.js';
 import { type GossipNode, GossipService } from '../gossip/index.js';
 import { type Metadata, MetadataService } from '../metadata/index.js';
@@ -253,10 +254,11 @@ export class Director implements AsyncDisposable {
    *
    * @returns whether all calls had finished
    */
-  async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
+  async drain(options?: DrainOptions): Promise<boolean> {
     const { clock } = this.deps.runtime;
-    const endMs = clock.nowMs() + options.timeoutMs;
-    await this.cluster?.handOver(options.timeoutMs);
+    const timeoutMs = drainTimeoutMs(options);
+    const endMs = clock.nowMs() + timeoutMs;
+    await this.cluster?.handOver(timeoutMs);
     await this.cluster?.gossip.leave(endMs - clock.nowMs());
     this.cluster?.network.startDraining();
     this.ending.abort();

@@ -1,5 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { FlotillaError, type Logger, parseAddress, type SocketAddress } from '../base/index.js';
+import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
 import {
   numberOption,
   type OwnOptions,
@@ -46,6 +47,11 @@ export interface WorkerOptions extends WorkerGroups {
    * refuses the worker. 0 does not wait.
    */
   readonly registerTimeoutMs?: number | undefined;
+  /**
+   * Drains the worker on SIGTERM or SIGINT, with the given options or those of `drain()`. Then the process exits, unless
+   * the program has its own listener for that signal. Default false: the worker does not handle signals.
+   */
+  readonly drainOnSignal?: boolean | DrainOptions | undefined;
   /** Address for `/livez`, `/readyz`, `/metrics` and `/status` over HTTP. Default: none. */
   readonly http?: HttpOption | undefined;
   /** Where TLS sessions are kept for resumption: `memory` (default), the path of a file, or a store of your own. */
@@ -65,6 +71,8 @@ export interface CheckedOptions {
   readonly settings: WorkerSettings;
   readonly directors: readonly SocketAddress[];
   readonly registerTimeoutMs: number;
+  /** How a signal drains the worker; `undefined` when it does not. */
+  readonly signalDrain: DrainOptions | undefined;
   /** Options for opening the sockets of the worker. */
   readonly node: NodeOptions;
 }
@@ -82,6 +90,9 @@ export function checkOptions(given: WorkerOptions): CheckedOptions {
   const directors = parseDirectors(given.join, 'join');
   const settings = parseWorkerOptions(optionGroups(given, OWN));
   const registerTimeoutMs = numberOption('registerTimeoutMs', given.registerTimeoutMs);
+  const { drainOnSignal = false } = given;
+  const signalDrain =
+    drainOnSignal === false ? undefined : { timeoutMs: drainTimeoutMs(drainOnSignal === true ? {} : drainOnSignal) };
   const node: NodeOptions = {
     role: 'worker',
     id: given.id,
@@ -92,7 +103,7 @@ export function checkOptions(given: WorkerOptions): CheckedOptions {
     sessions: given.sessions,
     logger: given.logger,
   };
-  return { given, settings, directors, registerTimeoutMs, node };
+  return { given, settings, directors, registerTimeoutMs, signalDrain, node };
 }
 
 /**
@@ -129,6 +140,7 @@ const OWN: OwnOptions<WorkerOptions> = {
   services: true,
   interceptors: true,
   registerTimeoutMs: true,
+  drainOnSignal: true,
   sessions: true,
   http: true,
   audit: true,

@@ -1,6 +1,6 @@
 import { AccessControl, AccessFollower } from '../access/index.js';
 import { formatAddress, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
-import { type ClusterClient, NodeClient } from '../client/index.js';
+import { type ClusterClient, type DrainOptions, drainTimeoutMs, NodeClient } from '../client/index.js';
 import { replyCompression, serverLimits } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
@@ -37,6 +37,7 @@ import {
   type ServerCounters,
 } from '../rpc/index.js';
 import type { EndpointCounters } from '../transport/index.js';
+import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
 import { advertisedAddress, type CheckedOptions, checkOptions, type WorkerOptions } from './options.js';
 
@@ -78,6 +79,7 @@ export class Worker implements AsyncDisposable {
   private readonly accessFollower: AccessFollower;
   private readonly nodeClient: NodeClient;
   private http: HttpEndpoint | undefined;
+  private ignoreSignals: (() => void) | undefined;
   private closing: Promise<void> | undefined;
 
   /** @throws FlotillaError `ADDRESS_INVALID` for `advertise`, `SERVICE_INVALID` when two services define the same method */
@@ -163,6 +165,7 @@ export class Worker implements AsyncDisposable {
       worker = new Worker(checked, runtime, true);
       worker.http = await serveHttp(options.http, worker, options.tls, runtime.logger);
       if (checked.registerTimeoutMs > 0) await worker.firstRegistration(checked.registerTimeoutMs);
+      if (checked.signalDrain !== undefined) worker.handleSignals(checked.signalDrain);
       return worker;
     } catch (error) {
       await (worker === undefined ? closeSockets(runtime, 'the worker did not start') : worker.close());
@@ -275,17 +278,19 @@ export class Worker implements AsyncDisposable {
 
   /**
    * Shuts the worker down without losing calls. It tells the director, refuses new calls with `DRAINING` (clients send
-   * them to other workers), waits at most `timeoutMs` for the calls in progress, deregisters, and closes.
+   * them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters. Then it releases the locks and
+   * resigns the leaderships of `client()` and `context.client`, after aborting their `lost` signals, and closes.
    *
    * @returns true when all calls had ended in time
    */
-  async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
+  async drain(options?: DrainOptions): Promise<boolean> {
     const { clock } = this.runtime;
-    const endMs = clock.nowMs() + options.timeoutMs;
+    const timeoutMs = drainTimeoutMs(options);
+    const endMs = clock.nowMs() + timeoutMs;
     await this.registration.drain();
     const leaving = this.gossip?.leave();
-    const idle = await this.server.drain(options);
-    await this.registration.close();
+    const idle = await this.server.drain({ timeoutMs });
+    await Promise.all([this.registration.close(), this.nodeClient.drain()]);
     // Members that do not hear of the leave have to detect it by probes.
     await Promise.race([leaving, pause(clock, LEAVE_TIMEOUT_MS)]);
     // Clients close their connections themselves when they have the last reply and know that the worker has left.
@@ -304,7 +309,19 @@ export class Worker implements AsyncDisposable {
     await this.close();
   }
 
+  private handleSignals(options: DrainOptions): void {
+    const { logger } = this.runtime;
+    this.ignoreSignals = drainOnSignal(async () => {
+      try {
+        if (!(await this.drain(options))) logger.warn(options, 'calls were still in flight when the drain timed out');
+      } catch (err) {
+        logger.error({ err }, 'the drain failed');
+      }
+    });
+  }
+
   private async shutDown(): Promise<void> {
+    this.ignoreSignals?.();
     await this.http?.close();
     this.gossip?.close();
     await Promise.all([this.registration.close(), this.accessFollower.close()]);
@@ -382,10 +399,11 @@ export class Worker implements AsyncDisposable {
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */
 function methodsOf({ service }: Implementation): WorkerMethod[] {
   if (service.name.startsWith(INTERNAL_PREFIX)) return [];
-  return Object.entries(service.methods).map(([name, { kind, idempotent }]) => ({
+  return Object.entries(service.methods).map(([name, { kind, idempotent, concurrency }]) => ({
     name: methodName(service.name, name),
     kind,
     idempotent: idempotent ?? false,
+    ...(concurrency === undefined ? {} : { concurrency }),
   }));
 }
 

@@ -2,6 +2,7 @@ import type { Consistency, WritePriority } from '../../raft/index.js';
 import type { MetadataEntry, MetadataValue } from './entry.js';
 import type { KeySelector } from './keys.js';
 import type { MetadataLease } from './lease.js';
+import type { HeldLeases } from './recipes/held-leases.js';
 import type { Transaction, TransactionResult } from './transaction.js';
 import type { MetadataWatch, WatchKeysOptions } from './watch.js';
 
@@ -82,6 +83,8 @@ export interface RangeResult {
 
 /** The methods of `Metadata` that locks and elections are made of. */
 export interface MetadataApi {
+  /** @internal */
+  readonly heldLeases?: HeldLeases;
   put(key: string, value: MetadataValue, options?: PutOptions): Promise<PutResult>;
   range(keys: KeySelector, options?: RangeKeysOptions): Promise<RangeResult>;
   entries(keys: KeySelector, options?: RangeKeysOptions): AsyncIterable<MetadataEntry>;

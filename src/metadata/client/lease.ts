@@ -21,6 +21,8 @@ export class MetadataLease implements AsyncDisposable {
    * Aborted with an `RpcError` `KV_LEASE_UNKNOWN` when the lease could not be kept alive, but not by {@link revoke}.
    */
   readonly lost: AbortSignal;
+  /** Called when the lease is lost or its revocation has ended. @internal */
+  onEnd: (() => void) | undefined = undefined;
   private readonly host: LeaseHost;
   private readonly loss = new AbortController();
   private safeUntilMs: number;
@@ -60,6 +62,12 @@ export class MetadataLease implements AsyncDisposable {
     return this.revoking;
   }
 
+  /** Revokes the lease without being asked by its holder, which is notified through `lost` first. @internal */
+  surrender(): Promise<void> {
+    if (this.revoking === undefined) this.lose('was revoked because the node is draining');
+    return this.revoke();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.revoke();
   }
@@ -70,6 +78,8 @@ export class MetadataLease implements AsyncDisposable {
       await this.host.run({ type: 'revokeLease', lease: this.id }, REVOKE_TIMEOUT_MS);
     } catch (thrown) {
       if (RpcError.from(thrown).reason !== 'KV_LEASE_UNKNOWN') throw thrown;
+    } finally {
+      this.onEnd?.();
     }
   }
 
@@ -101,9 +111,10 @@ export class MetadataLease implements AsyncDisposable {
     return clock.setTimer(this.safeUntilMs - clock.nowMs(), () => this.lose(), { unref: true });
   }
 
-  private lose(): void {
+  private lose(why = 'could not be kept alive'): void {
     this.stop();
-    this.loss.abort(RpcError.of('KV_LEASE_UNKNOWN', `lease ${this.id} could not be kept alive`));
+    this.onEnd?.();
+    this.loss.abort(RpcError.of('KV_LEASE_UNKNOWN', `lease ${this.id} ${why}`));
   }
 
   private stop(): void {

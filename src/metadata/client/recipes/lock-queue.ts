@@ -32,6 +32,7 @@ export class LockQueue {
   async join(value: MetadataValue, ttlMs: number, signal: AbortSignal | undefined): Promise<QueuePlace> {
     const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' });
     try {
+      this.metadata.heldLeases?.add(lease);
       const key = `${this.prefix}${lease.id.toString(16).padStart(LEASE_DIGITS, '0')}`;
       const { revision } = await this.metadata.put(key, value, { lease, signal, priority: 'high' });
       return { lease, key, revision };

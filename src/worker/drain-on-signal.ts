@@ -1,0 +1,33 @@
+/** The option `drainOnSignal`. Signals belong to the process, so all its workers share one listener. */
+
+/**
+ * Calls `drain` at the first SIGTERM or SIGINT. When all workers have drained, the process exits, unless the program has
+ * its own listener for that signal: then it decides when to exit. A second signal has its usual effect.
+ *
+ * @returns a function that cancels this
+ */
+export function drainOnSignal(drain: () => Promise<unknown>): () => void {
+  // First in the list, so that listeners which were added with `once` can still be counted.
+  if (drains.size === 0) for (const name of SIGNALS) process.prependListener(name, onSignal);
+  drains.add(drain);
+  return () => {
+    if (drains.delete(drain) && drains.size === 0) stopListening();
+  };
+}
+
+function onSignal(name: NodeJS.Signals): void {
+  stopListening();
+  const programListens = process.listenerCount(name) > 0;
+  const draining = [...drains].map((drain) => drain());
+  drains.clear();
+  void Promise.allSettled(draining).then(() => {
+    if (!programListens) process.exit();
+  });
+}
+
+function stopListening(): void {
+  for (const name of SIGNALS) process.off(name, onSignal);
+}
+
+const drains = new Set<() => Promise<unknown>>();
+const SIGNALS = ['SIGTERM', 'SIGINT'] as const;
