@@ -230,6 +230,16 @@ export const RPC_REASONS = {
     meaning: 'the peer’s certificate is missing, expired, denied or not the one it claims',
     remedy: 'renew the certificate or take it off the deny list',
   },
+  QUEUE_FULL: {
+    code: 'RESOURCE_EXHAUSTED',
+    retryable: true,
+    maybeExecuted: false,
+    arrived: 'no',
+    againstPeer: false,
+    passing: 'yes',
+    meaning: 'the client already has rpc.queuedCallsMax calls of the method waiting for a slot',
+    remedy: 'add workers, submit calls more slowly, or raise rpc.queuedCallsMax',
+  },
   FORBIDDEN: {
     code: 'PERMISSION_DENIED',
     ...FINAL_REJECTION,
