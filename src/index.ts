@@ -277,3 +277,4 @@ export {
 export { formatInitializedFile, workerCertificateId } from './certs/index.js';
 /** @deprecated The options reference describes the presets. */
 export { PRESET_TEXTS } from './config/index.js';
+export type { DrainOptions } from './client/index.js';

@@ -79,6 +79,7 @@ export { IdleTimer } from './time/idle-timer.js';
 export { type LoopBudget, loopBudget } from './time/loop-budget.js';
 export { patientTimer, pause, pollUntil, READ_MS, STALL_MS } from './time/waiting.js';
 export { WorkSlices } from './time/work-slices.js';
+export { transportMark } from './transport-mark.js';
 export {
   DURATION_FORMS,
   type Duration,

@@ -10,4 +10,5 @@ export { endLongQueues, HttpTurns, PacedSocket, paceServer } from './paced-http.
 export { systemRandom } from './random.js';
 export { LOG_LEVELS, type LogLevel, type StandardLoggerOptions, standardLogger } from './standard-logger.js';
 export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-directory.js';
+export { isMissingFile, readLines, readText, readTextSync, type TextFormat } from './text-file.js';
 export { startWatchdog, type WatchdogOptions } from './watchdog.js';
