@@ -23,6 +23,7 @@ import { clusterBidiStream, clusterClientStream, clusterServerStream } from './c
 import type { CallEnvironment } from './calls/environment.js';
 import { noWorker } from './calls/retries.js';
 import { openParts } from './connect.js';
+import { type DrainOptions, drainTimeoutMs } from './drain.js';
 import { FollowedDirector } from './followed-director.js';
 import { type ClusterClientOptions, clientNumbers } from './options.js';
 import { type ClientStats, clientMetrics, clientStats } from './stats.js';
@@ -203,17 +204,19 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
-   * Refuses new calls, waits at most `timeoutMs` for those in progress, and closes the client.
+   * Rejects new calls, waits at most `timeoutMs` for in-flight calls, releases the client's locks and resigns its
+   * leaderships after aborting their `lost` signals, and closes the client.
    *
    * @returns whether all calls ended in that time
    */
-  async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
+  async drain(options?: DrainOptions): Promise<boolean> {
     const { clock, links, waiting } = this.env;
+    const endMs = clock.nowMs() + drainTimeoutMs(options);
     this.env.draining = true;
-    const endMs = clock.nowMs() + options.timeoutMs;
     const isBusy = (): boolean => links.outstanding() > 0 || waiting.size > 0;
     while (isBusy() && clock.nowMs() < endMs) await pause(clock, DRAIN_POLL_MS);
     const idle = !isBusy();
+    await this.openedMetadata?.heldLeases.surrender();
     await this.close();
     return idle;
   }

@@ -19,6 +19,7 @@ import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entr
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
 import { MetadataElection } from './recipes/election.js';
+import { HeldLeases } from './recipes/held-leases.js';
 import { acquire, type LockOptions, MetadataLock, tryAcquire } from './recipes/lock.js';
 import { LockQueue } from './recipes/lock-queue.js';
 import { type CommandHost, type CommandRequest, runCommand } from './requests/command-call.js';
@@ -61,6 +62,8 @@ export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
  * `CANCELLED_BY_CALLER`, `CLOSED`
  */
 export class Metadata implements MetadataApi, AsyncDisposable {
+  /** @internal */
+  readonly heldLeases: HeldLeases;
   private readonly deps: MetadataDependencies;
   private readonly host: CommandHost;
   /** The call within which this object is used. */
@@ -72,6 +75,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     const { backend, clock, random, logger } = deps;
     this.deps = deps;
     this.call = within?.call;
+    this.heldLeases = within?.store.heldLeases ?? new HeldLeases(clock);
     if (within !== undefined) {
       this.host = within.store.host;
       return;
