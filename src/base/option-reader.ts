@@ -1,0 +1,125 @@
+import { FlotillaError, RpcError } from './errors/errors.js';
+import { DURATION_FORMS, parseDuration, parseNumber } from './units.js';
+
+/** How the value of one option is read. */
+export interface OptionRule {
+  /** The accepted values, for the error message. */
+  readonly expected: string;
+  /** Returns the value in its usual type, or `undefined` if it is not understood. */
+  parse(value: unknown): unknown;
+}
+
+/**
+ * Reads the options argument of a method. Each known option is understood or rejected by name, and so is a misspelt name such as
+ * `timeout` or `timeoutMS`. Unrelated properties are passed on.
+ */
+export class OptionReader {
+  private readonly reason: 'INPUT_INVALID' | 'KV_INVALID' | 'OPTION_INVALID';
+  private readonly rules: ReadonlyMap<string, OptionRule>;
+  private readonly namesByStem: ReadonlyMap<string, string>;
+
+  /** @param reason that of the errors; `OPTION_INVALID` makes a `FlotillaError`, the others an `RpcError` */
+  constructor(reason: OptionReader['reason'], rules: Readonly<Record<string, OptionRule>>) {
+    this.reason = reason;
+    this.rules = new Map(Object.entries(rules));
+    this.namesByStem = new Map(Object.keys(rules).map((name) => [stemOf(name), name]));
+  }
+
+  /** Returns a copy, which later changes of `options` do not affect. `null` means the same as `undefined`. */
+  read<Options extends object>(options: Options | undefined): Options {
+    const copy: Record<string, unknown> = {};
+    // `items.map(method)` passes the index as the second argument.
+    if (options === undefined || options === null || typeof options === 'number') return copy as Options;
+    if (typeof options !== 'object' || isSignal(options)) {
+      throw this.error(`the options must be an object such as { ${[...this.rules.keys()][0]} }, not ${shown(options)}`);
+    }
+    const given = options as Readonly<Record<string, unknown>>;
+    for (const name in given) this.take(given, name, copy);
+    // The getters of a class are not enumerable.
+    if (given.constructor !== Object) for (const name of this.rules.keys()) this.take(given, name, copy);
+    return copy as Options;
+  }
+
+  /** Reads an argument that is passed outside the options, by the rule of the option `name`. */
+  argument<Value>(name: string, value: Value): Value {
+    const rule = this.rules.get(name) as OptionRule;
+    const parsed = rule.parse(value);
+    if (parsed === undefined) throw this.error(`${name} must be ${rule.expected}, not ${shown(value)}`);
+    return parsed as Value;
+  }
+
+  private take(given: Readonly<Record<string, unknown>>, name: string, copy: Record<string, unknown>): void {
+    const value = given[name];
+    if (this.rules.has(name)) {
+      if (value !== undefined && value !== null) copy[name] = this.argument(name, value);
+      return;
+    }
+    const meant = this.namesByStem.get(stemOf(name));
+    if (meant !== undefined && value !== undefined && value !== null && given[meant] === undefined) {
+      throw this.error(`there is no option ${JSON.stringify(name)}; did you mean ${meant}?`);
+    }
+    if (name !== '__proto__') copy[name] = value;
+  }
+
+  private error(message: string): Error {
+    const { reason } = this;
+    return reason === 'OPTION_INVALID' ? new FlotillaError(reason, message) : RpcError.of(reason, message);
+  }
+}
+
+/** The rules of common options. Text is understood, because it is what environment variables and query strings hold. */
+export const OPTION = {
+  /** May be negative, as the time until a deadline that has passed is. */
+  duration: { expected: DURATION_FORMS, parse: (value) => unlessNaN(parseDuration(value)) },
+  count: {
+    expected: 'a whole number from 0',
+    parse: (value) => {
+      const count = parseNumber(value);
+      return count >= 0 && (Number.isSafeInteger(count) || count === Number.POSITIVE_INFINITY) ? count : undefined;
+    },
+  },
+  flag: { expected: 'true or false', parse: (value) => FLAGS.get(value) },
+  /** A number counts as its digits. */
+  key: {
+    expected: 'a string',
+    parse: (value) =>
+      typeof value === 'string' || typeof value === 'bigint' || Number.isFinite(value) ? String(value) : undefined,
+  },
+  signal: { expected: 'an AbortSignal', parse: (value) => (isSignal(value) ? value : undefined) },
+  callback: { expected: 'a function', parse: (value) => (typeof value === 'function' ? value : undefined) },
+} as const satisfies Record<string, OptionRule>;
+
+/** The rule of an option that takes one of some words. */
+export function oneOf(...words: readonly string[]): OptionRule {
+  return { expected: `one of ${words.join(', ')}`, parse: (value) => words.find((word) => word === value) };
+}
+
+/** A name without what people vary: letter case, separators and the unit. */
+function stemOf(name: string): string {
+  return name.toLowerCase().replace(/[-_ ]|ms$/g, '');
+}
+
+/** Not `instanceof`, because the signal may come from another realm or a polyfill. */
+function isSignal(value: unknown): boolean {
+  return (
+    typeof (value as Partial<AbortSignal> | null)?.addEventListener === 'function' && 'aborted' in (value as object)
+  );
+}
+
+function unlessNaN(value: number): number | undefined {
+  return Number.isNaN(value) ? undefined : value;
+}
+
+function shown(value: unknown): string {
+  if (typeof value === 'string') return JSON.stringify(value);
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value === 'function') return 'a function';
+  if (typeof value !== 'object' || value === null) return String(value);
+  const type = value.constructor?.name ?? 'Object';
+  return type === 'Object' ? 'an object' : `an object of type ${type}`;
+}
+
+const FLAGS: ReadonlyMap<unknown, boolean> = new Map<unknown, boolean>([
+  ...[true, 1, 'true', '1'].map((value) => [value, true] as const),
+  ...[false, 0, 'false', '0', ''].map((value) => [value, false] as const),
+]);
