@@ -51,6 +51,17 @@ export const rpcSchema = v.strictObject({
       },
     ),
   ),
+  queuedCallsMax: v.optional(
+    integer(
+      { min: 1, max: 10_000_000 },
+      {
+        what: 'Calls of one method that may wait in a client for a slot or a worker. Further ones fail with `QUEUE_FULL`.',
+        larger: 'waiting calls and their inputs take more memory',
+        smaller: 'a burst of calls fails although workers would serve it in time',
+      },
+    ),
+    100_000,
+  ),
   connectionsPerPeerMax: v.optional(
     integer(
       { min: 1, max: 1_000_000 },
@@ -91,7 +102,7 @@ export const retrySchema = v.strictObject({
     integer(
       { min: 1, max: 10 },
       {
-        what: 'Attempts for an idempotent call, including the first one; 1 turns retries off. One hedge or rescue is not counted.',
+        what: 'Attempts for a call, including the first one, hedges and rescues; 1 means a single attempt.',
         larger: 'calls survive more simultaneous failures, but add load to a cluster in trouble',
         smaller: 'callers see more failures',
       },
@@ -159,6 +170,17 @@ export const leaseSchema = v.strictObject({
       },
     ),
     1 / 3,
+  ),
+  busyMsMax: v.optional(
+    duration(
+      { min: 1_000, max: 60 * MINUTE_MS, zero: 'off' },
+      {
+        what: 'Time for which a worker keeps its registration and its calls while a handler blocks its event loop. After that it counts as hung.',
+        larger: 'a handler in an endless loop occupies its worker for longer',
+        smaller: 'long computations on the event loop lose their calls',
+      },
+    ),
+    10 * MINUTE_MS,
   ),
 });
 
