@@ -23,6 +23,8 @@ export interface WorkerMethod {
   readonly name: string;
   readonly kind: 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
   readonly idempotent: boolean;
+  /** The worker's number of slots for the method; missing without a limit. */
+  readonly concurrency?: number;
 }
 
 /** What a worker says about itself. */

@@ -53,6 +53,11 @@ export class CallPlaces {
     return peer;
   }
 
+  /** The counts of a certificate that has an in-flight call. */
+  peerOf(fingerprint: string): PeerCalls {
+    return this.byPeer.get(fingerprint) as PeerCalls;
+  }
+
   leave(peer: PeerCalls): void {
     peer.connections -= 1;
     // Handlers may still run. Their calls go on counting for the next connection of the same certificate.
@@ -144,11 +149,11 @@ function isUnused({ connections, users, cluster, following, withoutMessage }: Pe
  * Creates the error of a call for which there is no place. Only the caller gets it, without its stack. So it has none, which
  * makes it three times as fast to refuse calls: a server that has to do so has no time to spare.
  */
-export function overloaded(message: string, retryAfterMs: number): RpcError {
+export function overloaded(message: string, retryAfterMs: number, details?: unknown): RpcError {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {
-    return RpcError.of('OVERLOADED', message, { retryAfterMs });
+    return RpcError.of('OVERLOADED', message, { retryAfterMs, details });
   } finally {
     Error.stackTraceLimit = stackTraceLimit;
   }

@@ -1,4 +1,11 @@
-import { CLOSE_CODES, DeadlineTimer, type PeerIdentity, RpcError, type SocketAddress } from '../../base/index.js';
+import {
+  CLOSE_CODES,
+  DeadlineTimer,
+  type PeerIdentity,
+  RpcError,
+  type SocketAddress,
+  unmappedAddress,
+} from '../../base/index.js';
 import type { CloseReason, Connection, TrafficClass } from '../../transport/index.js';
 import { type AccessPolicy, CallingPeer, type CallPeer, forbidden } from '../access-policy.js';
 import type { ClassLatency } from '../latency.js';
@@ -11,8 +18,9 @@ import { type CallKind, type CallPlaces, overloaded, type PeerCalls } from './ca
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import { endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
-import type { MethodTable, ServedMethod } from './method-table.js';
+import type { MethodSlots, MethodTable, ServedMethod } from './method-table.js';
 import type { ServerCounters, ServerOptions } from './options.js';
+import type { SlotGrants } from './slot-grants.js';
 
 /**
  * The calls of one connection whose hello was accepted. It decides which may start, counts the slots, streams and memory that they
@@ -70,7 +78,8 @@ export class ConnectionCalls implements MessageReceiver {
   // Starting and finishing
 
   /**
-   * Creates the call for the head of a REQUEST or OPEN frame. It uses no slot or memory yet.
+   * Creates the call for the head of a REQUEST or OPEN frame. It holds the slot of a method with `concurrency` until {@link finish},
+   * but no other slot or memory yet.
    *
    * @throws RpcError with the reason why the call must not start, which is counted
    */
@@ -91,12 +100,25 @@ export class ConnectionCalls implements MessageReceiver {
       throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
     }
     if (served.right !== undefined && !this.peer.may(served.right)) throw this.withoutRight(served.name, served.right);
-    this.demandSlot(served, trafficClass);
     if (this.connection.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and came in 0-RTT data`);
     }
-    return new ServerCall(this, served, callId, trafficClass, timeoutMs, headers);
+    const isGranted = headers !== undefined && server.grants.redeem(headers, served, this.peerCalls);
+    const { slots } = served;
+    if (slots !== undefined && slots.taken >= slots.limit) {
+      server.counters.refusedOverload++;
+      const message = `${server.identity.id} has reached the concurrency limit (${slots.limit}) of ${served.name}`;
+      throw overloaded(message, server.limits.retryAfterMs, { concurrency: slots.limit });
+    }
+    this.demandSlot(served, trafficClass);
+    const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, headers);
+    if (slots !== undefined) {
+      slots.taken += 1;
+      call.methodSlots = slots;
+    }
+    call.isGranted = isGranted;
+    return call;
   }
 
   /** @throws RpcError `OVERLOADED`, which is counted, when there is no slot for another call */
@@ -109,6 +131,8 @@ export class ConnectionCalls implements MessageReceiver {
         : places.reached(this.peerCalls, this.kindOf(served), trafficClass);
     if (reached === undefined) return;
     counters.refusedOverload++;
+    // The call may have come with a reserved slot, which it leaves free.
+    this.server.grants.grantFree();
     throw overloaded(`${identity.id} has ${reached}`, limits.retryAfterMs);
   }
 
@@ -121,10 +145,11 @@ export class ConnectionCalls implements MessageReceiver {
 
   /** Counts the call's handler as running until {@link finish}. */
   startHandler(call: ServerCall): void {
-    if (call.hasHandler) return;
+    if (call.hasHandler || !call.served.isWork) return;
     call.hasHandler = true;
     this.runningHandlers += 1;
     this.server.countHandler(1, call.trafficClass);
+    call.served.running?.count(1);
   }
 
   /** Counts the stream of a user's call until {@link finish}. @throws RpcError `STREAM_LIMIT` */
@@ -181,16 +206,25 @@ export class ConnectionCalls implements MessageReceiver {
     if (call.hasHandler) {
       this.runningHandlers -= 1;
       this.server.countHandler(-1, call.trafficClass);
+      call.served.running?.count(-1);
     }
     call.hasStream = false;
     call.hasSlot = false;
     call.hasHandler = false;
+    if (call.methodSlots !== undefined) call.methodSlots.taken -= 1;
+    call.methodSlots = undefined;
+    this.server.grants.grantFree();
   }
 
   /** Reports the error with which a call was answered, if the peer had no permission to make the call. */
   reportForbidden(method: string, error: RpcError): void {
     if (error.reason !== 'FORBIDDEN') return;
-    this.server.access.onForbidden?.({ peer: this.peer, remote: this.connection.remote, method, error });
+    this.server.access.onForbidden?.({
+      peer: this.peer,
+      remote: unmappedAddress(this.connection.remote),
+      method,
+      error,
+    });
   }
 
   // Stopping
@@ -280,6 +314,7 @@ export interface CallServer
   readonly access: AccessPolicy;
   readonly methods: MethodTable;
   readonly places: CallPlaces;
+  readonly grants: SlotGrants;
   readonly counters: ServerCounters;
   /** How long the handlers of unary calls took. */
   readonly handlerLatency: ClassLatency;
@@ -326,6 +361,9 @@ export class ServerCall implements CallContext {
   hasSlot = false;
   hasHandler = false;
   hasStream = false;
+  methodSlots: MethodSlots | undefined = undefined;
+  /** Whether a slot was reserved for the call before it was sent. */
+  isGranted = false;
   /** Set for a call with a stream whose client accepts heartbeats. */
   heartbeats: Heartbeats | undefined = undefined;
   private readonly calls: ConnectionCalls;
@@ -358,7 +396,7 @@ export class ServerCall implements CallContext {
   }
 
   get remote(): SocketAddress {
-    return this.calls.connection.remote;
+    return unmappedAddress(this.calls.connection.remote);
   }
 
   get unsentBytes(): number {

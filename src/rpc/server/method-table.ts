@@ -3,6 +3,7 @@ import { chainServer } from '../interceptor.js';
 import { HandlerTimer, MethodCalls, type MethodLatency } from '../latency.js';
 import type { CompressionPolicy } from '../messages/payload.js';
 import { type AnyMethod, type CallContext, INTERNAL_PREFIX, methodName, type UntypedHandler } from '../service.js';
+import { SlotService } from '../slot-service.js';
 import type { ServerOptions } from './options.js';
 
 /** A method that the server offers. */
@@ -18,14 +19,26 @@ export interface ServedMethod {
   readonly right: string | undefined;
   /** How its replies are compressed, for clients that support it. */
   readonly compression: CompressionPolicy;
+  /** The slots of a method with `concurrency`. */
+  readonly slots: MethodSlots | undefined;
+  /** Whether its calls count as in-flight. The exchange of slots does not, because it is no work and must not delay a drain. */
+  readonly isWork: boolean;
   /** The calls so far. */
   readonly calls: MethodCalls;
   readonly timer: HandlerTimer;
+  /** Counts its running handlers for the watchdog thread. */
+  readonly running: { count(by: 1 | -1): void } | undefined;
   /** The handler. Those of users' services have all interceptors around them. */
   readonly handler: UntypedHandler;
 }
 
-export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression'>;
+export interface MethodSlots {
+  readonly limit: number;
+  /** Slots of running handlers, and those that are reserved for a client. */
+  taken: number;
+}
+
+export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression' | 'runningOf'>;
 
 /** The methods of a server by name and by the number that its hello gives them. */
 export class MethodTable {
@@ -35,8 +48,9 @@ export class MethodTable {
   private readonly byName: ReadonlyMap<string, ServedMethod>;
 
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
-  constructor({ services, interceptors = [], compression }: MethodTableOptions) {
+  constructor({ services, interceptors = [], compression, runningOf }: MethodTableOptions) {
     const byName = new Map<string, ServedMethod>();
+    const slotGroups = new Map<string, MethodSlots>();
     for (const { service, handlers } of services) {
       for (const [name, definition] of Object.entries(service.methods)) {
         const fullName = methodName(service.name, name);
@@ -48,8 +62,11 @@ export class MethodTable {
         byName.set(fullName, {
           name: fullName,
           definition,
+          slots: slotsOf(definition, slotGroups),
+          isWork: service !== SlotService,
           calls: new MethodCalls(fullName),
           timer: new HandlerTimer(),
+          running: runningOf?.(fullName),
           compression: policy,
           isOfUsers: !isInternal || definition.forUsers === true,
           right: isInternal ? undefined : `call:${fullName}`,
@@ -69,6 +86,17 @@ export class MethodTable {
   find(name: string | undefined, number: number): ServedMethod | undefined {
     return name === undefined ? this.byNumber[number] : this.byName.get(name);
   }
+}
+
+/** Methods with the same `slotGroup` share the slots of the first of them. */
+function slotsOf(
+  { concurrency, slotGroup }: AnyMethod & { readonly slotGroup?: string },
+  groups: Map<string, MethodSlots>,
+): MethodSlots | undefined {
+  if (concurrency === undefined) return undefined;
+  const slots = (slotGroup === undefined ? undefined : groups.get(slotGroup)) ?? { limit: concurrency, taken: 0 };
+  if (slotGroup !== undefined) groups.set(slotGroup, slots);
+  return slots;
 }
 
 /** Checks a value against a method's schema. @throws RpcError `INPUT_INVALID` or `OUTPUT_INVALID` with `details.issues` */

@@ -51,6 +51,8 @@ export interface ServerOptions {
   readonly bulkPort?: (() => number | undefined) | undefined;
   /** How replies are compressed, for clients that support it. A function chooses it for each method. */
   readonly compression: CompressionPolicy | ((method: string) => CompressionPolicy);
+  /** Returns what counts the running handlers of a user's method, for the watchdog thread. Default: nothing does. */
+  readonly runningOf?: ((method: string) => { count(by: 1 | -1): void } | undefined) | undefined;
   /** Default: no limit. */
   readonly requestMemory?: RequestMemory | undefined;
   /** Compresses long replies of unary calls in the background. Without it, the event loop does nothing else meanwhile. */

@@ -9,6 +9,7 @@ import { CallStopper } from './call-stopper.js';
 import { ServerConnection } from './connection.js';
 import { MethodTable } from './method-table.js';
 import type { ServerCounters, ServerLimits, ServerOptions } from './options.js';
+import { SlotGrants } from './slot-grants.js';
 
 /** Serves methods on accepted connections. Pass `(connection) => server.accept(connection)` to an endpoint's `listen`. */
 export class RpcServer {
@@ -50,6 +51,8 @@ export class RpcServer {
    */
   readonly handlerLatency = new ClassLatency();
   readonly places: CallPlaces;
+  /** @internal */
+  readonly grants: SlotGrants;
   readonly stopper: CallStopper;
   /** @deprecated The server sends every reply immediately, so there is none to send later. */
   readonly heldReplies = { sendUnclaimed: (): void => undefined };
@@ -71,7 +74,9 @@ export class RpcServer {
     this.access.onChange?.(() => {
       for (const connection of this.open) connection.stopForbidden();
     });
-    this.methods = new MethodTable(options);
+    this.grants = new SlotGrants(options.clock, this.places, (method) => this.methods.find(method, 0));
+    const services = options.identity.role === 'worker' ? [...options.services, this.grants.service] : options.services;
+    this.methods = new MethodTable({ ...options, services });
     this.compression = typeof options.compression === 'function' ? undefined : options.compression;
     this.announcedMethods = fitting(this.methods.names);
     this.bulkPort = options.bulkPort ?? (() => undefined);
@@ -105,6 +110,7 @@ export class RpcServer {
     if (this.draining) return;
     this.draining = true;
     for (const connection of this.open) connection.sayGoingAway();
+    this.grants.close();
   }
 
   /** Starts draining, and waits at most `timeoutMs` until no call is in progress. Resolves to false when some still are. */

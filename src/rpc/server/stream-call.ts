@@ -28,7 +28,8 @@ import { validated } from './method-table.js';
  *
  * The call takes its slot with its first message, so that calls without one take no slots from others. Until then it counts among
  * the calls of its certificate that wait for their message. The handler of a method that reads a stream starts earlier. If it
- * answers before the first message has arrived, the call takes its slot with that answer.
+ * answers before the first message has arrived, the call takes its slot with that answer. A slot that was reserved for the call
+ * is taken immediately.
  */
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -138,11 +139,16 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { server, peerCalls } = this.calls;
     const call = this.calls.admit(readCallHead(flags, bytes, start, end), callId, this.trafficClass);
     const { served } = call;
-    if (served.isOfUsers) this.calls.takeStream(call);
-    if (peerCalls.withoutMessage >= server.limits.callsPerPeerMax) {
+    try {
+      if (served.isOfUsers) this.calls.takeStream(call);
+      if (peerCalls.withoutMessage >= server.limits.callsPerPeerMax) {
+        throw overloaded('too many calls of this certificate wait for their message', server.limits.retryAfterMs);
+      }
+    } catch (error) {
       this.calls.finish(call);
-      throw overloaded('too many calls of this certificate wait for their message', server.limits.retryAfterMs);
+      throw error;
     }
+    if (call.isGranted) this.calls.takeSlot(call);
     this.isWaiting = true;
     server.places.countWaiting(1, peerCalls);
     if (served.definition.kind !== 'unary') this.lastingRight = served.right;
@@ -203,8 +209,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private takeSlot(call: ServerCall): void {
     if (!this.isWaiting) return;
     this.timer?.cancel();
-    this.calls.demandSlot(call.served, this.trafficClass);
-    this.calls.takeSlot(call);
+    if (!call.hasSlot) {
+      this.calls.demandSlot(call.served, this.trafficClass);
+      this.calls.takeSlot(call);
+    }
     this.stopWaiting();
   }
 
@@ -248,7 +256,8 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       (error: unknown) => {
         this.measure(call, kind);
         this.finish();
-        this.answerError(handlerError(error, call.method, this.calls.server.logger));
+        // A handler usually reacts to a cancellation by throwing, which is no failure.
+        if (!this.answered) this.answerError(handlerError(error, call.method, this.calls.server.logger));
       },
     );
   }

@@ -1,0 +1,204 @@
+import { type Clock, patientTimer, RpcError, type Timer } from '../../base/index.js';
+import { TRAFFIC_CLASSES, type TrafficClass } from '../../transport/index.js';
+import { type CallContext, type Headers, type Implementation, implement } from '../service.js';
+import {
+  SLOT_HEADER,
+  SLOTS_PER_MESSAGE_MAX,
+  type SlotGrant,
+  SlotOutbox,
+  type SlotRequest,
+  SlotService,
+} from '../slot-service.js';
+import type { CallPlaces, PeerCalls } from './call-places.js';
+import type { ServedMethod } from './method-table.js';
+
+/**
+ * The worker's side of the queue. It keeps the clients' requests for slots, and reserves each free slot for the client whose
+ * first waiting call has the highest priority and has waited longest. A reserved slot counts against all limits as a call does.
+ */
+export class SlotGrants {
+  readonly service: Implementation;
+  private readonly clock: Clock;
+  private readonly places: CallPlaces;
+  private readonly find: (method: string) => ServedMethod | undefined;
+  private readonly clients = new Set<Client>();
+  private readonly demands = new Set<Demand>();
+  /** By id, the oldest first. */
+  private readonly reservations = new Map<number, Reservation>();
+  private lastId = NO_SLOT;
+  private timer: Timer | undefined;
+
+  constructor(clock: Clock, places: CallPlaces, find: (method: string) => ServedMethod | undefined) {
+    this.clock = clock;
+    this.places = places;
+    this.find = find;
+    this.service = implement(SlotService, { exchange: (requests, context) => this.exchange(requests, context) });
+  }
+
+  /**
+   * Removes the slot's id from the headers of a call, and returns whether that slot was reserved for it. The slot is then free,
+   * and the caller must take it or call {@link grantFree} before anything else runs.
+   */
+  redeem(headers: Headers, served: ServedMethod, peer: PeerCalls): boolean {
+    const id = headers[SLOT_HEADER];
+    if (id === undefined) return false;
+    delete (headers as Record<string, string>)[SLOT_HEADER];
+    const reservation = this.reservations.get(Number(id));
+    if (reservation?.demand.served !== served || reservation.demand.client.peer !== peer) return false;
+    this.release(reservation);
+    return true;
+  }
+
+  /** Must be called when a slot has become free. */
+  grantFree(): void {
+    while (this.demands.size > 0) {
+      let first: Demand | undefined;
+      for (const demand of this.demands) {
+        if ((first === undefined || precedes(demand, first)) && this.hasSlotFor(demand)) first = demand;
+      }
+      if (first === undefined) return;
+      this.reserve(first);
+    }
+  }
+
+  /** Ends the exchanges with all clients, whose calls then wait for other workers. */
+  close(): void {
+    this.demands.clear();
+    for (const client of this.clients) this.remove(client);
+  }
+
+  private async *exchange(requests: AsyncIterable<SlotRequest>, context: CallContext): AsyncGenerator<SlotGrant> {
+    const peer = this.places.peerOf(context.peer.fingerprint);
+    const client: Client = { context, peer, outbox: new SlotOutbox(), demands: new Map() };
+    this.clients.add(client);
+    void this.read(requests, client);
+    yield* client.outbox;
+    if (client.error !== undefined) throw client.error;
+  }
+
+  private async read(requests: AsyncIterable<SlotRequest>, client: Client): Promise<void> {
+    try {
+      for await (const request of requests) if (this.clients.has(client)) this.onRequest(client, request);
+    } catch (error) {
+      client.error = RpcError.from(error);
+    }
+    this.remove(client);
+  }
+
+  /** @throws RpcError `METHOD_UNKNOWN` */
+  private onRequest(client: Client, { method, count, priority, waitedMs, isProbe, unused }: SlotRequest): void {
+    const served = this.find(method);
+    if (served?.right === undefined) throw RpcError.of('METHOD_UNKNOWN', `no slots for ${JSON.stringify(method)}`);
+    const demand = client.demands.get(served) ?? { client, served, count, priority, sinceMs: 0 };
+    client.demands.set(served, demand);
+    demand.count = count;
+    demand.priority = priority;
+    demand.sinceMs = this.clock.nowMs() - waitedMs;
+    for (const id of unused) {
+      const reservation = this.reservations.get(id);
+      if (reservation?.demand === demand) this.release(reservation);
+    }
+    const isAllowed = client.context.peer.may(served.right);
+    if (count > 0 && isAllowed) this.demands.add(demand);
+    else this.demands.delete(demand);
+    // A client without the permission reserves nothing. It sends its calls, and they fail with the usual error.
+    if (count > 0 && !isAllowed) answerTo(demand).slots = new Array(count).fill(NO_SLOT);
+    this.grantFree();
+    if (isProbe && this.demands.has(demand)) answerTo(demand).isFull = true;
+  }
+
+  private hasSlotFor({ client, served, priority }: Demand): boolean {
+    if (served.slots !== undefined && served.slots.taken >= served.slots.limit) return false;
+    if (client.outbox.get(served.name)?.slots.length === SLOTS_PER_MESSAGE_MAX) return false;
+    return this.places.reached(client.peer, 'users', priority) === undefined;
+  }
+
+  private reserve(demand: Demand): void {
+    this.lastId += 1;
+    const reservation = { id: this.lastId, demand, trafficClass: demand.priority, atMs: this.clock.nowMs() };
+    this.reservations.set(reservation.id, reservation);
+    this.count(1, reservation);
+    demand.count -= 1;
+    if (demand.count === 0) this.demands.delete(demand);
+    answerTo(demand).slots.push(reservation.id);
+    this.timer ??= patientTimer(this.clock, RESERVATION_MS, () => this.expire());
+  }
+
+  private release(reservation: Reservation): void {
+    this.reservations.delete(reservation.id);
+    this.count(-1, reservation);
+  }
+
+  private count(by: 1 | -1, { demand: { client, served }, trafficClass }: Reservation): void {
+    if (served.slots !== undefined) served.slots.taken += by;
+    this.places.count(by, client.peer, 'users', trafficClass);
+  }
+
+  /** Takes back the slots of clients that are paused or cut off. Such a client gets no more until it sends a new request. */
+  private expire(): void {
+    this.timer = undefined;
+    const nowMs = this.clock.nowMs();
+    for (const reservation of this.reservations.values()) {
+      const leftMs = reservation.atMs + RESERVATION_MS - nowMs;
+      if (leftMs > 0) {
+        this.timer = patientTimer(this.clock, Math.max(leftMs, 1), () => this.expire());
+        break;
+      }
+      this.release(reservation);
+      this.demands.delete(reservation.demand);
+      answerTo(reservation.demand).isFull = true;
+    }
+    this.grantFree();
+  }
+
+  private remove(client: Client): void {
+    if (!this.clients.delete(client)) return;
+    client.outbox.close();
+    for (const demand of client.demands.values()) this.demands.delete(demand);
+    for (const reservation of this.reservations.values()) {
+      if (reservation.demand.client === client) this.release(reservation);
+    }
+    this.grantFree();
+  }
+}
+
+/** The other end of one exchange. */
+interface Client {
+  readonly context: CallContext;
+  readonly peer: PeerCalls;
+  readonly outbox: SlotOutbox<SlotGrant>;
+  readonly demands: Map<ServedMethod, Demand>;
+  /** Why the exchange has ended. */
+  error?: RpcError;
+}
+
+/** What remains of a client's latest request for a method. */
+interface Demand {
+  readonly client: Client;
+  readonly served: ServedMethod;
+  count: number;
+  priority: TrafficClass;
+  /** When the client's first waiting call began, on this node's clock. */
+  sinceMs: number;
+}
+
+interface Reservation {
+  readonly id: number;
+  readonly demand: Demand;
+  readonly trafficClass: TrafficClass;
+  readonly atMs: number;
+}
+
+function precedes(a: Demand, b: Demand): boolean {
+  if (a.priority === b.priority) return a.sinceMs < b.sinceMs;
+  return TRAFFIC_CLASSES.indexOf(a.priority) < TRAFFIC_CLASSES.indexOf(b.priority);
+}
+
+function answerTo({ client: { outbox }, served: { name: method } }: Demand): SlotGrant {
+  return outbox.get(method) ?? outbox.put({ method, slots: [], isFull: false });
+}
+
+/** The id of no reservation. */
+const NO_SLOT = 0;
+/** How long a slot stays reserved. A call that arrives later still runs if a slot is free, and waits again otherwise. */
+const RESERVATION_MS = 2_000;
