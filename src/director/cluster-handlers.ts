@@ -7,7 +7,7 @@ import {
 } from '../admin/index.js';
 import { formatAddress, type NodeId, type SocketAddress } from '../base/index.js';
 import { datagramStatus, type NodeRuntime } from '../node/index.js';
-import type { ClusterConfig, Member } from '../raft/index.js';
+import type { Member, RaftStatus } from '../raft/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import { type Implementation, implement, type RpcServer } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
@@ -115,7 +115,7 @@ function groupStatus(cluster: ClusterRuntime, [id, { name, group }]: [number, Na
     members: status.config.members.map((member) => {
       const peer = status.peers.find((each) => each.id === member.id);
       const address = cluster.addressText(member.node);
-      const known = { id: member.id, node: member.node, role: roleOf(status.config, member) } as const;
+      const known = { id: member.id, node: member.node, role: roleOf(status, member) } as const;
       const found: GroupMember = address === undefined ? known : Object.assign(known, { address });
       if (peer === undefined) return found;
       const silentMs = Math.max(0, Math.round(nowMs - peer.activeMs));
@@ -125,10 +125,24 @@ function groupStatus(cluster: ClusterRuntime, [id, { name, group }]: [number, Na
   };
 }
 
-function roleOf({ voters, outgoing }: ClusterConfig, { id }: Member): GroupMember['role'] {
-  const isJoint = outgoing.length > 0;
-  if (voters.includes(id)) return isJoint && !outgoing.includes(id) ? 'joining' : 'voter';
-  return outgoing.includes(id) ? 'leaving' : 'learner';
+/**
+ * A change is reported as complete only when it is committed. Operators stop a director when the status allows it, and if that
+ * is the leader with the only copy of the change, the others still need a majority of the old voters.
+ */
+export function roleOf(
+  {
+    role,
+    config,
+    previousConfig,
+    configIndex,
+    commit,
+  }: Pick<RaftStatus, 'role' | 'config' | 'previousConfig' | 'configIndex' | 'commit'>,
+  { id }: Pick<Member, 'id'>,
+): GroupMember['role'] {
+  const configs = role === 'leader' && configIndex > commit ? [config, previousConfig] : [config];
+  const electorates = configs.flatMap(({ voters, outgoing }) => [voters, outgoing]).filter((ids) => ids.length > 0);
+  if (config.voters.includes(id)) return electorates.every((ids) => ids.includes(id)) ? 'voter' : 'joining';
+  return electorates.some((ids) => ids.includes(id)) ? 'leaving' : 'learner';
 }
 
 /** All nodes that this director knows. */

@@ -41,6 +41,8 @@ export interface RaftStatus {
   readonly logBytes: number;
   readonly configIndex: LogIndex;
   readonly config: ClusterConfig;
+  /** The configuration before `config`, to which a new leader may return while `configIndex` is not committed. */
+  readonly previousConfig: ClusterConfig;
   /** The end of the leader's lease; `-Infinity` when it has none. */
   readonly leaseUntilMs: number;
   /** The other members, as the leader sees them. Empty on members that do not lead. */
@@ -65,6 +67,7 @@ export function statusOf(node: RaftNode): RaftStatus {
     logBytes: log.bytes,
     configIndex: configs.latest.index,
     config: configs.latest.config,
+    previousConfig: configs.previous.config,
     leaseUntilMs: leadership === undefined ? Number.NEGATIVE_INFINITY : leaseUntilMs(node, leadership),
     peers: [...(leadership?.peers ?? [])].map(([id, peer]) => ({
       id,
