@@ -6,6 +6,7 @@ export {
   ADMINISTER,
   CLIENT_RIGHTS,
   checkRule,
+  checkSpelling,
   covers,
   installedRules,
   OPERATOR,

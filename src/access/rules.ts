@@ -67,7 +67,7 @@ export function installedRules(operators: readonly string[] = [OPERATOR]): Acces
 
 /** @throws RpcError `INPUT_INVALID` */
 export function checkRule({ who, rights }: AccessRule): void {
-  if (!WHO.test(who)) {
+  if (!WHO.test(who) || /O=\s|\s$|,\s*(?:client|worker):/.test(who)) {
     const example = '`client:web`, `client:web-*`, `client:O=shop` or `worker:*`';
     throw RpcError.of('INPUT_INVALID', `${JSON.stringify(who)} names no certificates; write something like ${example}`);
   }
@@ -84,7 +84,35 @@ export function checkRule({ who, rights }: AccessRule): void {
         `the right "${right}" allows nothing without a target, such as in "${right}:*"`,
       );
     }
+    checkSpelling(right);
   }
+}
+
+/** Any text is a valid custom permission, so a misspelled built-in one would be stored and allow nothing. @throws RpcError `INPUT_INVALID` */
+export function checkSpelling(right: string): void {
+  const meant = right.split(
+    /(?:\s*[,;]\s*|\s+)(?=(?:read|write|watch|call)\s*:|administer\s*(?:,|$))|(?<=^administer)\s*,\s*/i,
+  );
+  const corrected = meant.filter((part) => part.trim() !== '').flatMap(respelled);
+  if (corrected.length === 1 && corrected[0] === right) return;
+  const advice = corrected.map((each) => JSON.stringify(each)).join(' ') || 'none';
+  const apart = corrected.length > 1 ? ', each as a separate permission' : '';
+  throw RpcError.of(
+    'INPUT_INVALID',
+    `the right ${JSON.stringify(right)} would match nothing; did you mean ${advice}${apart}?`,
+  );
+}
+
+function respelled(right: string): string[] {
+  const text = right.trim();
+  const [, verb, target = ''] = /^(read|write|watch|call)\s*(?:[:=]\s*(.*))?$/is.exec(text) ?? [];
+  if (verb === undefined) return [text.toLowerCase() === ADMINISTER ? ADMINISTER : text];
+  const kind = verb.toLowerCase();
+  // A key may contain a comma; a method has a service and a dot.
+  if (kind !== 'call') return target.split(/(?<=\*)\s*,\s*/).map((key) => `${kind}:${key || '*'}`);
+  return target
+    .split(/\s*,\s*/)
+    .map((method) => `call:${/[.*]/.test(method) || method === '' ? method || '*' : `${method}.*`}`);
 }
 
 /**

@@ -69,13 +69,28 @@ export class CallingPeer implements CallPeer {
   }
 }
 
-/** The refusal of something for which the peer has no right. */
+/** The error for a peer that lacks a permission. It names the command that adds it. */
 export function forbidden({ role, id }: Pick<PeerIdentity, 'role' | 'id'>, right: string): RpcError {
-  // Keys and methods have rights for each; the rules of a new cluster give workers none.
-  const wanted = ['read', 'write', 'watch', 'call'].includes(right) ? `${right}:*` : right;
-  const remedy = role === 'worker' ? `flotilla access set ${role}:${id} '${wanted}'` : 'flotilla access show';
-  const message = `${role} ${id} has no right ${JSON.stringify(right)}; see \`${remedy}\``;
+  // A method of the metadata is checked before its keys are known. The caller knows them: see `withNeededRights`.
+  const wanted = ['read', 'write', 'watch'].includes(right) ? `${right}:KEY` : right;
+  const message = `${role} ${id} has no right ${JSON.stringify(right)}; ${grantHint(role, id, [wanted])}`;
   return RpcError.of('FORBIDDEN', message, { details: { right } });
+}
+
+/** Makes a `FORBIDDEN` error name all permissions that an operation needs, so that one command helps. Returns others unchanged. */
+export function withNeededRights<Thrown>(error: Thrown, rights: () => readonly string[]): Thrown | RpcError {
+  if (!(error instanceof RpcError) || error.reason !== 'FORBIDDEN') return error;
+  const [start, role = '', id = ''] =
+    /^(client|worker) (\S+) has no right "(?:[^"\\]|\\.)*"; /.exec(error.message) ?? [];
+  const needed = [...new Set(rights())].filter((right) => right.includes(':'));
+  if (start === undefined || needed.length === 0) return error;
+  const { details, maybeExecuted } = error;
+  return RpcError.of('FORBIDDEN', start + grantHint(role, id, needed), { details, maybeExecuted });
+}
+
+function grantHint(role: string, id: string, rights: readonly string[]): string {
+  const quoted = rights.map((right) => `'${right.replaceAll("'", `'\\''`)}'`).join(' ');
+  return `an operator can run \`flotilla access grant ${role}:${id} ${quoted}\``;
 }
 
 /** The policy of a server that belongs to no cluster. */

@@ -5,6 +5,7 @@ export {
   type CallPeer,
   type ForbiddenCall,
   forbidden,
+  withNeededRights,
 } from './access-policy.js';
 export {
   type Caller,

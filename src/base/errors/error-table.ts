@@ -244,7 +244,7 @@ export const RPC_REASONS = {
     code: 'PERMISSION_DENIED',
     ...FINAL_REJECTION,
     meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right',
-    remedy: 'use another certificate, or give the right with `flotilla access set`',
+    remedy: 'use another certificate, or add the permission with `flotilla access grant`',
   },
   CLOSED: {
     code: 'CANCELLED',

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import type { AccessRules, KeyLimitUse } from '../../access/index.js';
-import { type NodeRole, nodeId } from '../../base/index.js';
+import { type AccessRules, checkSpelling, type KeyLimitUse } from '../../access/index.js';
+import { escapeText, type NodeRole, nodeId } from '../../base/index.js';
 import { readCertificate } from '../../certs/index.js';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish, UsageError } from '../failure.js';
@@ -41,6 +41,11 @@ export function addAccess(program: Command, finish: Finish): void {
     .description('Replace the rule for WHO on all nodes, within a second.')
     .option('--reset', 'remove the rule instead: a more general one applies again, or that of a new cluster', false)
     .action((who: string, rights: string[], flags: SetFlags) => finish(set(who, rights, flags)));
+  addConnect(access.command('grant'))
+    .argument('<WHO>', 'as for `access set`')
+    .argument('<RIGHT...>', 'as for `access set`')
+    .description('Add permissions to those that WHO has. Without a rule for WHO, the one that applies is copied first.')
+    .action((who: string, rights: string[], flags: ConnectFlags) => finish(grant(who, rights, flags)));
   addConnect(access.command('test'))
     .argument(
       '<WHO>',
@@ -79,11 +84,37 @@ async function set(who: string, rights: readonly string[], flags: SetFlags): Pro
   if (flags.reset && rights.length > 0) throw new UsageError('--reset removes the rule, so it takes no RIGHT');
   await withAdmin(flags, (admin) => admin.setAccess(who, flags.reset ? undefined : rights, ADMIN_TIMEOUT));
   if (flags.json) printJson({ who, ...(flags.reset ? {} : { rights }) });
-  else print(flags.reset ? `${who} has no rule of its own now` : `${who} may ${rights.join(' ') || 'do nothing'}`);
+  else
+    print(
+      escapeText(flags.reset ? `${who} has no rule of its own now` : `${who} may ${rights.join(' ') || 'do nothing'}`),
+    );
+  return EXIT_OK;
+}
+
+async function grant(who: string, added: readonly string[], flags: ConnectFlags): Promise<number> {
+  const holder = holderOf(who, flags.certs);
+  const rights = await withAdmin(flags, async (admin) => {
+    const rules = await admin.accessRules(ADMIN_TIMEOUT);
+    const rule = rules.all.find((each) => each.who === who) ?? rules.ruleFor(holder);
+    const byOrganization = rules.all.find((each) => each.who.startsWith(`${holder.role}:O=`));
+    // Copying the general rule could add more than was asked for, if the certificate has a narrower rule by its organization.
+    if (rule?.who !== who && holder.organizations === undefined && byOrganization !== undefined) {
+      const remedy = `put ${holder.id}.crt into --certs, grant to the organization, or use \`access set\``;
+      throw new UsageError(
+        `the rule for ${byOrganization.who} may apply to ${who}, whose certificate is not here; ${remedy}`,
+      );
+    }
+    const all = [...new Set([...(rule?.rights ?? []), ...added])];
+    await admin.setAccess(who, all, ADMIN_TIMEOUT);
+    return all;
+  });
+  if (flags.json) printJson({ who, rights });
+  else print(escapeText(`${who} may ${rights.join(' ')}`));
   return EXIT_OK;
 }
 
 async function test(who: string, right: string, flags: ConnectFlags): Promise<number> {
+  if (right.includes(':')) checkSpelling(right);
   const holder = holderOf(who, flags.certs);
   const rules = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
   const [allowed, rule] = [rules.may(holder, right), rules.ruleFor(holder)];
@@ -126,7 +157,8 @@ function holderOf(who: string, certs: string): Parameters<AccessRules['ruleFor']
   const [, role, name = ''] = /^(director|worker|client):(.*)$/.exec(who) ?? [];
   if (role === undefined) throw new UsageError(`WHO is ${who}; write a role and an id, such as client:web`);
   if (name.startsWith('O=')) return { role: role as NodeRole, id: '', organizations: [name.slice(2)] };
+  if (name.endsWith('*')) return { role: role as NodeRole, id: name.slice(0, -1), organizations: [] };
   const file = join(certs, `${nodeId(name)}.crt`);
-  const organizations = existsSync(file) ? readCertificate(file).organizations : [];
-  return { role: role as NodeRole, id: name, organizations };
+  const holder = { role: role as NodeRole, id: name };
+  return existsSync(file) ? { ...holder, organizations: readCertificate(file).organizations } : holder;
 }

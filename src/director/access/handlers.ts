@@ -32,7 +32,9 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
     },
     setRule: async ({ who, rights }, { peer }) => {
       records.demandAdministrator(peer);
-      checkRule({ who, rights: rights ?? [] });
+      // Whatever was stored can be removed.
+      if (rights !== undefined || !records.control.state?.rules.some((rule) => rule.who === who))
+        checkRule({ who, rights: rights ?? [] });
       if (!records.rulesWith(who, rights).may(peer, ADMINISTER)) {
         const message = `with this rule ${peer.id} could not administer the cluster any more; use another certificate for it`;
         throw RpcError.of('INPUT_INVALID', message);

@@ -1,8 +1,9 @@
 import { type Clock, pause, type Random, RpcError } from '../../base/index.js';
-import { backoffMs } from '../../rpc/index.js';
+import { backoffMs, withNeededRights } from '../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyRange } from '../protocol/key-value.js';
+import { rangeRight } from '../protocol/required-rights.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { entryOf, type MetadataEntry } from './entry.js';
 import { isRefusedForRoom, WATCH_REFUSED_MS_MAX, watchLimitError } from './watch-limit.js';
@@ -141,7 +142,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         if (this.signal.aborted) return;
         const error = RpcError.from(thrown);
         if (error.reason === 'CLOSED') return;
-        if (!error.retryable) throw error;
+        if (!error.retryable) throw withNeededRights(error, () => [rangeRight('watch', this.request.range)]);
         this.checkRoom(error);
       }
       await pause(clock, backoffMs(BACKOFF, failures, random.float()), this.signal);

@@ -21,6 +21,7 @@ const Cart = defineService('cart', {
   never: unary<null, never>(),
   remember: unary<string, string | undefined>(),
   who: unary<null, string>(),
+  lead: unary<null, boolean>(),
 });
 
 describe('the client of a handler', () => {
@@ -51,6 +52,10 @@ describe('the client of a handler', () => {
       await client.metadata.put('note', text);
       return (await client.metadata.get('note'))?.text();
     },
+    lead: async (_, { client }) => {
+      await (await client.metadata.election('cleanup').campaign('me')).resign();
+      return true;
+    },
     who: async (_, { client }) => String(await client.callWorker('cart.total', ['abc'])),
   });
   let cluster: Cluster;
@@ -67,8 +72,23 @@ describe('the client of a handler', () => {
   it('has the rights of its worker, which begins with none, and says how to give them', async () => {
     const error = await errorOf(client.service(Cart).total(['rope']));
     expect(error.code).to.equal('PERMISSION_DENIED');
-    expect(error.message).to.include("`flotilla access set worker:w1 'call:prices.price'`");
-    expect((await errorOf(client.service(Cart).remember('a'))).message).to.include("worker:w1 'write:*'`");
+    expect(error.message).to.include("`flotilla access grant worker:w1 'call:prices.price'`");
+    expect((await errorOf(client.service(Cart).remember('a'))).message).to.include("worker:w1 'write:note'`");
+  });
+
+  it('names all that an election needs in its first error, and no more', async () => {
+    const { message } = await errorOf(client.service(Cart).lead(null));
+    const rights = [...(message.split('access grant worker:w1')[1] ?? '').matchAll(/'(.*?)'/g)].map(
+      ([, right = '']) => right,
+    );
+    expect(rights).to.deep.equal(['read', 'write', 'watch'].map((kind) => `${kind}:flotilla/elections/cleanup/*`));
+    await client.admin.setAccess('worker:*', rights);
+    await until(() =>
+      client
+        .service(Cart)
+        .lead(null)
+        .catch(() => false),
+    );
   });
 
   it('calls other services, and uses the metadata', async () => {

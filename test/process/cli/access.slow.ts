@@ -49,6 +49,14 @@ describe('rights, from the command line', () => {
     });
   });
 
+  it('are added to those that apply, and never to a more general rule by mistake', async () => {
+    const granted = await flotilla(['access', 'grant', 'client:anna', 'read:extra']);
+    expect(granted.stdout).to.equal('client:anna may read:shop/* write:shop/* call:echo.* read:extra\n');
+    expect((await flotilla(['access', 'set', 'client:anna', '--reset'])).code).to.equal(0);
+    const unknown = await flotilla(['access', 'grant', 'client:elsewhere', 'read:extra']);
+    expect([unknown.code, unknown.stderr.includes('the rule for client:O=shop may apply')]).to.deep.equal([2, true]);
+  });
+
   it('end at a limit for the keys with a prefix', async () => {
     const limit = (...args: string[]) => flotilla(['access', 'limit', ...args]);
     expect((await limit()).stdout).to.equal('no keys have a limit of their own\n');

@@ -22,6 +22,33 @@ const rule = fc.record({
 const holder = fc.record({ role: fc.constantFrom('client' as const, 'worker' as const), id });
 
 describe('access: rules', () => {
+  it('reject a near miss, and say what was meant', () => {
+    const meant = {
+      'Read:a': '"read:a"',
+      ' read:a ': '"read:a"',
+      'read: shop/*': '"read:shop/*"',
+      'write=a': '"write:a"',
+      'read:': '"read:*"',
+      Administer: '"administer"',
+      'read:a,write:a': '"read:a" "write:a"',
+      'read:* write:*': '"read:*" "write:*"',
+      'read:a/*,b/*': '"read:a/*" "read:b/*"',
+      'call:a.b, c.d': '"call:a.b" "call:c.d"',
+      'call:prices': '"call:prices.*"',
+      'administer,read:*': '"administer" "read:*"',
+    };
+    for (const [right, advice] of Object.entries(meant)) {
+      expect(() => checkRule({ who: 'client:a', rights: [right] }), right).to.throw(`did you mean ${advice}`);
+    }
+    for (const who of ['client:O=shop ', 'client:O= shop', 'client:O=a,client:b']) {
+      expect(() => checkRule({ who, rights: [] }), who).to.throw('names no certificates');
+    }
+    checkRule({
+      who: 'client:O=Acme, Inc.',
+      rights: ['*', 'read:a b,c', 'call:*', 'call:pri*', 'Invoices.approve', 'reader'],
+    });
+  });
+
   it('give the same answer in any order, as long as each names somebody else', () => {
     const rules = fc.uniqueArray(rule, { selector: (each) => each.who, maxLength: 6 });
     fc.assert(

@@ -74,6 +74,7 @@ describe('the command line', () => {
       'keys rotate',
       'access show',
       'access set',
+      'access grant',
       'access test',
       'access limit',
       'tune',

@@ -1,4 +1,5 @@
 import { RpcError } from '../../../base/index.js';
+import { withNeededRights } from '../../../rpc/index.js';
 import type { MetadataApi } from '../api.js';
 import type { MetadataEntry, MetadataValue } from '../entry.js';
 import type { MetadataLease } from '../lease.js';
@@ -30,7 +31,7 @@ export class LockQueue {
    * @throws RpcError as writes do
    */
   async join(value: MetadataValue, ttlMs: number, signal: AbortSignal | undefined): Promise<QueuePlace> {
-    const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' });
+    const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' }).catch(this.explain);
     try {
       this.metadata.heldLeases?.add(lease);
       const key = `${this.prefix}${lease.id.toString(16).padStart(LEASE_DIGITS, '0')}`;
@@ -38,7 +39,7 @@ export class LockQueue {
       return { lease, key, revision };
     } catch (error) {
       void lease.revoke().catch(() => undefined);
-      throw error;
+      return this.explain(error);
     }
   }
 
@@ -47,7 +48,7 @@ export class LockQueue {
     signal?: AbortSignal,
   ): Promise<{ readonly places: readonly MetadataEntry[]; readonly revision: number }> {
     const places: MetadataEntry[] = [];
-    const { revision } = await this.metadata.range({ prefix: this.prefix }, { limit: 1, signal });
+    const { revision } = await this.metadata.range({ prefix: this.prefix }, { limit: 1, signal }).catch(this.explain);
     for await (const entry of this.metadata.entries({ prefix: this.prefix }, { revision, signal })) places.push(entry);
     places.sort((a, b) => a.createRevision - b.createRevision);
     return { places, revision };
@@ -90,9 +91,14 @@ export class LockQueue {
         if (event.type === 'delete') return;
       }
     } catch (thrown) {
-      if (RpcError.from(thrown).reason !== 'KV_COMPACTED') throw thrown;
+      if (RpcError.from(thrown).reason !== 'KV_COMPACTED') this.explain(thrown);
     }
   }
+
+  /** Throws `error`. A `FORBIDDEN` names everything that taking part needs, not only what this step needs. */
+  private readonly explain = (error: unknown): never => {
+    throw withNeededRights(error, () => ['read', 'write', 'watch'].map((kind) => `${kind}:${this.prefix}*`));
+  };
 
   private failureOf({ lease }: QueuePlace, signal: AbortSignal): unknown {
     if (signal.aborted) return RpcError.from(signal.reason);

@@ -1,11 +1,12 @@
 import { type ByteWriter, type Clock, type Random, RpcError, rejectAtCaller, type Timer } from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
-import { backoffMs } from '../../../rpc/index.js';
+import { backoffMs, withNeededRights } from '../../../rpc/index.js';
 import type { MetadataBackend, SharedPut } from '../../backend.js';
 import type { KvCommand, KvRequest } from '../../protocol/command.js';
 import { encodeRequest, writeRequest } from '../../protocol/command-codec.js';
 import type { KvReply } from '../../protocol/reply.js';
 import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
+import { requiredRights } from '../../protocol/required-rights.js';
 import type { AskedConsistency } from '../../read-policy.js';
 import { ANSWERS, isTransient, type ReplyTo } from './command-reply.js';
 import type { ClientSession, SessionManager, SessionUser } from './session-manager.js';
@@ -270,7 +271,7 @@ export class CommandCall implements SharedPut, SessionUser {
   private fail(error: RpcError, isAnswer = false): void {
     const isOpen = this.uncertain && !isAnswer && !error.maybeExecuted && this.request.consistency === undefined;
     this.end();
-    this.onError(isOpen ? outcomeUnknown(error) : error);
+    this.onError(isOpen ? outcomeUnknown(error) : withNeededRights(error, () => requiredRights(this.request.command)));
   }
 
   private arm(delayMs: number, fire: () => void): void {
