@@ -26,7 +26,7 @@ export function parseAddress(text: string): SocketAddress {
 
 /** Reads addresses that are separated by commas. @throws FlotillaError `ADDRESS_INVALID`, also for an empty text */
 export function parseAddresses(text: string): SocketAddress[] {
-  return text.split(',').map(parseAddress);
+  return text.split(',').map((each) => parseAddress(each.trim()));
 }
 
 /** Reads the addresses that a peer has named. Those that are malformed or have port 0 are left out. */

@@ -20,6 +20,7 @@ import { addUp } from './commands/up.js';
 import { addWal } from './commands/wal.js';
 import { addWorker } from './commands/worker.js';
 import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf, type Finish } from './failure.js';
+import { warnOfNearMisses } from './input/near-misses.js';
 import { printError } from './output/print.js';
 
 /**
@@ -67,6 +68,7 @@ export async function run(args: readonly string[]): Promise<number> {
   const program = createProgram(async (work) => {
     exitCode = await work;
   });
+  warnOfNearMisses(program, process.env, printError);
   try {
     await program.parseAsync(args, { from: 'user' });
     return exitCode;

@@ -11,4 +11,4 @@ export { RegistryStore } from './server/registry-store.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
 export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
-export { checkWeight, workerWeight } from './worker-record.js';
+export { checkWeight, tagWarnings, workerWeight } from './worker-record.js';

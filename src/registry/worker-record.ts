@@ -71,6 +71,19 @@ export function checkWeight(tags: Readonly<Record<string, string>>): void {
   throw new FlotillaError('OPTION_INVALID', `tag weight is ${JSON.stringify(text)}; allowed: ${allowed}`);
 }
 
+/** Describes the tags that are valid, but will not have the effect that their author most likely wants. */
+export function tagWarnings(tags: Readonly<Record<string, string>>): string[] {
+  return Object.entries(tags).flatMap(([key, value]) => {
+    const tag = `tag ${JSON.stringify(key)}`;
+    const meant = key.trim().toLowerCase();
+    if (key !== meant && [WEIGHT_TAG, 'zone'].includes(meant))
+      return `${tag} has no effect on balancing; did you mean ${meant}?`;
+    if (!/^[\w./:@+*-]+$/.test(key)) return `no filter can name the ${tag}; use letters, digits and . _ - / : @ + *`;
+    if (value !== value.trim()) return `the value of ${tag} starts or ends with a space, which filters do not ignore`;
+    return /,\s*[\w./-]+=/.test(value) ? `the value of ${tag} looks like several tags; give each its own key` : [];
+  });
+}
+
 function readWeight(text: string): number | undefined {
   const weight = /^\d{1,9}(?:\.\d{1,9})?$/.test(text) ? Number(text) : Number.NaN;
   return weight >= WEIGHT_MIN && weight <= WEIGHT_MAX ? weight : undefined;

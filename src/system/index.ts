@@ -8,7 +8,13 @@ export { hasIpv6, resolveHost } from './network.js';
 export { isOwnHost } from './own-host.js';
 export { endLongQueues, HttpTurns, PacedSocket, paceServer } from './paced-http.js';
 export { systemRandom } from './random.js';
-export { LOG_LEVELS, type LogLevel, type StandardLoggerOptions, standardLogger } from './standard-logger.js';
+export {
+  LOG_LEVELS,
+  type LogLevel,
+  levelOfEnvironment,
+  type StandardLoggerOptions,
+  standardLogger,
+} from './standard-logger.js';
 export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-directory.js';
 export { isMissingFile, readLines, readText, readTextSync, type TextFormat } from './text-file.js';
 export { startWatchdog, type WatchdogOptions } from './watchdog.js';

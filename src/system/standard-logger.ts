@@ -22,7 +22,7 @@ export interface StandardLoggerOptions {
  * disk.
  */
 export function standardLogger(options: StandardLoggerOptions = {}): Logger {
-  const { who = () => '', write = (text) => void process.stderr.write(text) } = options;
+  const { who = () => '', write = toStandardError } = options;
   const lowest = LOG_LEVELS.indexOf(options.level ?? levelOfEnvironment(write));
   const limited = new LimitedWriter(write);
   const at = (level: LogLevel): Logger['warn'] => {
@@ -72,8 +72,8 @@ class LimitedWriter {
   }
 }
 
-/** A value that names no level is reported once. It does not stop a program, which may not control its environment. */
-function levelOfEnvironment(write: (text: string) => void): LogLevel {
+/** The level in `FLOTILLA_LOG`. A value that names none is reported once; it does not stop the program. */
+export function levelOfEnvironment(write: (text: string) => void = toStandardError): LogLevel {
   const given = process.env.FLOTILLA_LOG ?? '';
   const wanted = given.trim().toLowerCase() || 'warn';
   const level = LOG_LEVELS.find((known) => known === wanted) ?? LEVEL_ALIASES.get(wanted);
@@ -83,6 +83,10 @@ function levelOfEnvironment(write: (text: string) => void): LogLevel {
     write(logLine('warn', '', {}, problem));
   }
   return level ?? 'warn';
+}
+
+function toStandardError(text: string): void {
+  process.stderr.write(text);
 }
 
 let reportedLevel: string | undefined;

@@ -24,6 +24,7 @@ import { countersOf, type HttpEndpoint, type Metric, single } from '../observabi
 import {
   Registration,
   type RegistrationCounters,
+  tagWarnings,
   type WorkerMethod,
   type WorkerRegistration,
 } from '../registry/index.js';
@@ -105,6 +106,7 @@ export class Worker implements AsyncDisposable {
       server: () => this.server,
       paths: () => pathsOf(this.gossip?.node),
     });
+    for (const warning of tagWarnings(given.tags ?? {})) logger.warn({}, warning);
     this.audit = new AuditLog({ node: `worker:${identity.id}`, write: given.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
     const directors = () => this.registration.directors.list();

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { readDenyList } from '../../certs/index.js';
 import { loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
+import { levelOfEnvironment } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 import { LOG_LEVELS } from '../serving/logging.js';
 import { addressList, duration, identifier, oneOf, wholeNumber } from './flags.js';
@@ -42,12 +43,15 @@ export function addJson(command: Command): Command {
 }
 
 function addNode(command: Command, logLevel: string): Command {
+  const what = `lowest level to log to stderr: ${LOG_LEVELS.join(', ')}`;
+  const fromEnvironment = process.env.FLOTILLA_LOG ? levelOfEnvironment() : undefined;
   return addCerts(command)
     .option('--config <FILE>', 'TOML file with options; the book lists them (default: none)')
-    .addOption(
-      new Option('--log-level <LEVEL>', `lowest level to log to stderr: ${LOG_LEVELS.join(', ')}`)
-        .default(logLevel)
-        .argParser(oneOf(LOG_LEVELS)),
+    .option(
+      '--log-level <LEVEL>',
+      `${what}; also read from FLOTILLA_LOG`,
+      oneOf(LOG_LEVELS),
+      fromEnvironment ?? logLevel,
     );
 }
 

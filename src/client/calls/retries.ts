@@ -1,6 +1,7 @@
 import { FlotillaError, REASONS, RpcError } from '../../base/index.js';
 import { nearest } from '../../config/index.js';
 import { backoffMs, type ClusterCallOptions, type MethodRef } from '../../rpc/index.js';
+import { filterAdvice } from '../balancing/filter-advice.js';
 import type { Route } from '../balancing/router.js';
 import type { WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
@@ -249,7 +250,14 @@ export function noWorker(route: Route, all: readonly WorkerLink[]): RpcError {
     return RpcError.of('NO_WORKER', `no worker that ${which} accepts calls at the moment (${links.length} known)`);
   }
   const names = servedNames(all);
-  if (names.has(method)) return RpcError.of('NO_WORKER', `no worker ${which}`);
+  if (names.has(method)) {
+    const serving = all.filter(({ record }) => record.methods.some(({ name }) => name === method));
+    const advice = filterAdvice(
+      filterText ?? '',
+      serving.map(({ record }) => record.tags),
+    );
+    return RpcError.of('NO_WORKER', `no worker ${which}${advice}`);
+  }
   const similar = nearest(method, [...names]);
   const hint = similar === undefined ? '' : `; did you mean ${similar}?`;
   const service = method.slice(0, method.lastIndexOf('.') + 1);
