@@ -70,6 +70,7 @@ export { LIMITS } from './limits.js';
 export { type AbortSource, eitherSignal, linkSignals, offAbort, onAbort } from './linked-signals.js';
 export { Listeners } from './listeners.js';
 export { type Logger, silentLogger } from './logger.js';
+export { OPTION, OptionReader, type OptionRule, oneOf } from './option-reader.js';
 export { Quota } from './quota.js';
 export { Prng, type Random, sample } from './random.js';
 export type { Clock, LoopDelay, LoopMeter, Timer } from './time/clock.js';
