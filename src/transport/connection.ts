@@ -34,6 +34,8 @@ export interface Connection {
    * that sends packets is alive, however long its answers take. Without it, only the data of streams counts as a sign of life.
    */
   readonly heardMs?: number;
+  /** Suspends the idle timeout until this time of the node's clock, because the peer is known to be alive but cannot send. */
+  keepOpen?(untilMs: number): void;
   /** The smoothed round-trip time in milliseconds; 0 before the first sample. */
   rttMs(): number;
   /**
@@ -53,8 +55,19 @@ export interface Connection {
   ): Stream | undefined;
   /** How many streams of each kind this side may open now. Only transports over a network have it. */
   streamsLeft?(): StreamsLeft;
+  /** The size of the datagrams to the peer, once the handshake is complete. Only transports over a network have it. */
+  readonly datagramSize?: DatagramSize | undefined;
   /** Closes with an application error code (0: none) and a short reason. Both reach the peer. Idempotent. */
   close(code: number, reason: string): void;
+}
+
+/** The UDP payload of a connection's datagrams. It follows what the path carries. */
+export interface DatagramSize {
+  readonly bytes: number;
+  /** The size on a path that carries everything. */
+  readonly bytesMax: number;
+  /** False while the connection searches for a larger size, which needs large messages to make progress. */
+  readonly isSettled: boolean;
 }
 
 export interface StreamsLeft {
@@ -128,6 +141,11 @@ export interface ConnectionHandler {
    * not called any more.
    */
   onClosed(connection: Connection, reason: CloseReason): void;
+  /**
+   * The connection still works, but the side that made it should replace it, for example because its keys have protected many
+   * packets. It is repeated about once a second, and only that side gets it.
+   */
+  onWornOut?(connection: Connection): void;
 }
 
 export interface StreamHandler {

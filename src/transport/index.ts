@@ -3,6 +3,7 @@ export {
   type Connection,
   type ConnectionHandler,
   type ConnectionState,
+  type DatagramSize,
   SILENT_STREAM_HANDLER,
   type Stream,
   type StreamHandler,
