@@ -1,4 +1,4 @@
-import { formatAddress, nodeId, parseAddress, RpcError } from '../base/index.js';
+import { formatAddress, nodeId, parseAddress, pause, RpcError } from '../base/index.js';
 import { NodeService } from '../node/index.js';
 import { type CallOptions, type Carrier, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
 import type { ClusterMember } from './cluster-service.js';
@@ -53,9 +53,13 @@ async function problemsTo(channels: ChannelPool, target: ChannelTarget, timeoutM
       return [{ trafficClass, address: formatAddress({ host, port: wantedPort }), why }];
     };
     try {
-      await channels.ask(target, PING, {}, options);
-      // Without an answer at the second port, bulk messages use the first one.
-      return usedPort === undefined || usedPort === wantedPort ? [] : problem('no connection');
+      // Until the second port answers, bulk messages use the first one.
+      for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += BULK_POLL_MS) {
+        await channels.ask(target, PING, {}, options);
+        if (usedPort === undefined || usedPort === wantedPort) return [];
+        await pause(channels.clock, BULK_POLL_MS);
+      }
+      return problem('no connection');
     } catch (error) {
       return problem(RpcError.from(error).message);
     }
@@ -89,4 +93,5 @@ export async function reasonForSilence(
 }
 
 const PING = methodRef(NodeService, 'ping');
+const BULK_POLL_MS = 250;
 const REASON_MS = 100;

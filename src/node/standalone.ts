@@ -22,7 +22,7 @@ import {
   type RetryOptions,
   type ServerLimits,
 } from '../rpc/index.js';
-import { systemMemoryBytes } from '../system/index.js';
+import { resolveHost, systemMemoryBytes } from '../system/index.js';
 import {
   ClassScheduler as CompleteClassScheduler,
   type Endpoint,
@@ -130,6 +130,8 @@ function channelOptions(given: ChannelOptions): CompleteChannelOptions {
   const { attemptsMax, backoff, budget } = SETTINGS.retry;
   return {
     ...given,
+    // An endpoint without a kernel socket, such as one of the memory transport, has hosts that no resolver knows.
+    resolve: given.endpoint.segmentation === undefined ? undefined : resolveHost,
     classTimeoutsMs: { ...timeouts, ...given.classTimeoutsMs },
     messageBytesMax: given.messageBytesMax ?? CHANNEL.messageBytesMax,
     compression: compressionPolicy(CHANNEL.compression, given.compression),

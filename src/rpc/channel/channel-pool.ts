@@ -27,8 +27,8 @@ export interface ChannelLease {
  * and release the old one, which is closed after its last call.
  */
 export class ChannelPool {
+  readonly clock: Clock;
   private readonly open: OpenChannel;
-  private readonly clock: Clock;
   private readonly channels = new Map<string, SharedChannel>();
   /** Channels without users whose last call has not ended. */
   private readonly leaving = new Set<NodeChannel>();

@@ -1,8 +1,9 @@
-import { CLOSE_CODES, type Clock, IdleTimer, type Timer } from '../../base/index.js';
+import { CLOSE_CODES, type Clock, IdleTimer, type Timer, unmapped } from '../../base/index.js';
 import type { CloseReason, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
+import { AddressRace, dial } from './dial.js';
 import type { ChannelOptions } from './options.js';
 
 /**
@@ -73,6 +74,10 @@ export class ConnectionManager implements ConnectionOwner {
   private bulk: ClientConnection | undefined;
   /** The bulk port could not be reached, so bulk streams use the main connection. */
   private bulkFailed = false;
+  /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
+  private lateBulk: ClientConnection | undefined;
+  /** The IP address and the id of the peer that last answered a hello. A name may stand for several nodes. */
+  private reached: { readonly host: string; readonly id: HelloAck['id'] } | undefined;
   /** For the methods with a recent large reply: how many further calls use the bulk connection. */
   private readonly bulkCallsLeft = new Map<string, number>();
   /** The number of failed attempts in a row. */
@@ -138,19 +143,23 @@ export class ConnectionManager implements ConnectionOwner {
 
   /**
    * The connection for bulk streams. It is a separate one if the peer has a bulk port and this node has a bulk
-   * endpoint, and otherwise `main`. The result is `undefined` until the hello of the peer names the port. In that case,
-   * and while the connection is `connecting`, wait for `onBulkSettled`.
+   * endpoint, and otherwise `main`. `main` also stands in while the bulk port is silent. The result is `undefined`
+   * until the hello of the peer names the port, and during the handshake there. In that case, wait for `onBulkSettled`.
    */
   bulkConnection(main: ClientConnection): ClientConnection | undefined {
     const { bulkEndpoint, target } = this.options;
     if (bulkEndpoint === undefined || this.bulkFailed) return main;
     if (main.ack === undefined) return undefined;
-    const { bulkPort } = main.ack;
+    const { bulkPort, id } = main.ack;
     if (bulkPort === undefined) return main;
     if (this.bulk === undefined) {
-      this.bulk = this.open(bulkEndpoint, { ...target, address: { host: target.address.host, port: bulkPort } });
+      // Behind a port mapping, the same port of the same host may belong to another node.
+      const address = { host: (main.remote ?? target.address).host, port: bulkPort };
+      this.bulk = this.open(bulkEndpoint, { ...target, id, address });
+      this.awaitBulk(this.bulk, Math.max(BULK_WAIT_MS_MIN, 2 * (main.connection?.rttMs() ?? 0)));
     }
-    return this.bulk;
+    if (this.bulk.state === 'open') return this.bulk;
+    return this.bulk === this.lateBulk ? main : undefined;
   }
 
   /**
@@ -219,6 +228,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the pauses for a peer that refuses the hello.
     this.attempt = 0;
+    this.onReached(unmapped((connection.remote ?? this.options.target.address).host), ack.id);
     this.setDraining(ack.draining);
     this.listener.onBulkSettled();
   }
@@ -231,7 +241,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection === this.current && this.dialing === undefined) this.rotate();
     if (connection !== this.bulk) return;
     this.bulk = undefined;
-    this.retiring.add(connection);
+    this.retire(connection);
   }
 
   onIdle(connection: ClientConnection): void {
@@ -249,6 +259,9 @@ export class ConnectionManager implements ConnectionOwner {
       this.bulk = undefined;
       // Without a hello, the bulk port cannot be reached or refuses us. Bulk traffic then uses the main connection.
       this.bulkFailed = connection.ack === undefined;
+      if (this.bulkFailed && reason.by === 'timeout' && this.current !== undefined) {
+        this.options.logger.warn({ peer: connection.name, error: reason.message }, BULK_PORT_SILENT);
+      }
       this.listener.onBulkSettled();
     } else if (connection === this.dialing) {
       this.dialing = undefined;
@@ -286,8 +299,32 @@ export class ConnectionManager implements ConnectionOwner {
       target,
       endpoint === this.options.endpoint ? 'main' : 'bulk',
     );
-    connection.connection = endpoint.connect(target, connection);
+    connection.connection = dial(this.options, endpoint, target, connection, this.reached?.host);
     return connection;
+  }
+
+  /**
+   * Lets calls use the main connection unless a packet arrives on `bulk` within `waitMs`. The wait has several steps, so that a
+   * process that was paused reads its socket before it decides.
+   */
+  private awaitBulk(bulk: ClientConnection, waitMs: number, stepsLeft = BULK_WAIT_STEPS, sinceMs = bulk.heardMs): void {
+    if (bulk !== this.bulk || bulk.state === 'open' || bulk.heardMs > sinceMs) return;
+    if (stepsLeft > 0) {
+      this.options.clock.setTimer(waitMs / BULK_WAIT_STEPS, () => this.awaitBulk(bulk, waitMs, stepsLeft - 1, sinceMs));
+      return;
+    }
+    this.lateBulk = bulk;
+    this.listener.onBulkSettled();
+  }
+
+  /** The bulk connection must not stay with one node when the main connection has gone to another. */
+  private onReached(host: string, id: HelloAck['id']): void {
+    const { bulk, reached } = this;
+    this.reached = { host, id };
+    if (reached === undefined || (reached.host === host && reached.id === id)) return;
+    this.bulk = undefined;
+    this.bulkFailed = false;
+    if (bulk !== undefined) this.retire(bulk);
   }
 
   private use(connection: ClientConnection): void {
@@ -341,6 +378,7 @@ export class ConnectionManager implements ConnectionOwner {
 
   private drop(connection: ClientConnection): void {
     if (connection.ack === undefined) this.attempt += 1;
+    if (connection.connection instanceof AddressRace) this.lastFailure = connection.connection.failure;
     const isMain = connection === this.current || connection === this.dialing;
     if (connection === this.current) this.current = undefined;
     if (connection === this.dialing) this.dialing = undefined;
@@ -399,6 +437,11 @@ export class ConnectionManager implements ConnectionOwner {
 
 /** A handshake that takes longer may be given up. With an idle peer it takes a few round trips. */
 const HANDSHAKE_MS = 1_000;
+/** Calls wait two round trips for the first answer of the bulk port, and at least this long, because the peer has to sign it. */
+const BULK_WAIT_MS_MIN = 50;
+const BULK_WAIT_STEPS = 5;
+const BULK_PORT_SILENT =
+  'the bulk port of a peer does not answer, so transfers use its main port: open it, or set bulkPort and advertiseBulkPort there';
 const CALLS_AFTER_LARGE_REPLY = 16;
 /** With this many calls on the bulk connection, no further one is diverted. It is well below the stream limits of all presets. */
 const DIVERTED_CALLS_MAX = 64;

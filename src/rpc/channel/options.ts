@@ -25,6 +25,8 @@ export interface ChannelOptions {
    */
   readonly bulkEndpoint?: StreamEndpoint | undefined;
   readonly target: ConnectTarget;
+  /** Returns all IP addresses of a name, which the channel then tries. Without it, the endpoint gets the host as it is. */
+  readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
   readonly identity: { readonly id: NodeId; readonly role: NodeRole };
   readonly clock: Clock;
   readonly random: Random;
