@@ -1,68 +1,102 @@
-import { readFile, readlink } from 'node:fs/promises';
-import { hostname } from 'node:os';
+import { join } from 'node:path';
 import { type Clock, FlotillaError, type Random } from '../../base/index.js';
 import { systemClock, systemRandom } from '../../system/index.js';
 import { diskError } from './errors.js';
 import { type FileSystem, toPromise } from './files/file-system.js';
+import { type KernelLock, probeKernelLock, takeKernelLock } from './kernel-lock.js';
+import { hostOf, type ProcessName, type ProcessTable, systemProcesses } from './lock-holders.js';
 
 export interface LockOptions {
   readonly clock: Clock;
   readonly random: Random;
-  readonly processes: ProcessTable;
+  /** The processes of a simulation, which has no kernel lock. Default: those of the operating system. */
+  readonly processes?: ProcessTable;
 }
 
 /**
- * Locks a data directory for this process, by a file `LOCK` that names the process. The lock of a process that no
- * longer runs is replaced. Whether a process on another host still runs cannot be checked, so an administrator has to
- * remove its lock.
+ * Locks a data directory for this process. The kernel holds the lock, on the file `LOCK.kernel`, so it ends with the process and is
+ * the same in all containers. The file `LOCK` names the process. It excludes those whom the kernel's lock does not reach: releases up to
+ * 0.2.0, installations and file systems without such locks, and other machines.
  */
 export class DataDirLock {
   private readonly files: FileSystem;
   private readonly token: string;
+  private readonly kernelLock: KernelLock | undefined;
 
-  private constructor(files: FileSystem, token: string) {
+  private constructor(files: FileSystem, token: string, kernelLock: KernelLock | undefined) {
     this.files = files;
     this.token = token;
+    this.kernelLock = kernelLock;
   }
 
   /** Locks the directory. @throws FlotillaError `DATA_DIR_LOCKED`, `DISK_FULL`, `DISK_FAILED` */
   static async acquire(files: FileSystem, options: LockOptions = SYSTEM): Promise<DataDirLock> {
-    const { clock, random, processes } = options;
-    const newNonce = () => Buffer.from(random.bytes(16)).toString('hex');
-    const content = JSON.stringify({ ...(await processes.self()), nonce: newNonce() });
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      if (await createLockFile(files, content, newNonce())) {
-        // A process that had read the stale lock before this one replaced it may now move the new lock away, and a
-        // third process may then create its own. Wait until that would have happened, and check that the lock is still
-        // ours.
-        await new Promise<void>((resolve) => void clock.setTimer(SETTLE_MS, resolve));
-        if ((await readText(files, LOCK_NAME)) === content) return new DataDirLock(files, content);
-        continue;
-      }
-      const found = await readText(files, LOCK_NAME);
-      if (found === undefined) continue;
-      const holder = parseHolder(found);
-      // A running process has written all of its lock. What cannot be read was left by a power failure.
-      if (holder !== undefined && (await processes.isRunning(holder))) throw locked(files.path, holder);
-      await removeStale(files, found, `${LOCK_NAME}.${newNonce()}`);
+    const kernelLock = options.processes === undefined ? await lockInKernel(files, options.clock) : undefined;
+    try {
+      const processes = options.processes ?? systemProcesses(files.path, kernelLock !== undefined);
+      return new DataDirLock(files, await lockByFile(files, processes, options), kernelLock);
+    } catch (error) {
+      kernelLock?.release();
+      throw error;
     }
-    throw locked(files.path, undefined);
   }
 
   /** Removes the lock, unless another process has replaced it. Idempotent. */
   async release(): Promise<void> {
-    if ((await readText(this.files, LOCK_NAME)) === this.token) await this.files.remove(LOCK_NAME);
+    try {
+      if ((await readText(this.files, LOCK_NAME)) === this.token) await this.files.remove(LOCK_NAME);
+    } finally {
+      this.kernelLock?.release();
+    }
   }
 }
 
 /** The process that has locked a data directory, or `undefined` when there is none. */
-export async function dataDirUser(files: Pick<FileSystem, 'read'>): Promise<DataDirUser | undefined> {
-  const found = await readText(files, LOCK_NAME);
-  const holder = found === undefined ? undefined : parseHolder(found);
-  return holder !== undefined && (await systemProcesses.isRunning(holder)) ? holder : undefined;
+export async function dataDirUser(files: Pick<FileSystem, 'read' | 'path'>): Promise<DataDirUser | undefined> {
+  const holder = parseHolder((await readText(files, LOCK_NAME)) ?? '');
+  if (holder === undefined) return undefined;
+  const state = await probeKernelLock(join(files.path, KERNEL_LOCK_NAME));
+  const isRunning = state === 'busy' || (await systemProcesses(files.path, state === 'free').isRunning(holder));
+  return isRunning ? { pid: holder.pid, host: hostOf(holder) } : undefined;
 }
 
 export type DataDirUser = Pick<ProcessName, 'pid' | 'host'>;
+
+/** Returns `undefined` where the kernel has no lock to offer. It retries, because {@link dataDirUser} takes the lock for a moment. */
+async function lockInKernel(files: FileSystem, clock: Clock): Promise<KernelLock | undefined> {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+    const lock = await takeKernelLock(join(files.path, KERNEL_LOCK_NAME)).catch((error: unknown) => {
+      throw diskError(error, files.path);
+    });
+    if (lock !== 'busy') return lock === 'unsupported' ? undefined : lock;
+    await settle(clock);
+  }
+  const who = nameOf(parseHolder((await readText(files, LOCK_NAME)) ?? ''));
+  throw new FlotillaError('DATA_DIR_LOCKED', `${files.path} is used by ${who}, which is running; stop it first`);
+}
+
+/** Creates `LOCK`, or replaces that of a process that no longer runs. Returns its content. */
+async function lockByFile(files: FileSystem, processes: ProcessTable, { clock, random }: LockOptions): Promise<string> {
+  const newNonce = () => Buffer.from(random.bytes(16)).toString('hex');
+  const content = JSON.stringify({ ...(await processes.self()), nonce: newNonce() });
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+    if (await createLockFile(files, content, newNonce())) {
+      // A process that had read the stale lock before this one replaced it may now move the new lock away, and a
+      // third process may then create its own. Wait until that would have happened, and check that the lock is still
+      // ours.
+      await settle(clock);
+      if ((await readText(files, LOCK_NAME)) === content) return content;
+      continue;
+    }
+    const found = await readText(files, LOCK_NAME);
+    if (found === undefined) continue;
+    const holder = parseHolder(found);
+    // A running process has written all of its lock. What cannot be read was left by a power failure.
+    if (holder !== undefined && (await processes.isRunning(holder))) throw locked(files.path, holder);
+    await removeStale(files, found, `${LOCK_NAME}.${newNonce()}`);
+  }
+  throw locked(files.path, undefined);
+}
 
 /** Creates the lock file atomically with its content. Returns false when there is one already. */
 async function createLockFile(files: FileSystem, content: string, nonce: string): Promise<boolean> {
@@ -108,75 +142,38 @@ async function readText(files: Pick<FileSystem, 'read'>, name: string): Promise<
 
 function parseHolder(text: string): ProcessName | undefined {
   try {
-    const { pid, host, boot, started, namespace } = JSON.parse(text) as Partial<ProcessName>;
+    const { pid, host, boot, started, namespace, hasKernelLock } = JSON.parse(text) as Partial<ProcessName>;
     if (!Number.isSafeInteger(pid) || typeof host !== 'string') return undefined;
-    return { pid: pid as number, host, boot: boot ?? '', started: started ?? '', namespace: namespace ?? '' };
+    return {
+      pid: pid as number,
+      host,
+      boot: boot ?? '',
+      started: started ?? '',
+      namespace: namespace ?? '',
+      hasKernelLock: hasKernelLock === true,
+    };
   } catch {
     return undefined;
   }
 }
 
-function locked(directory: string, holder: DataDirUser | undefined): FlotillaError {
-  const who = holder === undefined ? 'another process' : `process ${holder.pid} on ${holder.host}`;
+function locked(directory: string, holder: ProcessName | undefined): FlotillaError {
   return new FlotillaError(
     'DATA_DIR_LOCKED',
-    `${directory} is used by ${who}; stop it, or remove ${directory}/${LOCK_NAME} if it no longer runs`,
+    `${directory} is used by ${nameOf(holder)}; stop it, or remove ${directory}/${LOCK_NAME} if it no longer runs`,
   );
 }
 
-/** Names a process for other processes that find its files. */
-export interface ProcessName {
-  readonly pid: number;
-  readonly host: string;
-  /** Id of the system's current boot; empty where it is not known. */
-  readonly boot: string;
-  /** Start time of the process in clock ticks since the boot; empty where it is not known. */
-  readonly started: string;
-  /** The namespace of process ids. Each container has its own. */
-  readonly namespace: string;
+function settle(clock: Clock): Promise<void> {
+  return new Promise((resolve) => void clock.setTimer(SETTLE_MS, resolve));
 }
 
-/** Tells which processes run. A simulation has its own. */
-export interface ProcessTable {
-  /** Returns the name of this process. */
-  self(): Promise<ProcessName>;
-  /** Whether a process runs, as far as can be known: a process on another host may always run. */
-  isRunning(process: ProcessName): Promise<boolean>;
+function nameOf(holder: ProcessName | undefined): string {
+  return holder === undefined ? 'another process' : `process ${holder.pid} on ${hostOf(holder)}`;
 }
 
-/** The processes of the operating system. Ids are used again, so a process is also identified by its start time. */
-export const systemProcesses: ProcessTable = {
-  async self() {
-    const boot = await readFile('/proc/sys/kernel/random/boot_id', 'utf8').catch(() => '');
-    const namespace = await readlink('/proc/self/ns/pid').catch(() => '');
-    const started = await startTime(process.pid);
-    return { pid: process.pid, host: hostname(), boot: boot.trim(), started, namespace };
-  },
-
-  async isRunning(other) {
-    const self = await this.self();
-    if (other.host !== self.host) return true;
-    if (other.boot !== self.boot) return false;
-    // The process ran in another container with the same host name. Containers that run at the same time have different
-    // names, so that one has ended.
-    if (other.namespace !== self.namespace) return false;
-    if (other.pid === self.pid) return other.started === self.started;
-    try {
-      process.kill(other.pid, 0);
-    } catch (error) {
-      return (error as NodeJS.ErrnoException).code === 'EPERM';
-    }
-    return other.started === '' || (await startTime(other.pid)) === other.started;
-  },
-};
-
-/** Field 22 of `/proc/PID/stat`. The program's name in field 2 may contain spaces and parentheses. */
-async function startTime(pid: number): Promise<string> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? '';
-}
-
-const SYSTEM: LockOptions = { clock: systemClock, random: systemRandom, processes: systemProcesses };
+const SYSTEM: LockOptions = { clock: systemClock, random: systemRandom };
 const LOCK_NAME = 'LOCK';
+const KERNEL_LOCK_NAME = 'LOCK.kernel';
 const ATTEMPTS_MAX = 5;
 const SETTLE_MS = 50;

@@ -1,14 +1,19 @@
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, rm, utimes, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { FlotillaError } from '../../../../src/base/index.js';
-import { DataDirLock, NodeFileSystem } from '../../../../src/storage/disk/index.js';
+import { DataDirLock, NodeFileSystem, type ProcessName } from '../../../../src/storage/disk/index.js';
+import { systemProcesses } from '../../../../src/storage/disk/lock-holders.js';
+import { rejects } from '../../../support/rejects.js';
+import { skip } from '../../../support/skip.js';
 
 describe('storage/disk: data directory lock', () => {
   let directory: string;
+  let self: ProcessName;
   beforeEach(async () => {
     directory = await mkdtemp(join(tmpdir(), 'flotilla-lock-'));
+    self = await systemProcesses(directory, true).self();
   });
   afterEach(() => rm(directory, { recursive: true, force: true }));
 
@@ -30,21 +35,66 @@ describe('storage/disk: data directory lock', () => {
     await (await acquire(directory)).release();
   });
 
+  /** Leaves `LOCK` as a holder with these properties would. By default it is one of 0.2.0, which has no kernel lock. */
+  async function leaveLock(properties: object, ageMs = 0): Promise<void> {
+    const file = join(directory, 'LOCK');
+    await writeFile(file, JSON.stringify({ ...self, host: hostname(), hasKernelLock: undefined, ...properties }));
+    await utimes(file, new Date(Date.now() - ageMs), new Date(Date.now() - ageMs));
+  }
+
+  it('leaves no file behind', async () => {
+    await (await acquire(directory)).release();
+    expect(await readdir(directory)).to.deep.equal([]);
+  });
+
+  it('holds when somebody removes LOCK, also in a directory with a long path', async () => {
+    const deep = join(directory, 'a'.repeat(200), 'b'.repeat(200));
+    const lock = await acquire(deep);
+    await rm(join(deep, 'LOCK'));
+    await rejects(acquire(deep), /is running; stop it/, 'DATA_DIR_LOCKED');
+    await lock.release();
+  });
+
   it('is taken over from a process that does not live any more', async () => {
-    const lock = await acquire(directory);
-    const holder = JSON.parse(await readFile(join(directory, 'LOCK'), 'utf8'));
     for (const dead of [{ pid: 2 ** 30 }, { started: 'another life' }, { boot: 'before' }]) {
-      await writeFile(join(directory, 'LOCK'), JSON.stringify({ ...holder, ...dead }));
-      const taken = await acquire(directory);
-      await lock.release();
-      expect(await refusal(), 'the first holder releases only its own').to.not.equal(undefined);
-      await taken.release();
+      await leaveLock(dead);
+      await (await acquire(directory)).release();
     }
   });
 
-  it('is left to a holder on another host, which cannot be asked', async () => {
-    await writeFile(join(directory, 'LOCK'), JSON.stringify({ pid: 1, host: 'elsewhere' }));
+  it('is left to a running process without a kernel lock', async () => {
+    await leaveLock({});
     expect((await refusal())?.code).to.equal('DATA_DIR_LOCKED');
+    expect(await readdir(directory)).to.deep.equal(['LOCK']);
+  });
+
+  it('is released only by its holder', async () => {
+    const first = await acquire(directory);
+    await first.release();
+    const second = await acquire(directory);
+    await first.release();
+    expect(await readdir(directory)).to.deep.equal(['LOCK', 'LOCK.kernel']);
+    await second.release();
+  });
+
+  it('is left to a holder on another machine, unless no other machine can have the file system', async function () {
+    if (process.platform !== 'linux') skip(this, 'only Linux reports the type of a file system');
+    const other = { ...self, host: 'elsewhere', boot: 'another' };
+    expect(await systemProcesses('/proc', true).isRunning(other), 'not known to be local').to.equal(true);
+    expect(await systemProcesses('/dev/shm', true).isRunning(other), 'tmpfs').to.equal(false);
+  });
+
+  it('is taken over from a container of 0.2.0 only when its log is closed and it is not starting', async function () {
+    if (process.platform !== 'linux') skip(this, 'only Linux has containers');
+    await mkdir(join(directory, 'groups/0/log'), { recursive: true });
+    const segment = await open(join(directory, 'groups/0/log/0000000000000001.wal'), 'w');
+    await leaveLock({ namespace: 'pid:[1]' }, HOUR_MS);
+    expect((await refusal())?.code, 'open log').to.equal('DATA_DIR_LOCKED');
+    await segment.close();
+    await leaveLock({ namespace: 'pid:[1]' }, -HOUR_MS);
+    expect((await refusal())?.code, 'starting').to.equal('DATA_DIR_LOCKED');
+    await leaveLock({ namespace: 'pid:[1]', host: 'another-container' }, HOUR_MS);
+    await (await acquire(directory)).release();
   });
 
   it('is taken over when a power failure has left it without its content', async () => {
@@ -55,11 +105,12 @@ describe('storage/disk: data directory lock', () => {
   });
 
   it('goes to exactly one of many that find a stale one', async () => {
-    const first = await acquire(directory);
-    const holder = JSON.parse(await readFile(join(directory, 'LOCK'), 'utf8'));
-    await writeFile(join(directory, 'LOCK'), JSON.stringify({ ...holder, pid: 2 ** 30 }));
+    await leaveLock({ pid: 2 ** 30 });
     const outcomes = await Promise.allSettled([1, 2, 3, 4].map(() => acquire(directory)));
-    expect(outcomes.filter(({ status }) => status === 'fulfilled')).to.have.length(1);
-    await first.release();
+    const locks = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
+    expect(locks).to.have.length(1);
+    await locks[0]?.release();
   });
 });
+
+const HOUR_MS = 3_600_000;
