@@ -186,6 +186,7 @@ export class TlsContext {
     // quiche keeps this many paths and never frees one. Each NAT rebinding needs another.
     config.setActiveConnectionIdLimit(PATHS_MAX);
     config.setDisableActiveMigration(true);
+    config.enableDgram(true, 64, 64);
     config.setCcAlgorithm(CONGESTION_CONTROL[o.congestionControl]);
     config.setTicketKey(this.effectiveTicketKey(material));
     if (o.earlyData) config.enableEarlyData();
