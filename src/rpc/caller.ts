@@ -1,5 +1,5 @@
 import { type NodeId, type NodeRole, RpcError, type Settle, type SocketAddress } from '../base/index.js';
-import type { TrafficClass } from '../transport/index.js';
+import type { DatagramSize, TrafficClass } from '../transport/index.js';
 import type { ClassLatency } from './latency.js';
 import {
   type AnyMethod,
@@ -52,6 +52,8 @@ export interface Carrier {
   readonly remote?: SocketAddress | undefined;
   /** The second UDP port of the server, if it has named one. */
   readonly bulkPort?: number | undefined;
+  /** The size of the datagrams to the server, if the transport has datagrams. */
+  readonly datagramSize?: DatagramSize | undefined;
 }
 
 /** Options of a call through a `ClusterClient`. */
