@@ -1,4 +1,4 @@
-import { LIMITS, RpcError, type Settle } from '../../base/index.js';
+import { type AbortSource, eitherSignal, LIMITS, offAbort, onAbort, RpcError, type Settle } from '../../base/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { CallOptions } from '../caller.js';
 import { readPayload } from '../messages/payload.js';
@@ -26,7 +26,7 @@ export class ClientCall implements PendingCall {
   readonly deadlineMs: number;
   readonly startedMs: number;
   onHeaders: ((headers: Headers) => void) | undefined = undefined;
-  private signal: AbortSignal | undefined = undefined;
+  private signal: AbortSource | undefined = undefined;
   private onAbort: (() => void) | undefined = undefined;
   private lane: ClientLane | undefined = undefined;
   private laneOffset = 0;
@@ -50,10 +50,10 @@ export class ClientCall implements PendingCall {
     this.laneEnd = this.laneOffset + sizeBytes;
   }
 
-  watch(signal: AbortSignal, onAbort: () => void): void {
+  watch(signal: AbortSource, listener: () => void): void {
     this.signal = signal;
-    this.onAbort = onAbort;
-    signal.addEventListener('abort', onAbort, { once: true });
+    this.onAbort = listener;
+    onAbort(signal, listener);
   }
 
   withdraw(): boolean {
@@ -93,7 +93,7 @@ export class ClientCall implements PendingCall {
   }
 
   private unwatch(): void {
-    if (this.onAbort !== undefined) this.signal?.removeEventListener('abort', this.onAbort);
+    if (this.onAbort !== undefined) offAbort(this.signal, this.onAbort);
   }
 }
 
@@ -109,7 +109,7 @@ export function watchSignals(options: CallOptions | undefined): AbortSignal | un
 }
 
 /** The error of an aborted call. An abort reason that is an `RpcError`, such as a context's deadline, is kept. */
-export function abortError(signal: AbortSignal, maybeExecuted: boolean): RpcError {
+export function abortError(signal: AbortSource, maybeExecuted: boolean): RpcError {
   const { reason } = signal;
   if (reason instanceof RpcError) {
     return new RpcError(reason.code, reason.message, { reason: reason.reason, maybeExecuted, cause: reason });

@@ -1,4 +1,4 @@
-import { CLOSE_CODES, RpcError } from '../../base/index.js';
+import { type AbortSource, CLOSE_CODES, offAbort, onAbort, RpcError } from '../../base/index.js';
 import {
   SILENT_STREAM_HANDLER,
   type Stream,
@@ -43,7 +43,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   private readonly stream: Stream;
   private readonly reader: FrameReader;
   private readonly onHeaders: ((headers: Headers) => void) | undefined;
-  private readonly signal: AbortSignal | undefined;
+  private readonly signal: AbortSource | undefined;
   private id = -1;
   private ended = false;
   /** Whether this side of the stream has ended. */
@@ -105,7 +105,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     if (connection.ack === undefined) connection.awaitingHello.push(this.writer);
     options?.onCarrier?.(connection);
     this.signal = watchSignals(options);
-    this.signal?.addEventListener('abort', this.onAbort, { once: true });
+    onAbort(this.signal, this.onAbort);
   }
 
   /** Sends all messages and ends this side of the stream. If the iterable fails, the call fails with its error. */
@@ -258,7 +258,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   }
 
   private leave(): void {
-    this.signal?.removeEventListener('abort', this.onAbort);
+    offAbort(this.signal, this.onAbort);
     const id = this.id;
     this.id = -1;
     this.connection.unread.resumed(this.replies);
