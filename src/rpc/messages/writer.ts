@@ -1,7 +1,8 @@
 import { type Clock, LIMITS } from '../../base/index.js';
 import type { Stream } from '../../transport/index.js';
 import { beginFrame, endFrame, FLAG, FRAME } from '../wire/frame.js';
-import { encodedBytes, encodeMessage } from '../wire/message.js';
+import { DIALECT, type Dialect } from '../wire/marks.js';
+import { captureMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
 
 /** A writer that never has to wait looks at the clock after this many messages. */
@@ -13,8 +14,9 @@ const YIELD_AFTER_MS = 10;
 export interface MessageReceiver {
   /** The maximum size of a message that it accepts. */
   readonly messageBytesMax: number;
-  /** Whether it decodes the marks of a `Set` and a `Map`; `undefined` until its hello has arrived. */
-  readonly readsCollections: boolean | undefined;
+  /** Which marks it decodes; `undefined` until its hello has arrived. */
+  readonly dialect?: Dialect | undefined;
+  readonly readsCollections?: boolean | undefined;
 }
 
 /** Writes MESSAGE frames to a stream, and says when the producer of the messages has to wait. */
@@ -63,9 +65,9 @@ export class MessageWriter {
    * @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE`
    */
   write(value: unknown): boolean {
-    const { readsCollections } = this.receiver;
-    const encoded = encodeMessage(value, this.name, readsCollections);
-    if (encoded.hasCollections && readsCollections === undefined) return false;
+    const dialect = this.receiver.dialect ?? this.receiver.readsCollections;
+    const encoded = encodeMessage(value, this.name, dialect);
+    if (dialect === undefined && encoded.needs !== DIALECT.PLAIN) return false;
     const size = encodedBytes(encoded);
     if (size > this.bytesMax) throw tooLarge(size, this.bytesMax);
     const packed =
@@ -142,7 +144,8 @@ export class MessageWriter {
   async writeAll(messages: AsyncIterable<unknown> | Iterable<unknown>): Promise<void> {
     for await (const message of messages) {
       if (this.closed) return;
-      while (!this.write(message)) {
+      for (let unsent = message; !this.write(unsent); ) {
+        unsent = captureMessage(unsent, this.name);
         await this.drained();
         if (this.closed) return;
       }

@@ -12,17 +12,23 @@ import {
   type RpcReason,
   type SendBuffer,
 } from '../../base/index.js';
+import { DIALECT, type Dialect } from './marks.js';
 import { decodeMessage, type EncodedMessage, encodeMessage } from './message.js';
 
 /** Longest wait that a peer can ask for: an hour. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
-/** Longest message text that is sent; the rest is cut. */
+/** Longest message text that is sent; a longer one is cut and ends with an ellipsis. */
 const MESSAGE_CHARS_MAX = 1_024;
 
-/** @param marksCollections whether the receiver decodes the marks of a `Set` and a `Map` in the details */
-export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, marksCollections = true): void {
-  const encoded = encodeError(error, marksCollections);
+/** @param dialect that of the receiver */
+export function writeErrorBody(
+  out: SendBuffer,
+  load: number,
+  error: RpcError,
+  dialect: Dialect | boolean = DIALECT.EXACT,
+): void {
+  const encoded = encodeError(error, dialect);
   const size = encoded.end - encoded.start;
   const at = out.reserve(3 + size);
   out.bytes.writeUInt16BE(load, at);
@@ -54,21 +60,27 @@ export function readErrorBody(bytes: Buffer, start: number, end: number): RpcErr
   }
 }
 
-/** Drops the details when they have no encoding or would make the frame too long for a lane. */
-function encodeError(error: RpcError, marksCollections: boolean): EncodedMessage {
+/** Details that cannot be sent, or would make the frame too long for a lane, are replaced by `{ omitted }`, which says why. */
+function encodeError(error: RpcError, dialect: Dialect | boolean): EncodedMessage {
+  const { message, details } = error;
   const fields = {
     reason: error.reason,
-    message: error.message.slice(0, MESSAGE_CHARS_MAX),
+    message: message.length > MESSAGE_CHARS_MAX ? `${message.slice(0, MESSAGE_CHARS_MAX - 1)}…` : message,
     retryable: error.retryable,
     maybeExecuted: error.maybeExecuted,
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
   };
-  if (error.details === undefined) return encodeMessage(fields);
+  if (details === undefined) return encodeMessage(fields, 'error', dialect);
+  let why: string;
   try {
-    const encoded = encodeMessage({ ...fields, details: error.details }, 'details', marksCollections);
-    if (encoded.end - encoded.start < LIMITS.laneFrameBytesMax / 2) return encoded;
-  } catch {
-    // the error is sent without its details
+    const encoded = encodeMessage({ ...fields, details }, 'error', dialect);
+    const size = encoded.end - encoded.start;
+    if (size < ERROR_BYTES_MAX) return encoded;
+    why = `the error has ${size} bytes; allowed: less than ${ERROR_BYTES_MAX}`;
+  } catch (thrown) {
+    why = RpcError.from(thrown).message.slice(0, MESSAGE_CHARS_MAX);
   }
-  return encodeMessage(fields);
+  return encodeMessage({ ...fields, details: { omitted: why } }, 'error', dialect);
 }
+
+const ERROR_BYTES_MAX = LIMITS.laneFrameBytesMax / 2;

@@ -1,4 +1,5 @@
 import { isRecord, LIMITS, RpcError, type SendBuffer } from '../../base/index.js';
+import { DIALECT } from './marks.js';
 import { decodeMessage, MessageEncoder } from './message.js';
 
 /**
@@ -245,9 +246,10 @@ const encoder = new MessageEncoder();
 export function writeHeaders(out: SendBuffer, headers: Readonly<Record<string, string>>): void {
   const lowered = Object.entries(headers).map(([name, value]) => {
     if (typeof value !== 'string') throw RpcError.of('INPUT_INVALID', `header ${JSON.stringify(name)} is not a string`);
+    if (name.toLowerCase() === '__proto__') throw RpcError.of('INPUT_INVALID', 'a header cannot be named __proto__');
     return [name.toLowerCase(), value] as const;
   });
-  const encoded = encoder.encode(Object.fromEntries(lowered));
+  const encoded = encoder.encode(Object.fromEntries(lowered), 'headers', DIALECT.PLAIN);
   const size = encoded.end - encoded.start;
   if (size > LIMITS.headersBytesMax) {
     throw RpcError.of('INPUT_INVALID', `headers take ${size} bytes encoded; allowed: ${LIMITS.headersBytesMax}`);

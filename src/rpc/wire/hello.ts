@@ -4,6 +4,7 @@
  * versions that it speaks, and the server chooses the best one that it speaks too. A feature is used only if both name it.
  */
 import { isRecord, LIMITS, NODE_ROLES, type NodeId, type NodeRole, nodeId, RpcError } from '../../base/index.js';
+import { DIALECT, type Dialect } from './marks.js';
 
 /** The versions of the wire protocol that this code speaks, the best one first. All of them use the same ALPN. */
 export const PROTOCOL_VERSIONS: readonly number[] = [1];
@@ -13,16 +14,19 @@ export const ALPN = 'flotilla/1';
 /** A client with this feature takes anything that arrives on a connection for a sign of life of all its streams. */
 export const HEARTBEAT_FEATURE = 'heartbeat';
 
-/** A peer with this feature decodes the marks of a `Set` and a `Map`. Use {@link readsCollections} to test for it. */
+/** A peer with this feature decodes the marks of a `Set` and a `Map`. Use {@link dialectOf} to test for it. */
 const COLLECTIONS_FEATURE = 'collections';
+
+/** A peer with this feature decodes all marks. */
+const EXACT_FEATURE = 'exact';
 
 /** The optional features of the protocol that this code supports. */
 export const FEATURES: readonly string[] = [
   'deflate-raw',
   'gzip',
   HEARTBEAT_FEATURE,
-
   COLLECTIONS_FEATURE,
+  EXACT_FEATURE,
 ];
 
 export interface Hello {
@@ -80,9 +84,15 @@ export function chooseVersion(offered: readonly number[]): number | undefined {
 }
 
 /**
- * Whether the sender of a hello decodes the marks of a `Set` and a `Map`. Version 0.2.0 does so without naming the feature. It
+ * Which marks the sender of a hello decodes. Version 0.2.0 decodes those of a `Set` and a `Map` without naming the feature. It
  * always names `heartbeat`, which version 0.1.0 does not have.
  */
+export function dialectOf({ features }: Pick<Hello, 'features'>): Dialect {
+  if (features.includes(EXACT_FEATURE)) return DIALECT.EXACT;
+  const readsCollections = features.includes(COLLECTIONS_FEATURE) || features.includes(HEARTBEAT_FEATURE);
+  return readsCollections ? DIALECT.COLLECTIONS : DIALECT.PLAIN;
+}
+
 export function readsCollections({ features }: Pick<Hello, 'features'>): boolean {
   return features.includes(COLLECTIONS_FEATURE) || features.includes(HEARTBEAT_FEATURE);
 }

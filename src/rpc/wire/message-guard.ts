@@ -5,11 +5,11 @@
  *
  * The check neither recurses nor allocates. It accepts a single value that fills the bytes exactly, is nested no deeper
  * than `LIMITS.messageDepthMax`, contains at most `LIMITS.messageElementsMax` values, has only strings and integers as map
- * keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks of a `Set` and a `Map` before their array. Values
+ * keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks before their kind of value. Values
  * that the decoder builds slowly count several times, so that no message blocks the event loop for long.
  */
 import { LIMITS } from '../../base/index.js';
-import { MAP_EXTENSION, SET_EXTENSION } from './sendable.js';
+import { MARK } from './marks.js';
 
 export type MessageFault =
   | 'truncated'
@@ -49,6 +49,17 @@ const BINARY_COST = 10;
 const LARGE_MAP_KEYS = 1_024;
 const LARGE_MAP_KEY_COST = 8;
 
+/** How many values of one kind fill a message. */
+export const CAPACITY = {
+  objectKeys: LIMITS.messageElementsMax / (LARGE_MAP_KEY_COST + 2),
+  mapEntries: LIMITS.messageElementsMax / 4,
+  byteArrays: LIMITS.messageElementsMax / BINARY_COST,
+  dates: LIMITS.messageElementsMax / DATE_COST,
+} as const;
+
+/** In a message without marks. An empty binary has two bytes, and so has the shortest pair of a large map. */
+export const WEIGHT_PER_BYTE_MAX = Math.max(BINARY_COST, LARGE_MAP_KEY_COST + 2) / 2;
+
 /**
  * A number in a `Set`, or as the key of a `Map`, takes up to 5 ns for each other one, because their hashes can be chosen to be
  * equal. So each counts as one value more for this many others.
@@ -59,10 +70,11 @@ const NUMBERS_PER_COST = 32;
 const remaining = new Float64Array(LIMITS.messageDepthMax + 1);
 const inside = new Uint8Array(LIMITS.messageDepthMax + 1);
 const IN_ARRAY = 0;
-/** A map of MessagePack, which becomes an object. */
+/** A map of MessagePack or a marked array, which becomes an object. */
 const IN_OBJECT = 1;
 const IN_SET = 2;
 const IN_MAP = 3;
+const IN_STRING = 4;
 /** For each level that is the content of a `Set` or `Map`: the number of entries. */
 const entries = new Float64Array(LIMITS.messageDepthMax + 1);
 
@@ -88,13 +100,17 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
     const token = bytes[at++] as number;
     const place = inside[depth] as number;
     // In a map an even number of values left means that this one is a key.
-    if (place === IN_OBJECT && (left & 1) === 0 && keys[token] === 0) return 'key';
+    if (place === IN_OBJECT && (left & 1) === 0 && keys[token] === 0) {
+      const isMarkedString = next === IN_STRING || (token === 0xd4 && bytes[at] === MARK.STRING);
+      if (!isMarkedString) return 'key';
+    }
+    if (place === IN_STRING && keys[token] === 0) return 'extension';
 
     const shape = shapes[token] as number;
     const width = widths[token] as number;
     if (shape === SCALAR) {
       at += width;
-      if (place === IN_SET || (place === IN_MAP && (left & 1) === 0)) {
+      if ((place === IN_SET || (place === IN_MAP && (left & 1) === 0)) && (token < 0xc0 || token > 0xc3)) {
         const others = entries[depth] as number;
         if (others > LIMITS.messageNumberKeysMax) return 'numbers';
         budget -= Math.floor(others / NUMBERS_PER_COST);
@@ -102,8 +118,8 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
     } else if (shape >= EXTENSION) {
       if (shape === RESERVED) return 'reserved';
       next = token === 0xd4 ? markedArray(bytes, at) : IN_ARRAY;
-      if (next !== IN_ARRAY) {
-        // The array takes the place of its mark.
+      if (next !== IN_ARRAY || (token === 0xd4 && marksBigint(bytes, at))) {
+        // The value takes the place of its mark.
         remaining[depth] = left;
         at += 2;
         continue;
@@ -126,14 +142,16 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
         // Each value takes at least one byte, so a count above the number of remaining bytes is false.
         if (values > end - at) return 'truncated';
         if (depth === LIMITS.messageDepthMax) return 'tooDeep';
-        if (shape === MAP) budget -= size > LARGE_MAP_KEYS ? LARGE_MAP_KEY_COST * size : MAP_COST - 1;
+        if (shape === MAP || next === IN_OBJECT) {
+          budget -= values > 2 * LARGE_MAP_KEYS ? (LARGE_MAP_KEY_COST * values) / 2 : MAP_COST - 1;
+        }
         depth++;
         remaining[depth] = values;
         inside[depth] = shape === MAP ? IN_OBJECT : next;
         if (next !== IN_ARRAY) {
-          if (next === IN_MAP && values % 2 === 1) return 'extension';
+          if ((next === IN_MAP || next === IN_OBJECT) && values % 2 === 1) return 'extension';
           entries[depth] = next === IN_MAP ? values / 2 : values;
-          budget -= MAP_COST - 1 + values;
+          if (next !== IN_OBJECT) budget -= MAP_COST - 1 + values;
           next = IN_ARRAY;
         }
       }
@@ -157,8 +175,22 @@ function lengthField(bytes: Uint8Array, at: number, width: number): number {
 /** Returns what the array behind the mark at `at` becomes, and `IN_ARRAY` when there is no mark or no array. */
 function markedArray(bytes: Uint8Array, at: number): number {
   if (bytes[at + 1] !== 0 || shapes[bytes[at + 2] ?? 0] !== ARRAY) return IN_ARRAY;
-  if (bytes[at] === SET_EXTENSION) return IN_SET;
-  return bytes[at] === MAP_EXTENSION ? IN_MAP : IN_ARRAY;
+  switch (bytes[at]) {
+    case MARK.SET:
+      return IN_SET;
+    case MARK.MAP:
+      return IN_MAP;
+    case MARK.OBJECT:
+      return IN_OBJECT;
+    case MARK.STRING:
+      return IN_STRING;
+    default:
+      return IN_ARRAY;
+  }
+}
+
+function marksBigint(bytes: Uint8Array, at: number): boolean {
+  return bytes[at] === MARK.BIGINT && bytes[at + 1] === 0 && bytes[at + 2] === 0xd3;
 }
 
 /** Returns how many bytes follow the first one of an extension, or -1 if it is not allowed. */

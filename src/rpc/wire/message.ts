@@ -1,26 +1,15 @@
 /**
  * Messages are encoded as MessagePack, by msgpackr without its own extensions. A `Uint8Array` becomes a bin, a `Date` a
- * timestamp, `undefined` the extension type 0, a safe integer an integer, and a `bigint` a 64-bit integer. A `Set` and a `Map`
- * become arrays with a mark before them, or a plain array and a plain map for a peer that does not decode the marks.
+ * timestamp, `undefined` the extension type 0, and a `bigint` a 64-bit integer. Marks carry what that cannot express.
  */
-import { addExtension, type Options, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from 'msgpackr';
+import { type Options, Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE, Unpackr } from 'msgpackr';
 import { copyBytes, LIMITS, RpcError } from '../../base/index.js';
-import { checkMessage, type MessageFault } from './message-guard.js';
-import { gate, NOT_PLAIN, sendable } from './sendable.js';
+import { CapturedMessage, type EncodedMessage } from './captured-message.js';
+import { DIALECT, type Dialect } from './marks.js';
+import { CAPACITY, checkMessage, type MessageFault, WEIGHT_PER_BYTE_MAX } from './message-guard.js';
+import { digits, isPlain, Translation } from './sendable.js';
 
-/**
- * An encoded message: `bytes[start, end)` in the buffer of the encoder, then `tail`. Copy it before the next message is
- * encoded.
- */
-export interface EncodedMessage {
-  readonly bytes: Buffer;
-  readonly start: number;
-  readonly end: number;
-  /** The bytes of a message that is a `Uint8Array`. They are the caller's, so that a long one is copied only once. */
-  readonly tail: Uint8Array | undefined;
-  /** Whether the message has a `Set` or a `Map`, so that its encoding depends on the peer. */
-  readonly hasCollections: boolean;
-}
+export type { EncodedMessage };
 
 /** An encoded message in one piece. It may be a view of the encoder's buffer. */
 export function joinedMessage({ bytes, start, end, tail }: EncodedMessage): Buffer {
@@ -40,35 +29,6 @@ const SCRATCH_BYTES = 64 * 1024;
 const SCRATCH_RETAIN_BYTES = 1024 * 1024;
 const IN_PLACE = REUSE_BUFFER_MODE | RESET_BUFFER_MODE;
 
-/** The function with which an extension of msgpackr reserves `size` bytes. They begin at `position` in `target`. */
-type Allocate = (size: number) => { readonly target: Buffer; readonly position: number };
-
-// With `moreTypes`, msgpackr writes a `Buffer` as bin, but a plain `Uint8Array` as an extension type. This extension writes
-// both as bin. Its type number is required by msgpackr, but never written.
-addExtension({
-  Class: Uint8Array,
-  type: 0x7e,
-  pack: ((bytes: Uint8Array, allocate: Allocate): void => {
-    const { length } = bytes;
-    if (length < 0x100) {
-      const { target, position } = allocate(2 + length);
-      target[position] = 0xc4;
-      target[position + 1] = length;
-      target.set(bytes, position + 2);
-    } else if (length < 0x1_0000) {
-      const { target, position } = allocate(3 + length);
-      target[position] = 0xc5;
-      target.writeUInt16BE(length, position + 1);
-      target.set(bytes, position + 3);
-    } else {
-      const { target, position } = allocate(5 + length);
-      target[position] = 0xc6;
-      target.writeUInt32BE(length, position + 1);
-      target.set(bytes, position + 5);
-    }
-  }) as never,
-});
-
 /**
  * Given to msgpackr after every encoding. All packers of a process share one target buffer. If that were our scratch
  * buffer, a packer of the application would return slices of it, which our next encoding overwrites. This buffer is too
@@ -78,14 +38,13 @@ const NO_ROOM = Buffer.allocUnsafeSlow(1_024);
 
 /** Each encoder has its own buffer, so the result of one stays valid while another one encodes. */
 export class MessageEncoder {
-  private readonly packr = newPackr();
-  /** Writes the copies that `sendable` makes. A `Map` in them is meant to become a plain map. */
-  private readonly copyPackr = new Packr(OPTIONS);
+  private readonly packr = new Packr(OPTIONS);
   private readonly result: { -readonly [Key in keyof EncodedMessage]: EncodedMessage[Key] } = {
     bytes: Buffer.alloc(0),
     start: 0,
     end: 0,
     tail: undefined,
+    needs: DIALECT.PLAIN,
     hasCollections: false,
   };
   private scratch: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
@@ -94,41 +53,55 @@ export class MessageEncoder {
    * Returns a reused object that refers to the encoder's buffer. It is valid until the next call.
    *
    * @param name what the value is called in errors
-   * @param marksCollections whether the receiver decodes the marks of a `Set` and a `Map`
-   * @throws RpcError `INPUT_INVALID` with the path to a value that cannot be sent, such as a function
+   * @param dialect that of the receiver
+   * @throws RpcError `INPUT_INVALID` with the path to a value that cannot be sent, such as a function; `MESSAGE_TOO_LARGE` when
+   * there are too many values
    */
-  encode(value: unknown, name = 'input', marksCollections = true): EncodedMessage {
-    if (value instanceof Uint8Array) return this.encodeBytes(value);
-    let target: PackedBuffer;
-    let hasCollections = false;
-    try {
-      target = this.pack(this.packr, value);
-    } catch (error) {
-      // This names the path of what cannot be sent.
-      const copy = sendable(value, name, marksCollections);
-      if (error !== NOT_PLAIN) {
-        throw RpcError.of('INPUT_INVALID', `the ${name} cannot be encoded: ${describe(error)}`, { cause: error });
-      }
-      target = this.pack(this.copyPackr, copy);
-      hasCollections = true;
+  encode(value: unknown, name = 'input', dialect: Dialect = DIALECT.EXACT): EncodedMessage {
+    if (value instanceof CapturedMessage) {
+      if (value.needs <= dialect) return value;
+      return this.encode(decodeMessage(value.bytes, value.start, value.end), name, dialect);
     }
-    this.result.bytes = target;
-    this.result.start = target.start;
-    this.result.end = target.end;
-    this.result.hasCollections = hasCollections;
-    if (target !== this.scratch && target.length <= SCRATCH_RETAIN_BYTES) this.scratch = target;
-    return this.result;
+    if (value instanceof Uint8Array) return this.encodeBytes(value);
+    try {
+      if (isPlain(value)) {
+        const { bytes, start, end } = this.pack(value, DIALECT.PLAIN);
+        const isSmall = (end - start) * WEIGHT_PER_BYTE_MAX <= LIMITS.messageElementsMax;
+        if (isSmall || checkMessage(bytes, start, end) === undefined) return this.result;
+      }
+      return this.encodeTranslated(value, name, dialect);
+    } catch (error) {
+      if (error instanceof RpcError) throw error;
+      throw RpcError.of('INPUT_INVALID', `the ${name} cannot be encoded: ${describe(error)}`, { cause: error });
+    }
   }
 
-  private pack(packr: Packr, value: unknown): PackedBuffer {
+  private encodeTranslated(value: unknown, name: string, dialect: Dialect): EncodedMessage {
+    const translation = new Translation(name, dialect);
+    const copy = translation.copy(value);
+    const { bytes, start, end } = this.pack(copy, translation.needs);
+    const fault = checkMessage(bytes, start, end);
+    if (fault === undefined) return this.result;
+    if (fault !== 'tooMany') throw RpcError.of('INPUT_INVALID', `the ${name} cannot be sent: ${FAULT_TEXT[fault]}`);
+    throw RpcError.of('MESSAGE_TOO_LARGE', `${translation.describeSize()}, but ${CAPACITY_TEXT}; stream it in parts`);
+  }
+
+  private pack(value: unknown, needs: Dialect): EncodedMessage {
+    const { packr, result } = this;
     packr.useBuffer(this.scratch);
-    gate.isClosed = true;
+    let target: PackedBuffer;
     try {
-      return packr.pack(value, IN_PLACE) as PackedBuffer;
+      target = packr.pack(value, IN_PLACE) as PackedBuffer;
     } finally {
-      gate.isClosed = false;
       packr.useBuffer(NO_ROOM);
     }
+    result.bytes = target;
+    result.start = target.start;
+    result.end = target.end;
+    result.needs = needs;
+    result.hasCollections = needs !== 0;
+    if (target !== this.scratch && target.length <= SCRATCH_RETAIN_BYTES) this.scratch = target;
+    return result;
   }
 
   /** Encodes a message that consists of bytes only, which is common in applications with an encoding of their own. */
@@ -147,31 +120,30 @@ export class MessageEncoder {
       at = target.writeUInt32BE(size, 1);
     }
     // Not the reused object, so that a long message does not stay in memory.
-    return { bytes: target, start: 0, end: at, tail: value, hasCollections: false };
+    return { bytes: target, start: 0, end: at, tail: value, needs: DIALECT.PLAIN, hasCollections: false };
   }
 }
 
 /** What msgpackr returns with {@link IN_PLACE}. */
 type PackedBuffer = Buffer & { readonly start: number; readonly end: number };
 
-function newPackr(): Packr {
-  const packr = new Packr(OPTIONS);
-  // msgpackr reads this option, which we do not use, at each Map, and would write it as a plain object.
-  Object.defineProperty(packr, 'mapAsEmptyObject', {
-    get: () => {
-      throw NOT_PLAIN;
-    },
-  });
-  return packr;
-}
-
 const messages = new MessageEncoder();
 const unpackr = new Unpackr({ ...OPTIONS, copyBuffers: true });
 const range = { start: 0, end: 0 };
 
 /** Encodes a payload as {@link MessageEncoder.encode} does, with an encoder that all payloads share. */
-export function encodeMessage(value: unknown, name?: string, marksCollections?: boolean): EncodedMessage {
-  return messages.encode(value, name, marksCollections);
+export function encodeMessage(value: unknown, name?: string, dialect?: Dialect | boolean): EncodedMessage {
+  return messages.encode(value, name, typeof dialect === 'boolean' ? (Number(dialect) as Dialect) : dialect);
+}
+
+/**
+ * Returns what stands for the present state of a message until it is sent: its encoding, or the value itself if that cannot change.
+ *
+ * @throws RpcError as {@link MessageEncoder.encode}
+ */
+export function captureMessage(value: unknown, name = 'input'): unknown {
+  if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
+  return new CapturedMessage(messages.encode(value, name));
 }
 
 /**
@@ -213,12 +185,18 @@ function binHeaderBytes(bytes: Buffer, start: number, end: number): number {
   }
 }
 
+const CAPACITY_TEXT =
+  `a message holds less than ${digits(CAPACITY.objectKeys)} keys of large objects, ${digits(CAPACITY.mapEntries)} entries of a Map, ` +
+  `${digits(CAPACITY.byteArrays)} byte arrays, ${digits(CAPACITY.dates)} dates, or ${digits(LIMITS.messageElementsMax)} strings and numbers ` +
+  '(the keys of small objects included)';
+
 const FAULT_TEXT: Readonly<Record<MessageFault, string>> = {
   truncated: 'it ends early',
   trailing: 'bytes follow its end',
   tooDeep: `it is nested deeper than ${LIMITS.messageDepthMax}`,
-  tooMany: `it has more than ${LIMITS.messageElementsMax} values`,
-  extension: 'it has an extension type other than those of dates, undefined, Set and Map',
+  tooMany: `it has too many values: ${CAPACITY_TEXT}`,
+  extension:
+    'it has an extension type other than those of dates, undefined and the marks, or a mark before a wrong value',
   numbers: `a Set or the keys of a Map have more than ${LIMITS.messageNumberKeysMax} numbers`,
   reserved: 'it has the reserved byte 0xc1',
   key: 'a map key is neither a string nor an integer',

@@ -1,110 +1,160 @@
 /**
- * What messages may contain beyond plain data. The encoder writes plain data fast and without looking at it twice; when it
- * meets anything else, it stops and encodes what `sendable` makes of the message, or fails with the path that this names.
+ * The message model (book: services, "Messages"). msgpackr writes plain data unchanged. Any other message is first translated by
+ * {@link Translation}, which rejects what cannot be sent, with its path.
  */
 import { addExtension } from 'msgpackr';
 import { LIMITS, RpcError } from '../../base/index.js';
+import { DIALECT, type Dialect, markBigint, markMap, markObject, markSet, markString } from './marks.js';
 
-/** The types of the extensions that mark the array behind them as the content of a `Set` or `Map`. */
-export const SET_EXTENSION = 0x73;
-export const MAP_EXTENSION = 0x6d;
-
-/** Thrown at a value that is not plain data. It never leaves the encoder, so one object without a stack is enough. */
-export const NOT_PLAIN = new Error('not plain data');
-
-/**
- * msgpackr asks this "class" whether an object that is neither plain nor an array is its instance. That costs plain data nothing,
- * and stops the encoder before it writes something that the receiver refuses or takes for something else.
- */
-export const gate = {
-  /** Whether one of our encoders is at work. The packers of the application share the list of extensions. */
-  isClosed: false,
-
-  [Symbol.hasInstance](value: object): boolean {
-    if (gate.isClosed && (value instanceof Set || refusal(value) !== undefined)) throw NOT_PLAIN;
-    return false;
-  },
-};
-
-class SetContent {
-  readonly values: readonly unknown[];
-
-  constructor(values: readonly unknown[]) {
-    this.values = values;
+/** Whether msgpackr writes a value so that every peer decodes it unchanged. It runs for each message, so it does not allocate. */
+export function isPlain(value: unknown, depth = 0): boolean {
+  switch (typeof value) {
+    case 'string':
+      return isPlainString(value);
+    case 'number':
+      return !Object.is(value, -0);
+    case 'boolean':
+    case 'undefined':
+      return true;
+    case 'object':
+      return value === null || (depth < LIMITS.messageDepthMax && isPlainObject(value, depth + 1));
+    default:
+      return false;
   }
 }
 
-class MapContent {
-  readonly keysAndValues: readonly unknown[];
-
-  constructor(keysAndValues: readonly unknown[]) {
-    this.keysAndValues = keysAndValues;
+function isPlainObject(value: object, depth: number): boolean {
+  // msgpackr chooses by this property, even if it is a key of the data.
+  const type = value.constructor;
+  if (type === Object) {
+    let count = 0;
+    for (const key in value) {
+      if (key === '__proto__' || !isPlainString(key) || ++count > MAP_16_KEYS_MAX) return false;
+      if (!isPlain((value as Readonly<Record<string, unknown>>)[key], depth)) return false;
+    }
+    return true;
   }
+  if (type === Array && Array.isArray(value)) {
+    for (let i = 0; i < value.length; i++) if (!isPlain(value[i], depth)) return false;
+    return true;
+  }
+  return value instanceof Uint8Array || (isDate(value) && isOfThisRealm(value) && !Number.isNaN(value.getTime()));
 }
 
-addExtension({
-  Class: SetContent,
-  type: SET_EXTENSION,
-  write: ({ values }: SetContent) => values,
-  read: (values: readonly unknown[]) => new Set(values),
-});
-
-addExtension({
-  Class: MapContent,
-  type: MAP_EXTENSION,
-  write: ({ keysAndValues }: MapContent) => keysAndValues,
-  read: (keysAndValues: readonly unknown[]) => {
-    const map = new Map<unknown, unknown>();
-    for (let i = 0; i < keysAndValues.length; i += 2) map.set(keysAndValues[i], keysAndValues[i + 1]);
-    return map;
-  },
-});
-
-/** Added last, so that msgpackr asks it first. */
-addExtension({ Class: gate, write: () => undefined } as unknown as Parameters<typeof addExtension>[0]);
-
-/**
- * Returns a copy of a message that the encoder can write: with the content of each `Set` and `Map`.
- *
- * @param name what the message is called in errors, `input` or `output`
- * @param marksCollections without it, a `Set` becomes an array, and a `Map` a map of MessagePack
- * @throws RpcError `INPUT_INVALID` with the path to the first value that cannot be sent
- */
-export function sendable(message: unknown, name: string, marksCollections: boolean): unknown {
-  return new Copier(name, marksCollections).copy(message);
+function isPlainString(text: string): boolean {
+  return text === '' || (text.charCodeAt(0) !== 0xfeff && (text as string & WellFormed).isWellFormed());
 }
 
-class Copier {
+/** Node.js 20 has these methods of ES2024. */
+interface WellFormed {
+  isWellFormed(): boolean;
+  toWellFormed(): string;
+}
+
+/** msgpackr writes an object as a map 16. */
+const MAP_16_KEYS_MAX = 0xffff;
+
+/** Makes the copy of one message that msgpackr can write. Each object becomes a `Map`, which it writes as a map of any size. */
+export class Translation {
+  /** The lowest dialect in which the message is sent without loss. */
+  needs: Dialect = DIALECT.PLAIN;
   /** Where the value is that is being copied: keys and indices. */
   private readonly path: (string | number)[] = [];
   private readonly name: string;
-  private readonly marksCollections: boolean;
+  private readonly dialect: Dialect;
+  private valueCount = 0;
+  private largest = { size: 0, text: '' };
 
-  constructor(name: string, marksCollections: boolean) {
+  /** @param name what the message is called in errors, such as `input` */
+  constructor(name: string, dialect: Dialect) {
     this.name = name;
-    this.marksCollections = marksCollections;
+    this.dialect = dialect;
   }
 
+  /** @throws RpcError `INPUT_INVALID` with the path to the first value that cannot be sent */
   copy(value: unknown): unknown {
-    const reason = refusal(value);
-    if (reason !== undefined) throw this.error(`is ${reason}, which cannot be sent`);
-    if (typeof value !== 'object' || value === null || value instanceof Uint8Array || isDate(value)) return value;
-    if (this.path.length > LIMITS.messageDepthMax) {
-      throw this.error(`is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`);
+    this.valueCount++;
+    switch (typeof value) {
+      case 'string':
+        return this.copyString(value);
+      case 'number':
+        return Object.is(value, -0) ? NEGATIVE_ZERO : value;
+      case 'bigint':
+        return this.copyBigint(value);
+      case 'function':
+        throw this.unsendable(/^class\b/.test(Function.prototype.toString.call(value)) ? 'a class' : 'a function');
+      case 'symbol':
+        throw this.unsendable('a symbol');
+      case 'object':
+        return value === null ? value : this.copyObject(value);
+      default:
+        return value;
     }
+  }
+
+  /** Describes the size of what was copied, for the error of a message with too many values. */
+  describeSize(): string {
+    return `the ${this.name} has ${digits(this.valueCount)} values (${this.largest.text})`;
+  }
+
+  private copyString(text: string): unknown {
+    if (isPlainString(text)) return text;
+    if (!this.uses(DIALECT.EXACT)) return (text as string & WellFormed).toWellFormed();
+    // The odd parts are what the pattern has matched.
+    const parts = text.split(/(^\ufeff+|\p{Surrogate}\ufeff*)/u);
+    const unitsOf = (part: string): number[] => part.split('').map((unit) => unit.charCodeAt(0));
+    return markString(parts.flatMap<string | number>((part, at) => (at % 2 === 1 ? unitsOf(part) : part || [])));
+  }
+
+  private copyBigint(value: bigint): unknown {
+    if (value >= 2n ** 64n || value < -(2n ** 63n)) throw this.unsendable('a bigint of more than 64 bits');
+    const wouldBeNumber = value <= 2n ** 53n && value >= -(2n ** 53n);
+    return wouldBeNumber && this.uses(DIALECT.EXACT) ? markBigint(value) : value;
+  }
+
+  private copyObject(value: object): unknown {
     if (Array.isArray(value)) return this.copyList(value);
-    if (!this.marksCollections && value instanceof Set) return this.copyList([...value]);
-    if (!this.marksCollections && value instanceof Map) return this.copyUnmarked(value);
-    if (value instanceof Set) return new SetContent(this.copyList(this.limited([...value], value.size)));
-    if (value instanceof Map) {
-      this.limited([...value.keys()], value.size);
-      return new MapContent(this.copyList([...value].flat(1)));
-    }
+    if (isBytes(value)) return new Uint8Array(value.buffer, value.byteOffset, value.length);
+    if (isDate(value)) return this.copyDate(value);
+    const type = typeOf(value);
+    if (type === 'Set') return this.copySet(value as ReadonlySet<unknown>);
+    const unsendable = unsendableKind(value, type);
+    if (unsendable !== undefined) throw this.unsendable(unsendable);
     if ('toJSON' in value && typeof value.toJSON === 'function') {
       const json: unknown = value.toJSON();
       if (json !== value) return this.copy(json);
     }
-    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, this.copyAt(key, item)]));
+    if (type === 'Map') return this.copyMap(value as ReadonlyMap<unknown, unknown>);
+    const keys = Object.keys(value);
+    // A `Blob` or `URLSearchParams`, for example, would arrive as an empty object.
+    if (keys.length === 0 && type !== 'Object') throw this.unsendable(withArticle(type));
+    return this.copyFields(value as Readonly<Record<string, unknown>>, keys);
+  }
+
+  private copyDate(date: Dated): unknown {
+    if (Number.isNaN(date.getTime())) throw this.unsendable('an invalid Date');
+    return isOfThisRealm(date) ? date : timestampOf(date.getTime());
+  }
+
+  private copyFields(object: Readonly<Record<string, unknown>>, keys: readonly string[]): unknown {
+    this.noteSize(keys.length, 'keys');
+    const copy = new Map<unknown, unknown>();
+    for (const key of keys) copy.set(this.copyString(key), this.copyAt(key, object[key]));
+    return copy.has('__proto__') && this.uses(DIALECT.EXACT) ? markObject([...copy].flat(1)) : copy;
+  }
+
+  private copySet(set: ReadonlySet<unknown>): unknown {
+    const values = [...set];
+    if (!this.uses(DIALECT.COLLECTIONS)) return this.copyList(values);
+    this.checkNumbers(values);
+    return markSet(this.copyList(values));
+  }
+
+  private copyMap(map: ReadonlyMap<unknown, unknown>): unknown {
+    this.noteSize(map.size, 'entries');
+    if (!this.uses(DIALECT.COLLECTIONS)) return this.copyUnmarked(map);
+    this.checkNumbers([...map.keys()]);
+    return markMap([...map].flat(1).map((item, index) => this.copyAt(index, item)));
   }
 
   private copyUnmarked(map: ReadonlyMap<unknown, unknown>): Map<unknown, unknown> {
@@ -123,64 +173,155 @@ class Copier {
   }
 
   private copyList(list: readonly unknown[]): unknown[] {
-    return list.map((item, index) => this.copyAt(index, item));
+    this.noteSize(list.length, 'items');
+    const copy: unknown[] = [];
+    for (let index = 0; index < list.length; index++) copy.push(this.copyAt(index, list[index]));
+    return copy;
   }
 
   private copyAt(key: string | number, item: unknown): unknown {
-    this.path.push(key);
+    if (this.path.push(key) > LIMITS.messageDepthMax) {
+      throw this.error(`is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`);
+    }
     const copy = this.copy(item);
     this.path.pop();
     return copy;
   }
 
-  private limited(keys: readonly unknown[], size: number): readonly unknown[] {
-    if (size <= LIMITS.messageNumberKeysMax || !keys.some((key) => typeof key === 'number')) return keys;
+  /** Records that the message needs a dialect, and returns whether the peer has it. */
+  private uses(dialect: Dialect): boolean {
+    if (dialect > this.needs) this.needs = dialect;
+    return dialect <= this.dialect;
+  }
+
+  private noteSize(size: number, unit: string): void {
+    if (size > this.largest.size) this.largest = { size, text: `${this.place()} has ${digits(size)} ${unit}` };
+  }
+
+  private checkNumbers(keys: readonly unknown[]): void {
+    if (keys.length <= LIMITS.messageNumberKeysMax) return;
+    if (!keys.some((key) => typeof key === 'number' || typeof key === 'bigint')) return;
     throw this.error(
-      `has more than ${LIMITS.messageNumberKeysMax} numbers in a Set or as keys of a Map: send an array`,
+      `has more than ${LIMITS.messageNumberKeysMax} entries (${keys.length}), the limit for a Set of numbers or a Map with numbers as keys: send an array`,
     );
   }
 
+  private unsendable(kind: string): RpcError {
+    return this.error(`is ${kind}, which cannot be sent`);
+  }
+
   private error(what: string): RpcError {
-    const steps = this.path.map((key) => {
+    return RpcError.of('INPUT_INVALID', `${this.place()} ${what}`);
+  }
+
+  private place(): string {
+    const steps = this.path.slice(0, STEPS_SHOWN_MAX).map((key) => {
       if (typeof key === 'number') return `[${key}]`;
       return /^[\p{L}_$][\p{L}\p{N}_$]*$/u.test(key) ? `.${key}` : `[${JSON.stringify(key)}]`;
     });
-    const shown = steps.length > STEPS_SHOWN_MAX ? [...steps.slice(0, STEPS_SHOWN_MAX), '…'] : steps;
-    return RpcError.of('INPUT_INVALID', `${this.name}${shown.join('')} ${what}`);
+    return `${this.name}${steps.join('')}${this.path.length > STEPS_SHOWN_MAX ? '…' : ''}`;
   }
 }
 
-/** Says what a value is that cannot be sent; `undefined` for others. */
-function refusal(value: unknown): string | undefined {
-  switch (typeof value) {
-    case 'function':
-      return /^class\b/.test(Function.prototype.toString.call(value)) ? 'a class' : 'a function';
-    case 'symbol':
-      return 'a symbol';
-    case 'bigint':
-      return value >= 2n ** 64n || value < -(2n ** 63n) ? 'a bigint of more than 64 bits' : undefined;
-    case 'object':
-      return value === null ? undefined : refusedObject(value);
-    default:
-      return undefined;
-  }
+const STEPS_SHOWN_MAX = 10;
+
+/** Whether a value is a `Uint8Array` or a `Buffer`, of this or another realm. */
+export function isBytes(value: unknown): value is Uint8Array {
+  return value instanceof Uint8Array || (ArrayBuffer.isView(value) && typeOf(value) === 'Uint8Array');
 }
 
-function refusedObject(value: object): string | undefined {
-  if (value instanceof Uint8Array) return undefined;
-  if (isDate(value)) return Number.isNaN(value.getTime()) ? 'an invalid Date' : undefined;
-  if (value instanceof Promise) return 'a promise';
-  if (value instanceof Error) return 'an Error';
-  if (value instanceof RegExp) return 'a RegExp';
-  if (ArrayBuffer.isView(value)) return `a ${value.constructor.name}`;
-  if (value instanceof ArrayBuffer) return 'an ArrayBuffer';
-  if (value instanceof WeakMap || value instanceof WeakSet) return 'a weak collection';
+interface Dated {
+  getTime(): number;
+}
+
+function isDate(value: object): value is Dated {
+  return 'getTime' in value && Object.prototype.toString.call(value) === '[object Date]';
+}
+
+function isOfThisRealm(value: object): boolean {
+  return value instanceof Object;
+}
+
+/** The built-in type of an object. Unlike `instanceof`, it recognises those of another realm, such as Node.js's under Jest. */
+export function typeOf(value: object): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
+}
+
+/** Says what an object is that cannot be sent, whatever its fields; `undefined` for others. */
+function unsendableKind(value: object, type: string): string | undefined {
+  if (type === 'Error' || value instanceof Error) return 'an Error';
+  if (type === 'Promise') return 'a promise';
+  if (type === 'WeakMap' || type === 'WeakSet') return 'a weak collection';
+  if (type === 'RegExp' || type === 'ArrayBuffer' || ArrayBuffer.isView(value)) return withArticle(type);
+  if (type === 'String' || type === 'Number' || type === 'Boolean') return `a boxed ${type}`;
   if (Symbol.asyncIterator in value || ('next' in value && Symbol.iterator in value)) return 'an iterator';
   return undefined;
 }
 
-function isDate(value: object): value is { getTime(): number } {
-  return 'getTime' in value && Object.prototype.toString.call(value) === '[object Date]';
+function withArticle(type: string): string {
+  return `${/^[AEIO]/.test(type) ? 'an' : 'a'} ${type}`;
 }
 
-const STEPS_SHOWN_MAX = 10;
+export function digits(count: number): string {
+  return String(count).replace(/\B(?=(\d{3})+$)/g, ',');
+}
+
+/** The function with which an extension of msgpackr reserves `size` bytes. They begin at `position` in `target`. */
+type Allocate = (size: number) => { readonly target: Buffer; readonly position: number };
+
+/** A value that is encoded already. The type number of its extension is required by msgpackr, but never written. */
+class Verbatim {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
+addExtension({
+  Class: Verbatim,
+  type: 0x7d,
+  pack: (({ bytes }: Verbatim, allocate: Allocate): void => {
+    const { target, position } = allocate(bytes.length);
+    target.set(bytes, position);
+  }) as never,
+});
+
+/** As a float 64. msgpackr would write the integer 0. */
+const NEGATIVE_ZERO = new Verbatim(Buffer.from('cb8000000000000000', 'hex'));
+
+/** A timestamp 96, for a `Date` of another realm, which msgpackr does not recognise. */
+function timestampOf(timeMs: number): Verbatim {
+  const seconds = Math.floor(timeMs / 1_000);
+  const bytes = Buffer.alloc(15);
+  bytes.set([0xc7, 12, 0xff]);
+  bytes.writeUInt32BE((timeMs - seconds * 1_000) * 1e6, 3);
+  bytes.writeBigInt64BE(BigInt(seconds), 7);
+  return new Verbatim(bytes);
+}
+
+// With `moreTypes`, msgpackr writes a `Buffer` as bin, but a plain `Uint8Array` as an extension type. This extension writes
+// both as bin. Its type number is required by msgpackr, but never written.
+addExtension({
+  Class: Uint8Array,
+  type: 0x7e,
+  pack: ((bytes: Uint8Array, allocate: Allocate): void => {
+    const { length } = bytes;
+    if (length < 0x100) {
+      const { target, position } = allocate(2 + length);
+      target[position] = 0xc4;
+      target[position + 1] = length;
+      target.set(bytes, position + 2);
+    } else if (length < 0x1_0000) {
+      const { target, position } = allocate(3 + length);
+      target[position] = 0xc5;
+      target.writeUInt16BE(length, position + 1);
+      target.set(bytes, position + 3);
+    } else {
+      const { target, position } = allocate(5 + length);
+      target[position] = 0xc6;
+      target.writeUInt32BE(length, position + 1);
+      target.set(bytes, position + 5);
+    }
+  }) as never,
+});

@@ -31,7 +31,7 @@ function isTaken(message: Buffer): boolean {
     decodeMessage(message, 0, message.length);
     return true;
   } catch (error) {
-    expect((error as Error).message).to.match(/more than \d+ values/);
+    expect((error as Error).message).to.match(/too many values/);
     return false;
   }
 }

@@ -211,6 +211,12 @@ describe('the body of an ERROR frame', () => {
     expect(bytes.includes('call-bodies')).to.equal(false);
     const symbol = written((out) => writeErrorBody(out, 0, RpcError.of('APPLICATION', 'm', { details: Symbol('s') })));
     expect(readErrorBody(symbol, 0, symbol.length).message).to.equal('m');
+    expect(readErrorBody(symbol, 0, symbol.length).details).to.deep.equal({
+      omitted: 'error.details is a symbol, which cannot be sent',
+    });
+    const { message, details } = readErrorBody(bytes, 0, bytes.length);
+    expect(message).to.match(/m…$/);
+    expect((details as { omitted: string }).omitted).to.match(/^the error has 101\d+ bytes; allowed: less than 32768$/);
   });
 });
 

@@ -1,6 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { expect } from 'chai';
 import fc from 'fast-check';
+import { pack } from 'msgpackr';
 import { LIMITS, RpcError } from '../../../../src/base/index.js';
 import { decodeMessage, encodeMessage, joinedMessage, MessageEncoder } from '../../../../src/rpc/wire/message.js';
 import { checkMessage } from '../../../../src/rpc/wire/message-guard.js';
@@ -267,8 +268,7 @@ describe('the check of messages', () => {
       expect(faultOf(many(Math.floor((max - 1) / cost), item)), item).to.equal(undefined);
       expect(faultOf(many(Math.ceil((max + 1) / cost), item)), item).to.equal('tooMany');
     }
-    const map = (keys: number) =>
-      encoded(Object.fromEntries(Array.from({ length: keys }, (_, i) => [`key ${i}`, null])));
+    const map = (keys: number) => pack(new Map(Array.from({ length: keys }, (_, i) => [`key ${i}`, null])));
     expect(faultOf(map(1_000))).to.equal(undefined);
     expect(faultOf(map(40_000))).to.equal(undefined);
     expect(faultOf(map(60_000))).to.equal('tooMany');

@@ -28,7 +28,7 @@ export function readReference(bytes: Buffer): unknown {
   }
 
   function integer(wide: bigint): number | bigint {
-    const near = wide >= BigInt(Number.MIN_SAFE_INTEGER) && wide <= BigInt(Number.MAX_SAFE_INTEGER);
+    const near = wide >= -(2n ** 53n) && wide <= 2n ** 53n;
     return near ? Number(wide) : wide;
   }
 
@@ -45,12 +45,17 @@ export function readReference(bytes: Buffer): unknown {
     return new Date(seconds * 1_000 + body.readInt32BE() / 1e6);
   }
 
-  /** An array becomes a Set, or its pairs a Map. */
+  /** The value behind a mark. */
   function marked(type: number): unknown {
     if (type === 0) return undefined;
+    if (type === 0x6e) return take(9).readBigInt64BE(1);
     const items = value() as unknown[];
+    if (type === 0x75) {
+      return items.map((part) => (typeof part === 'string' ? part : String.fromCharCode(Number(part)))).join('');
+    }
     if (type === 0x73) return new Set(items);
-    return new Map(items.flatMap((key, i) => (i % 2 === 0 ? [[key, items[i + 1]] as const] : [])));
+    const pairs = items.flatMap((key, i) => (i % 2 === 0 ? [[key, items[i + 1]] as const] : []));
+    return type === 0x6d ? new Map(pairs) : Object.fromEntries(pairs);
   }
 
   function value(): unknown {

@@ -1,0 +1,75 @@
+/**
+ * A mark is an extension of one zero byte that says what the value behind it stands for (book: wire protocol, "Messages"). Marks
+ * carry what plain MessagePack, or the decoder of msgpackr, would change.
+ */
+import { addExtension } from 'msgpackr';
+
+/** Which marks a peer decodes. Each dialect includes those before it. */
+export const DIALECT = {
+  /** No marks. */
+  PLAIN: 0,
+  /** Those of a `Set` and a `Map`. */
+  COLLECTIONS: 1,
+  /** All marks. */
+  EXACT: 2,
+} as const;
+
+export type Dialect = (typeof DIALECT)[keyof typeof DIALECT];
+
+/** The extension types. */
+export const MARK = {
+  /** Before an array of values. */
+  SET: 0x73,
+  /** Before an array of alternating keys and values. */
+  MAP: 0x6d,
+  /** Before an int 64, which would otherwise become a number if it is small. */
+  BIGINT: 0x6e,
+  /** Before an array of alternating keys and values: an object with the key `__proto__`, which msgpackr renames in a map. */
+  OBJECT: 0x6f,
+  /**
+   * Before an array of strings and UTF-16 code units: a string with a lone surrogate, which UTF-8 cannot express, or with a leading
+   * U+FEFF, which msgpackr takes for a byte order mark.
+   */
+  STRING: 0x75,
+} as const;
+
+type Mark = (typeof MARK)[keyof typeof MARK];
+
+/** Returns a function that wraps a value so that msgpackr writes the mark before it. */
+function defineMark<Content>(type: Mark, read: (content: Content) => unknown): (content: Content) => object {
+  class Marked {
+    readonly content: Content;
+
+    constructor(content: Content) {
+      this.content = content;
+    }
+  }
+  addExtension({ Class: Marked, type, write: ({ content }: Marked) => content, read });
+  return (content) => new Marked(content);
+}
+
+export const markSet = defineMark<readonly unknown[]>(MARK.SET, (values) => new Set(values));
+
+export const markMap = defineMark<readonly unknown[]>(MARK.MAP, (keysAndValues) => {
+  const map = new Map<unknown, unknown>();
+  for (let i = 0; i < keysAndValues.length; i += 2) map.set(keysAndValues[i], keysAndValues[i + 1]);
+  return map;
+});
+
+export const markBigint = defineMark<bigint>(MARK.BIGINT, BigInt);
+
+export const markObject = defineMark<readonly unknown[]>(MARK.OBJECT, (keysAndValues) => {
+  const object: Record<string, unknown> = {};
+  for (let i = 0; i < keysAndValues.length; i += 2) setOwn(object, String(keysAndValues[i]), keysAndValues[i + 1]);
+  return object;
+});
+
+export const markString = defineMark<readonly (string | number)[]>(MARK.STRING, (parts) =>
+  parts.map((part) => (typeof part === 'string' ? part : String.fromCharCode(Number(part)))).join(''),
+);
+
+/** Sets a property of the object itself. An assignment to `__proto__` would replace its prototype. */
+export function setOwn(object: Record<string, unknown>, key: string, value: unknown): void {
+  if (key !== '__proto__') object[key] = value;
+  else Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
+}
