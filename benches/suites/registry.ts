@@ -8,6 +8,7 @@ import { isolationSuite } from './isolation.js';
 import { lossSuite } from './loss.js';
 import { memorySuite } from './memory.js';
 import { optionsSuite } from './options.js';
+import { poolSuite } from './pool.js';
 import { quicheSuite } from './quiche.js';
 import { raftSuite } from './raft.js';
 import { resumptionSuite } from './resumption.js';
@@ -18,6 +19,7 @@ import { scaleSuite } from './scale.js';
 export const SUITES: Readonly<Record<string, Suite>> = {
   rpc: rpcSuite,
   cluster: clusterSuite,
+  pool: poolSuite,
   isolation: isolationSuite,
   resumption: resumptionSuite,
   loss: lossSuite,

@@ -1,0 +1,44 @@
+/** Entry point of each worker and client of a BullMQ pool. Clients add jobs in bulk and learn of results from the event stream. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Queue, QueueEvents, Worker } from 'bullmq';
+import { serveRequests } from '../../harness/child.js';
+
+export interface BullMember {
+  readonly port: number;
+  readonly concurrency: number;
+}
+
+const NAME = 'jobs';
+const BULK_JOBS = 250;
+/** With the default of 10,000, a client that lags would miss results. */
+const EVENTS_MAX = 1_000_000;
+const waiting = new Map<string, (error?: Error) => void>();
+let queue: Queue<number>;
+let nextId = 0;
+
+serveRequests({
+  startWorker: async ({ port, concurrency }: BullMember) => {
+    const options = { connection: { host: '127.0.0.1', port }, concurrency, removeOnComplete: { count: 0 } };
+    const worker = new Worker<number>(NAME, async ({ data }) => (data === 0 ? null : sleep(data, null)), options);
+    await worker.waitUntilReady();
+  },
+  startClient: async ({ port }: BullMember) => {
+    const connection = { host: '127.0.0.1', port };
+    queue = new Queue(NAME, { connection, streams: { events: { maxLen: EVENTS_MAX } } });
+    const events = new QueueEvents(NAME, { connection, lastEventId: '0' });
+    events.on('completed', ({ jobId }) => waiting.get(jobId)?.());
+    events.on('failed', ({ jobId, failedReason }) => waiting.get(jobId)?.(new Error(failedReason)));
+    await Promise.all([queue.waitUntilReady(), events.waitUntilReady()]);
+  },
+  run: async (durationsMs: readonly number[]) => {
+    const jobs = durationsMs.map((data) => ({ name: NAME, data, opts: { jobId: `${process.pid}-${nextId++}` } }));
+    const results = Promise.all(jobs.map(({ opts }) => resultOf(opts.jobId)));
+    for (let at = 0; at < jobs.length; at += BULK_JOBS) await queue.addBulk(jobs.slice(at, at + BULK_JOBS));
+    await results;
+    waiting.clear();
+  },
+});
+
+function resultOf(jobId: string): Promise<void> {
+  return new Promise((resolve, reject) => waiting.set(jobId, (error) => (error ? reject(error) : resolve())));
+}

@@ -1,0 +1,79 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { BenchCertificates } from '../../harness/certificates.js';
+import { Child } from '../../harness/child.js';
+import { freeTcpPorts } from '../raft/free-port.js';
+import type { BullMember } from './bullmq-process.js';
+import type { FlotillaMember } from './flotilla-process.js';
+
+export interface PoolShape {
+  readonly workers: number;
+  /** Slots per worker. */
+  readonly concurrency: number;
+  readonly clients: number;
+}
+
+/** The processes of one job queue: its coordinator, workers and clients. */
+export class Pool {
+  private readonly clients: Child[] = [];
+  private readonly stoppers: (() => Promise<unknown>)[] = [];
+
+  async start(system: string, shape: PoolShape): Promise<void> {
+    const member = system === 'bullmq' ? await this.startRedis(shape) : await this.startDirector(shape);
+    const start = async (role: 'worker' | 'client', id: string): Promise<Child> => {
+      const child = this.child(system, id);
+      await child.request(role === 'worker' ? 'startWorker' : 'startClient', await member(role, id));
+      return child;
+    };
+    for (let n = 1; n <= shape.workers; n += 1) await start('worker', `w${n}`);
+    for (let n = 1; n <= shape.clients; n += 1) this.clients.push(await start('client', `c${n}`));
+  }
+
+  /** Deals the jobs to the clients, which submit them all. Resolves to the milliseconds until each has its results. */
+  async run(durationsMs: readonly number[]): Promise<number> {
+    const { clients } = this;
+    const shares = clients.map((_, own) => durationsMs.filter((_, job) => job % clients.length === own));
+    const startMs = performance.now();
+    await Promise.all(clients.map((client, own) => client.request('run', shares[own])));
+    return performance.now() - startMs;
+  }
+
+  async stop(): Promise<void> {
+    for (const stop of this.stoppers.splice(0).reverse()) await stop();
+  }
+
+  private child(system: string, id: string): Child {
+    const child = new Child(`${system} ${id}`, `./${system}-process.js`, import.meta.url);
+    this.stoppers.push(() => child.stop());
+    return child;
+  }
+
+  private async startDirector({ concurrency }: PoolShape): Promise<MemberOf<FlotillaMember>> {
+    const certificates = new BenchCertificates();
+    const own = { id: 'd1', tls: await certificates.issue('director', 'd1') };
+    const director = await this.child('flotilla', 'd1').request<string>('startDirector', own);
+    return async (role, id) => ({ id, tls: await certificates.issue(role, id), director, concurrency });
+  }
+
+  /** Redis runs without TLS and without persistence, which is its fastest configuration. */
+  private async startRedis({ concurrency }: PoolShape): Promise<MemberOf<BullMember>> {
+    const [port = 0] = await freeTcpPorts(1);
+    const args = ['--bind', '127.0.0.1', '--port', String(port), '--save', '', '--appendonly', 'no'];
+    const redis = spawn(process.env.REDIS_SERVER ?? 'redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] });
+    await new Promise<void>((resolve, reject) => {
+      let log = '';
+      redis.stdout.on('data', (chunk) => {
+        log += chunk;
+        if (log.includes('Ready to accept connections')) resolve();
+      });
+      redis.on('error', () =>
+        reject(new Error('install redis-server, or name it in REDIS_SERVER; or use --system flotilla')),
+      );
+      redis.on('exit', () => reject(new Error(`redis-server ended: ${log}`)));
+    });
+    this.stoppers.push(async () => redis.kill('SIGKILL') && (await once(redis, 'exit')));
+    return async () => ({ port, concurrency });
+  }
+}
+
+type MemberOf<Member> = (role: 'worker' | 'client', id: string) => Promise<Member>;
