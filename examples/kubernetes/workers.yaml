@@ -4,6 +4,7 @@ kind: Deployment
 metadata:
   name: thumbs
 spec:
+  # scaling.yaml takes over this number. Remove it then, or each `kubectl apply` resets it.
   replicas: 3
   selector:
     matchLabels: { app: thumbs }

@@ -1,3 +1,5 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { createProgram } from '../../../src/cli/program.js';
@@ -33,6 +35,28 @@ describe('the examples of deployments', () => {
       ([, names]) => names,
     );
     expect(headings.join(', ').split(', ').sort()).to.deep.equal(alerts.sort());
+  });
+
+  it('scale by the waiting and running calls, counted once, and by 0 for an unused method', function () {
+    const expr = /query: (.*)/.exec(readProjectFile('examples/kubernetes/scaling.yaml'))?.[1];
+    const input_series = ['d1', 'd2'].flatMap((instance) =>
+      Object.entries({ waiting_calls: '7', busy_slots: '4' }).map(([name, values]) => ({
+        series: `flotilla_queue_${name}{instance="${instance}",method="thumbs.resize"}`,
+        values,
+      })),
+    );
+    const gives = (value: number) => [{ expr, eval_time: '0m', exp_samples: [{ labels: '{}', value }] }];
+    const tests = [
+      { interval: '1m', input_series, promql_expr_test: gives(11) },
+      { interval: '1m', input_series: [], promql_expr_test: gives(0) },
+    ];
+    const dir = mkdtempSync(join(tmpdir(), 'flotilla-scaling-'));
+    try {
+      writeFileSync(join(dir, 'test.yml'), JSON.stringify({ tests }));
+      expect(promtool(this, ['test', 'rules', join(dir, 'test.yml')])).to.match(/^0 .*SUCCESS\s*$/s);
+    } finally {
+      rmSync(dir, { recursive: true });
+    }
   });
 
   it('have alerts that fire when they should, and not before', function () {
