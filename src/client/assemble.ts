@@ -3,18 +3,9 @@ import { DirectorClient } from '../admin/index.js';
 import type { SocketAddress } from '../base/index.js';
 import { type ClientSettings, classTimeoutsMs } from '../config/index.js';
 import { Metadata, RemoteBackend } from '../metadata/index.js';
-import {
-  type AskNode,
-  askForDirectors,
-  channelOpener,
-  closeSockets,
-  commonMetrics,
-  directorToAsk,
-  type NodeRuntime,
-  workerToAsk,
-} from '../node/index.js';
+import { channelOpener, closeSockets, commonMetrics, type NodeRuntime } from '../node/index.js';
 import type { Metric } from '../observability/index.js';
-import { RegistryWatcher, WorkerTable } from '../registry/index.js';
+import { RegistryWatcher, type WorkerRecord, WorkerTable } from '../registry/index.js';
 import {
   ChannelPool,
   type ChannelTarget,
@@ -37,7 +28,7 @@ import { OutlierDetector } from './workers/outlier-detection.js';
 
 /** The parts that every kind of client needs. The sockets are open already. */
 export interface CommonParts {
-  readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger'>;
+  readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
   readonly settings: Pick<ClientSettings, 'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc'>;
   readonly directors: readonly SocketAddress[];
   readonly open: (target: ChannelTarget) => NodeChannel;
@@ -93,7 +84,7 @@ export function assembleClient(
   const table = new WorkerTable();
   // One owner of the connections to directors: the registry, the metadata and the administration share them.
   const channels = new ChannelPool(open, clock);
-  const watcher = registryWatcher(options, channels, table, () => askersOf(links.links()));
+  const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, links.links()));
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
   const router = new Router<WorkerLink>(strategyOf(options), random, () => links.links());
@@ -149,21 +140,15 @@ function registryWatcher(
   { runtime, settings, directors }: CommonParts,
   channels: ChannelPool,
   table: WorkerTable,
-  workers: () => AskNode[],
+  workers: () => readonly WorkerRecord[],
 ): RegistryWatcher {
-  const askOthers = (leaderless: readonly SocketAddress[]) =>
-    askForDirectors([...leaderless.map((address) => directorToAsk(channels, address)), ...workers()], runtime.random);
-  return new RegistryWatcher({ ...runtime, directors, channels, table, reconnect: settings.reconnect, askOthers });
+  return new RegistryWatcher({ ...runtime, directors, channels, table, reconnect: settings.reconnect, workers });
 }
 
-/** Returns functions that ask workers, if possible only those with a connection. */
-function askersOf(links: readonly WorkerLink[]): AskNode[] {
-  const connected = links.filter(({ channel }) => channel.state === 'ready');
-  return (connected.length > 0 ? connected : links).map(
-    ({ channel }) =>
-      (method, options) =>
-        channel.unary(method, {}, { ...options, waitForReady: true }),
-  );
+/** The workers that have a connection, which are probably alive; without any, all of them. */
+function workersToAsk(table: WorkerTable, links: readonly WorkerLink[]): readonly WorkerRecord[] {
+  const connected = links.filter(({ channel }) => channel.state === 'ready').map(({ record }) => record);
+  return connected.length > 0 ? connected : table.list();
 }
 
 /** Returns a function that creates a metadata client. */
@@ -201,8 +186,7 @@ export function assembleRegistry(options: CommonParts): {
   const { runtime, open } = options;
   const table = new WorkerTable();
   const channels = new ChannelPool(open, runtime.clock);
-  const workers = (): AskNode[] => table.list().map((worker) => workerToAsk(channels, worker));
-  const watcher = registryWatcher(options, channels, table, workers);
+  const watcher = registryWatcher(options, channels, table, () => table.list());
   const router = createListRouter(table, strategyOf(options), runtime.random);
   const { watches } = options;
   const follower = accessFollowerOf(options, channels, () => watcher.directors.current);

@@ -1,4 +1,4 @@
-import { type Logger, parseAddress, type SocketAddress } from '../base/index.js';
+import type { Logger, SocketAddress } from '../base/index.js';
 import {
   type ClientGroups,
   type ClientSettings,
@@ -11,7 +11,7 @@ import {
   parseDirectors,
   type StrategyName,
 } from '../config/index.js';
-import type { NodeOptions } from '../node/index.js';
+import { listenAddress, type NodeOptions } from '../node/index.js';
 import type { ClientInterceptor, ClusterCallOptions } from '../rpc/index.js';
 import type { SessionStore, TlsOptions } from '../transport/index.js';
 import type { Strategy } from './balancing/strategy.js';
@@ -39,7 +39,7 @@ export interface DirectoryOptions extends ClientGroups {
    * file keeps them for the next process, and a `SessionStore` is your own way to keep them.
    */
   readonly sessions?: string | SessionStore | undefined;
-  /** The local address of the client's socket. Default `0.0.0.0:0`, or `[::]:0` when a director's address is IPv6. */
+  /** The local address of the client's socket. Default `0.0.0.0:0`, or `[::]:0` when a director has an IPv6 address or a name. */
   readonly listen?: string | undefined;
   /** Default: `standardLogger`, which writes warnings, errors and failed handlers to standard error. */
   readonly logger?: Logger | undefined;
@@ -77,11 +77,10 @@ export function checkOptions(options: ClusterClientOptions): CheckedOptions {
   const directors = parseDirectors(options.directors, 'directors');
   const strategy = typeof options.strategy === 'object' ? options.strategy : undefined;
   const settings = parseClientOptions(groupsOf(options));
-  const anyAddress = directors.some(({ host }) => host.includes(':')) ? '[::]:0' : '0.0.0.0:0';
   const node: NodeOptions = {
     role: 'client',
     id: undefined,
-    listen: parseAddress(options.listen ?? anyAddress),
+    listen: listenAddress(options.listen, directors),
     bulkPort: 0,
     tls: options.tls,
     settings,

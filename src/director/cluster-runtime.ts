@@ -25,7 +25,7 @@ import {
   MetadataStore,
   RequestGuard,
 } from '../metadata/index.js';
-import { type NodeRuntime, NodeService } from '../node/index.js';
+import { advertisedBulkPort, type NodeRuntime, NodeService } from '../node/index.js';
 import { type ChunkDeflate, type GroupId, type GroupInbox, PeerNetwork } from '../raft/index.js';
 import {
   ClientReports,
@@ -273,9 +273,9 @@ export class ClusterRuntime {
   /** Waits for a leader, at most for `timeoutMs`, and publishes the address of this director in the background. */
   async settle(timeoutMs: number): Promise<void> {
     const { runtime, node, version, address, commandLevel = COMMAND_LEVEL } = this.deps;
-    const { bulkEndpoint, logger } = runtime;
+    const { logger } = runtime;
     this.joiningGroups.start();
-    this.record = { id: node, address, bulkPort: bulkEndpoint?.address.port, version, commandLevel };
+    this.record = { id: node, address, bulkPort: advertisedBulkPort(runtime), version, commandLevel };
     void this.publish();
     try {
       await this.metadata.group.readBarrier('linearizable', { timeoutMs });

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
+import { formatAddress, isWildcard, parseAddress, type SocketAddress } from '../base/index.js';
 import { NodeClient } from '../client/index.js';
 import {
   type BackoffSettings,
@@ -10,7 +10,7 @@ import {
 } from '../config/index.js';
 import type { EtcdGatewayOptions } from '../etcd/index.js';
 import { KvMachine, type MemoryBudget } from '../metadata/index.js';
-import { type AuditEntry, channelPool, type NodeRuntime, VERSION } from '../node/index.js';
+import { type AuditEntry, channelPool, type NodeRuntime, VERSION, warnOfAdvertised } from '../node/index.js';
 import type { Implementation, ServerInterceptor, ServerLimits, ServerOptions } from '../rpc/index.js';
 import { heapBytesMax, systemCrc32, systemMemoryBytes } from '../system/index.js';
 import type { ClusterRuntimeDependencies } from './cluster-runtime.js';
@@ -50,9 +50,8 @@ export async function directorDependencies(
   const { compression } = settings;
   const { interceptors = [] } = given;
   const peers = await peersOf(given, runtime.endpoint.address);
-  warnOfWildcard(given.advertise, peers, runtime);
   for (const mistake of mistakesIn(settings)) runtime.logger.warn({}, mistake);
-  const address = advertised(given.advertise, peers?.get(runtime.identity.id), runtime.endpoint.address);
+  const address = advertised(given.advertise, peers?.get(runtime.identity.id), runtime);
   return {
     runtime,
     storage,
@@ -97,26 +96,21 @@ async function peersOf({ peers }: DirectorOptions, own: SocketAddress) {
   return given === undefined ? undefined : parsePeers(given);
 }
 
-/** Warns that other machines will receive the loopback address of a director that listens on all interfaces. */
-function warnOfWildcard(
-  advertise: string | undefined,
-  peers: ReadonlyMap<string, SocketAddress> | undefined,
-  { endpoint, identity, logger }: NodeRuntime,
-): void {
-  const { host } = endpoint.address;
-  const isWildcard = host === '0.0.0.0' || host === '::';
-  if (!isWildcard || advertise !== undefined || peers?.has(identity.id) === true) return;
-  logger.warn({ host }, 'listens on all interfaces: name the address for other machines with advertise');
-}
-
-/** @throws FlotillaError `ADDRESS_INVALID`, `OPTION_INVALID` when the only address is a wildcard */
-function advertised(given: string | undefined, asPeer: SocketAddress | undefined, bound: SocketAddress): SocketAddress {
-  const address = given === undefined ? (asPeer ?? bound) : parseAddress(given);
-  if (address.host !== '0.0.0.0' && address.host !== '::') {
-    return address.port === 0 ? { host: address.host, port: bound.port } : address;
+/**
+ * The address at which others reach the director. It warns if that works only on this machine, or not at all.
+ *
+ * @throws FlotillaError `ADDRESS_INVALID`
+ */
+function advertised(given: string | undefined, asPeer: SocketAddress | undefined, runtime: NodeRuntime): SocketAddress {
+  const bound = runtime.endpoint.address;
+  const { host, port } = given === undefined ? (asPeer ?? bound) : parseAddress(given);
+  if (isWildcard(host)) {
+    runtime.logger.warn({ host }, 'listens on all interfaces: name the address for other machines with advertise');
+    return { host: host === '::' ? '::1' : '127.0.0.1', port: bound.port };
   }
-  // A wildcard address cannot be dialed. A director without another address is reached only on this machine.
-  return { host: address.host === '::' ? '::1' : '127.0.0.1', port: bound.port };
+  const address = { host, port: port === 0 ? bound.port : port };
+  void warnOfAdvertised(runtime, address);
+  return address;
 }
 
 /** The others need a director that returns at once, so the pauses between attempts are short. */

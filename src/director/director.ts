@@ -7,6 +7,7 @@ import { type GossipNode, GossipService } from '../gossip/index.js';
 import { type Metadata, MetadataService } from '../metadata/index.js';
 import {
   AuditLog,
+  advertisedBulkPort,
   closeSockets,
   implementNodeService,
   type NodeReporter,
@@ -91,7 +92,7 @@ export class Director implements AsyncDisposable {
       access: this.access,
       interceptors: deps.interceptors,
       clientFor: (context) => deps.client.within(context),
-      bulkPort: () => bulkEndpoint?.address.port,
+      bulkPort: () => advertisedBulkPort(runtime),
       compression: deps.replyCompression,
     });
     this.access.denyAt([endpoint, bulkEndpoint]);

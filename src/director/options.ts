@@ -26,6 +26,8 @@ export interface DirectorOptions extends Options {
   readonly listen: string;
   /** The UDP port for bulk traffic. Default: a free one. */
   readonly bulkPort?: number | undefined;
+  /** The port at which others reach `bulkPort`, if a NAT or a container maps it to another number. Default: `bulkPort`. */
+  readonly advertiseBulkPort?: number | undefined;
   /**
    * The address at which others reach the director, `HOST:PORT`. Default: its own entry in `peers`, otherwise the
    * address on which it listens.
@@ -117,6 +119,7 @@ export function checkOptions(given: DirectorOptions): CheckedOptions {
     id: given.id,
     listen: parseAddress(given.listen),
     bulkPort: numberOption('bulkPort', given.bulkPort),
+    advertiseBulkPort: given.advertiseBulkPort,
     tls: given.tls,
     settings,
     bufferShare: given.etcd === undefined ? 1 : 1 - ETCD_BUFFER_SHARE,
@@ -130,6 +133,7 @@ const OWN: OwnOptions<DirectorOptions> = {
   id: true,
   listen: true,
   bulkPort: true,
+  advertiseBulkPort: true,
   advertise: true,
   dataDir: true,
   peers: true,

@@ -1,5 +1,6 @@
 export { decodeNodeActivity, type NodeActivity, type NodeHistory } from './activity.js';
 export type { GroupWork } from './activity-log.js';
+export { listenAddress, warnOfAdvertised } from './addresses.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
 export { certificateProblem } from './certificate-expiry.js';
 export { forgottenClients } from './forgotten-clients.js';
@@ -7,6 +8,7 @@ export { type HttpOption, serveHttp } from './http.js';
 export { callDurations, commonMetrics, serverMetrics } from './metrics.js';
 export { NodeReporter } from './reporter.js';
 export {
+  advertisedBulkPort,
   channelOpener,
   channelPool,
   closeSockets,
@@ -17,12 +19,8 @@ export {
   openNode,
 } from './runtime.js';
 export {
-  type AskNode,
-  askForDirectors,
-  directorToAsk,
   implementNodeService,
   NodeService,
-  workerToAsk,
 } from './service.js';
 export {
   type ChannelOptions,

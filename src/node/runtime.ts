@@ -2,6 +2,7 @@ import {
   type Clock,
   certifies,
   FlotillaError,
+  isIp,
   type Logger,
   type LoopMeter,
   type NodeRole,
@@ -26,6 +27,7 @@ import {
   type ServerOptions,
 } from '../rpc/index.js';
 import {
+  resolveHost,
   standardLogger,
   systemBusyMs,
   systemClock,
@@ -42,6 +44,7 @@ import {
   type TlsOptions,
 } from '../transport/index.js';
 import { BufferBudget, createQuicEndpoint, PeerCosts } from '../transport/quic/index.js';
+import { checkBulkPorts, peerCheck, warnOfListen } from './addresses.js';
 import { warnOfExpiry } from './certificate-expiry.js';
 
 /** The sockets of a node, and what else its parts share. */
@@ -50,6 +53,10 @@ export interface NodeRuntime {
   readonly endpoint: NodeEndpoint;
   /** The socket for bulk traffic. `undefined` when `network.isolation` is `streams`. */
   readonly bulkEndpoint: NodeEndpoint | undefined;
+  /** The option `advertiseBulkPort`. */
+  readonly advertiseBulkPort?: number | undefined;
+  /** Returns all IP addresses of a name. Simulated nodes have no resolver. */
+  readonly resolve?: (name: string) => Promise<readonly string[]>;
   /** The option `transport.longPackets`. Simulated nodes have none. */
   readonly longPackets?: Settings['transport']['longPackets'];
   readonly clock: Clock;
@@ -77,6 +84,8 @@ export interface NodeOptions {
   readonly listen: SocketAddress;
   /** UDP port for bulk traffic. With 0 the system chooses a free one. */
   readonly bulkPort: number;
+  /** The port at which others reach `bulkPort`, if it is mapped to another number. */
+  readonly advertiseBulkPort?: number | undefined;
   readonly tls: TlsOptions;
   readonly settings: Pick<Settings, 'transport' | 'network'>;
   /** The part of the memory for buffers that is left for the sockets. Default: all of it. */
@@ -94,7 +103,8 @@ export interface NodeOptions {
  * `createQuicEndpoint`
  */
 export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
-  const { settings, tls, listen } = options;
+  const { settings, tls, listen, advertiseBulkPort } = options;
+  checkBulkPorts(options.bulkPort, advertiseBulkPort);
   // The certificate names the node, and is read later.
   let id = options.id ?? '';
   const logger = options.logger ?? standardLogger({ who: () => `${options.role} ${id}`.trimEnd() });
@@ -117,6 +127,7 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   const system = {
     clock: systemClock,
     random: systemRandom,
+    resolve: resolveHost,
     loop: systemLoopMeter,
     busyMs: systemBusyMs,
     forCalls: { compressor: new BackgroundCompressor(), requestMemory: buffers },
@@ -130,8 +141,10 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       ...system,
       logger,
       flushSessions,
+      advertiseBulkPort,
       longPackets: settings.transport.longPackets,
     };
+    warnOfListen(runtime, listen);
     const warnings = { notAfterMs: () => endpoint.identity.notAfterMs, clock: systemClock, logger };
     const bulkListen = { host: listen.host, port: options.bulkPort };
     const bulkEndpoint =
@@ -145,6 +158,11 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   }
 }
 
+/** The bulk port that a node names to others; `undefined` if it has none. */
+export function advertisedBulkPort({ bulkEndpoint, advertiseBulkPort }: NodeRuntime): number | undefined {
+  return bulkEndpoint === undefined ? undefined : (advertiseBulkPort ?? bulkEndpoint.address.port);
+}
+
 /** Returns a function that makes channels to other nodes over the sockets of this node. */
 export function channelOpener(
   runtime: NodeRuntime,
@@ -154,8 +172,20 @@ export function channelOpener(
   const allCalls = { count: 0 };
   const common = { endpoint, bulkEndpoint, identity, clock, random, logger, allCalls, ...channelSettings(settings) };
   const { attemptsMax, backoff, budget } = settings.retry;
-  return (target) =>
-    new RpcChannel({ target, retry: { attemptsMax, backoff, budget: new RetryBudget(budget) }, ...common });
+  const check = peerCheck(runtime);
+  const lookUp = runtime.resolve;
+  const resolve =
+    lookUp &&
+    (async (name: string): Promise<readonly string[]> => {
+      const ips = await lookUp(name);
+      check(ips);
+      return ips;
+    });
+  return (target) => {
+    if (resolve !== undefined && isIp(target.address.host)) check([target.address.host]);
+    const retry = { attemptsMax, backoff, budget: new RetryBudget(budget) };
+    return new RpcChannel({ target, resolve, retry, ...common });
+  };
 }
 
 /** Makes the pool of channels to other nodes that all parts of this node share. */

@@ -1,3 +1,4 @@
+export { DirectorLocator } from './client/director-locator.js';
 export { Registration, type RegistrationCounters } from './client/registration.js';
 export { RegistryWatcher } from './client/watcher.js';
 export { type Liveness, type WorkerChange, WorkerTable } from './client/worker-table.js';

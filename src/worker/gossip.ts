@@ -2,15 +2,17 @@ import {
   deferred,
   type FlotillaError,
   formatAddress,
+  isWildcard,
   linkSignals,
   type NodeId,
   pause,
   RpcError,
   type SocketAddress,
+  unmapped,
 } from '../base/index.js';
 import { type GossipSettings, gossipNodeOptions } from '../config/index.js';
 import { fetchGossipSecrets, GossipNode, Keyring, type Tags } from '../gossip/index.js';
-import { type AskNode, askForDirectors, type NodeRuntime, workerToAsk } from '../node/index.js';
+import type { NodeRuntime } from '../node/index.js';
 import { type BackoffOptions, backoffMs, type ChannelPool } from '../rpc/index.js';
 
 export interface WorkerGossipDependencies {
@@ -78,17 +80,10 @@ export class WorkerGossip {
       .map(formatAddress);
   }
 
-  /** Asks other workers and these directors where directors are, and adds what gossip says. Never rejects. */
-  async askOthers(directors: readonly AskNode[]): Promise<readonly string[]> {
-    const { channels, runtime } = this.deps;
-    const workers = (this.gossip?.members() ?? []).filter(
-      ({ role, state, isSelf }) => role === 'worker' && state === 'alive' && !isSelf,
-    );
-    const told = await askForDirectors(
-      [...directors, ...workers.map((worker) => workerToAsk(channels, worker))],
-      runtime.random,
-    );
-    return [...this.knownDirectors(), ...told];
+  /** The other workers that are alive. */
+  otherWorkers(): readonly { readonly id: NodeId; readonly address: SocketAddress }[] {
+    const members = this.gossip?.members() ?? [];
+    return members.filter(({ role, state, isSelf }) => role === 'worker' && state === 'alive' && !isSelf);
   }
 
   /** Returns the addresses of the directors. It waits at most `timeoutMs` until one is known. */
@@ -169,11 +164,11 @@ export class WorkerGossip {
 
   private addressFrom(observed: string | undefined): SocketAddress {
     const { advertise } = this.deps;
-    if (!WILDCARDS.has(advertise.host)) return advertise;
+    if (!isWildcard(advertise.host)) return advertise;
     // The port is right, because connections to seeds use the socket that this worker listens on.
     const host = observed?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
     if (host === undefined || host === '') throw RpcError.of('NOT_CONNECTED', 'its own address is not known yet');
-    return { host, port: advertise.port };
+    return { host: unmapped(host), port: advertise.port };
   }
 
   private async refresh(): Promise<void> {
@@ -193,6 +188,5 @@ export class WorkerGossip {
   }
 }
 
-const WILDCARDS = new Set(['0.0.0.0', '::']);
 const ASK_TIMEOUT_MS = 3_000;
 const POLL_MS = 50;

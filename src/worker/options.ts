@@ -11,7 +11,7 @@ import {
   type WorkerSettings,
 } from '../config/index.js';
 import { memberTags } from '../gossip/index.js';
-import type { AuditEntry, HttpOption, NodeOptions } from '../node/index.js';
+import { type AuditEntry, type HttpOption, listenAddress, type NodeOptions } from '../node/index.js';
 import { checkWeight } from '../registry/index.js';
 import type { Implementation, ServerInterceptor } from '../rpc/index.js';
 import type { SessionStore, TlsOptions } from '../transport/index.js';
@@ -23,10 +23,15 @@ export interface WorkerOptions extends WorkerGroups {
    * `thumbs-1`; `thumbs-*` takes a random suffix. Another worker that runs must not have the same id.
    */
   readonly id?: string | undefined;
-  /** Address to listen on, `HOST:PORT`. With port 0 the system chooses a free one. Default `0.0.0.0:0`. */
+  /**
+   * Address to listen on, `HOST:PORT`. With port 0 the system chooses a free one. Default `0.0.0.0:0`, or `[::]:0` when `join` has
+   * an IPv6 address or a name.
+   */
   readonly listen?: string | undefined;
   /** UDP port for bulk traffic. Default: a free one. */
   readonly bulkPort?: number | undefined;
+  /** The port at which others reach `bulkPort`, if a NAT or a container maps it to another number. Default: `bulkPort`. */
+  readonly advertiseBulkPort?: number | undefined;
   /**
    * Address at which clients reach the worker: `HOST:PORT`, or `HOST` with the port that it listens on. Default: the
    * address that it listens on. A worker that listens on all interfaces uses the address that the director sees.
@@ -96,8 +101,9 @@ export function checkOptions(given: WorkerOptions): CheckedOptions {
   const node: NodeOptions = {
     role: 'worker',
     id: given.id,
-    listen: parseAddress(given.listen ?? '0.0.0.0:0'),
+    listen: listenAddress(given.listen, directors),
     bulkPort: numberOption('bulkPort', given.bulkPort),
+    advertiseBulkPort: given.advertiseBulkPort,
     tls: given.tls,
     settings,
     sessions: given.sessions,
@@ -133,6 +139,7 @@ const OWN: OwnOptions<WorkerOptions> = {
   id: true,
   listen: true,
   bulkPort: true,
+  advertiseBulkPort: true,
   advertise: true,
   join: true,
   tls: true,

@@ -5,12 +5,11 @@ import { replyCompression, serverLimits } from '../config/index.js';
 import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
   AuditLog,
-  askForDirectors,
+  advertisedBulkPort,
   certificateProblem,
   channelPool,
   closeSockets,
   commonMetrics,
-  directorToAsk,
   implementNodeService,
   NodeReporter,
   type NodeRuntime,
@@ -19,6 +18,7 @@ import {
   serveHttp,
   serverMetrics,
   VERSION,
+  warnOfAdvertised,
 } from '../node/index.js';
 import { countersOf, type HttpEndpoint, type Metric, single } from '../observability/index.js';
 import {
@@ -94,11 +94,12 @@ export class Worker implements AsyncDisposable {
       id: identity.id,
       instance: this.instance,
       address: advertisedAddress(given.advertise, endpoint.address),
-      bulkPort: bulkEndpoint?.address.port,
+      bulkPort: advertisedBulkPort(runtime),
       tags,
       methods: services.flatMap(methodsOf),
       version: VERSION,
     };
+    void warnOfAdvertised(runtime, this.self.address);
     this.channels = channelPool(runtime, settings);
     this.reporter = new NodeReporter({
       ...runtime,
@@ -130,7 +131,7 @@ export class Worker implements AsyncDisposable {
       access: this.access,
       interceptors,
       clientFor: (context) => this.nodeClient.within(context),
-      bulkPort: () => bulkEndpoint?.address.port,
+      bulkPort: () => this.self.bulkPort,
       compression: replyCompression(settings),
     });
     this.gossip = gossips ? this.newGossip(options) : undefined;
@@ -372,7 +373,7 @@ export class Worker implements AsyncDisposable {
   }
 
   private newRegistration({ settings, directors }: CheckedOptions): Registration {
-    const { clock, random, logger, endpoint, bulkEndpoint } = this.runtime;
+    const { clock, random, logger, endpoint, bulkEndpoint, resolve } = this.runtime;
     return new Registration({
       directors,
       channels: this.channels,
@@ -381,10 +382,8 @@ export class Worker implements AsyncDisposable {
       reconnect: settings.reconnect,
       findDirectors: async () => (await this.gossip?.directors(FIND_TIMEOUT_MS)) ?? [],
       gossipedDirectors: () => this.gossip?.knownDirectors() ?? [],
-      askOthers: (leaderless) => {
-        const known = leaderless.map((address) => directorToAsk(this.channels, address));
-        return this.gossip?.askOthers(known) ?? askForDirectors(known, random);
-      },
+      workers: () => this.gossip?.otherWorkers() ?? [],
+      resolve,
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {

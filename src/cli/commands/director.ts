@@ -112,6 +112,7 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
     id,
     listen,
     bulkPort,
+    advertiseBulkPort: flags.advertiseBulkPort,
     advertise,
     dataDir,
     peers,

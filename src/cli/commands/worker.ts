@@ -56,7 +56,7 @@ export function addWorker(program: Command, finish: Finish): void {
 }
 
 async function runWorker(flags: WorkerFlags): Promise<number> {
-  const { listen, join, certs, advertise, bulkPort } = flags;
+  const { listen, join, certs, advertise, bulkPort, advertiseBulkPort } = flags;
   const chosen = flags.id ?? idFor(listen);
   const id = chosen.replace(/-\*$/, () => `-${randomBytes(4).toString('hex')}`);
   const options = servingOptionsOf(flags);
@@ -69,7 +69,7 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const tls = await ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
   const tags = { role: 'worker', ...flags.tags };
   const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
-  const own = { id, listen, bulkPort, advertise, join, tls, tags, services, logger, audit, http };
+  const own = { id, listen, bulkPort, advertiseBulkPort, advertise, join, tls, tags, services, logger, audit, http };
   return await serveNode({ role: 'worker', flags, logger, parent, start: () => Worker.start({ ...options, ...own }) });
 }
 

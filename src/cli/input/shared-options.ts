@@ -76,15 +76,22 @@ export function addConnect(command: Command): Command {
 
 export interface NodeServingFlags extends ServingFlags {
   readonly bulkPort?: number;
+  readonly advertiseBulkPort?: number;
 }
 
 /** Adds the flags of commands that run one node. */
 export function addServingNode(command: Command): Command {
-  return addServing(command).option(
-    '--bulk-port <PORT>',
-    'second UDP port, for snapshots and long messages; firewalls have to let both pass (default: a free one)',
-    wholeNumber(1, 65_535),
-  );
+  return addServing(command)
+    .option(
+      '--bulk-port <PORT>',
+      'second UDP port, for snapshots and long messages; firewalls have to let both pass (default: a free one)',
+      wholeNumber(1, 65_535),
+    )
+    .option(
+      '--advertise-bulk-port <PORT>',
+      'port at which other nodes reach --bulk-port, if a NAT or a container maps it to another number',
+      wholeNumber(1, 65_535),
+    );
 }
 
 /** Adds the flags of commands that run until they are told to stop. */

@@ -15,6 +15,7 @@ import {
   type SocketAddress,
 } from '../../base/index.js';
 import type { NodeRuntime } from '../../node/index.js';
+import { DirectorLocator } from '../../registry/index.js';
 import { backoffMs, type ChannelPool, methodRef } from '../../rpc/index.js';
 import { foundGroups, type GroupsDependencies, METADATA_GROUP, prepareGroups } from '../groups/director-groups.js';
 import { askDirector } from '../members/director-search.js';
@@ -22,7 +23,7 @@ import type { ClusterRecord, NodeMemory } from '../node-record.js';
 import { clusterIdOf, Founding } from './founding.js';
 
 export interface ClusterEntryDependencies extends Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'> {
-  readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger'>;
+  readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
   readonly node: NodeId;
   /** The address at which other nodes reach this director. */
   readonly address: SocketAddress;
@@ -115,30 +116,28 @@ export class ClusterEntry {
 
   /** Asks the cluster for this director's member ids. */
   private async askForAdmission(): Promise<AdmissionReply> {
-    const { node, memory, join: directors, timeoutMs, signal } = this.deps;
-    const { clock, random, logger } = this.deps.runtime;
+    const { node, memory, join, channels, runtime, timeoutMs, signal } = this.deps;
+    const { clock, random, logger } = runtime;
+    const directors = new DirectorLocator({ ...runtime, directors: join, channels });
     const request = { node, dataId: memory.record.dataId, address: formatAddress(this.deps.address) };
     const deadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.nowMs() + timeoutMs;
     for (let attempt = 0; ; attempt += 1) {
-      const address = directors[attempt % directors.length] as SocketAddress;
       try {
-        return decodeAdmissionReply(await askDirector(this.deps.channels, { address, id: undefined }, ADMIT, request));
+        const address = await directors.find(attempt, signal);
+        return decodeAdmissionReply(await askDirector(channels, { address, id: undefined }, ADMIT, request));
       } catch (thrown) {
         const error = RpcError.from(thrown);
         const final = refusal(error);
         if (final !== undefined) throw final;
         if (signal.aborted) throw new FlotillaError('CLOSED', 'the director was closed before it had joined');
         if (clock.nowMs() >= deadlineMs) {
-          const names = directors.map(formatAddress).join(', ');
-          const message = `no director of the cluster answered within ${timeoutMs} ms (tried ${names}): ${error.message}`;
+          const message = `no director of the cluster answered within ${timeoutMs} ms (tried ${directors}): ${error.message}`;
           throw new FlotillaError('PEERS_UNREACHABLE', message, { cause: error });
         }
         const level = attempt % ATTEMPTS_PER_WARNING === ATTEMPTS_UNTIL_WARNING ? 'warn' : 'debug';
-        const fields = { director: formatAddress(address), error: error.message };
-        logger[level](fields, 'waiting for a director of the cluster');
+        logger[level]({ director: String(directors), error: error.message }, 'waiting for a director of the cluster');
       }
-      const round = Math.floor(attempt / directors.length);
-      await pause(clock, backoffMs(ASK_BACKOFF, round, random.float()), signal);
+      await pause(clock, backoffMs(ASK_BACKOFF, attempt, random.float()), signal);
     }
   }
 

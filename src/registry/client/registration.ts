@@ -1,12 +1,31 @@
-import { deferred, formatAddress, isRefusal, pause, RpcError, type SocketAddress } from '../../base/index.js';
-import { backoffMs, type MethodRef, methodRef, type NodeChannel } from '../../rpc/index.js';
+import {
+  deferred,
+  formatAddress,
+  isLoopback,
+  isRefusal,
+  isWildcard,
+  type Logger,
+  pause,
+  RpcError,
+  type SocketAddress,
+} from '../../base/index.js';
+import {
+  type BackoffOptions,
+  backoffMs,
+  type Carrier,
+  type MethodRef,
+  methodRef,
+  type NodeChannel,
+} from '../../rpc/index.js';
 import { decodeLeaseReply } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRegistration, WorkerState } from '../worker-record.js';
-import { DirectorList } from './director-list.js';
-import { type DirectorAccess, reachDirector } from './reach-director.js';
+import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
 
-export interface RegistrationDependencies extends DirectorAccess {
+export interface RegistrationDependencies extends LocatorDependencies {
+  /** Pauses between rounds through the directors while none can be reached. */
+  readonly reconnect: BackoffOptions;
+  readonly logger: Logger;
   /** What the worker says about itself. Called for every registration. */
   readonly self: () => WorkerRegistration;
   /** Fraction of the lease after which it is renewed. */
@@ -16,8 +35,6 @@ export interface RegistrationDependencies extends DirectorAccess {
    * are not found in time.
    */
   readonly findDirectors?: (() => Promise<readonly string[]>) | undefined;
-  /** Returns where directors may be according to gossip, which also hears of those that have moved. */
-  readonly gossipedDirectors?: (() => readonly string[]) | undefined;
   /** Called with the version of the gossip keys that a director has named. */
   readonly onGossipKeys?: ((version: number) => void) | undefined;
   /** Called when a director has sent a new key for session tickets. */
@@ -43,7 +60,7 @@ export interface RegistrationCounters {
 export class Registration {
   readonly counters: RegistrationCounters = { registrations: 0, renewals: 0, failures: 0 };
   /** All known directors: those given, and those that directors have named. */
-  readonly directors: DirectorList;
+  readonly directors: DirectorLocator;
   private readonly deps: RegistrationDependencies;
   private readonly ended = new AbortController();
   private channel: NodeChannel | undefined;
@@ -61,10 +78,13 @@ export class Registration {
   private running: Promise<void> | undefined;
   private readonly registeredOnce = deferred<void>();
   private lastError: RpcError | undefined;
+  /** The connection of the last call to a director. */
+  private carrier: Carrier | undefined;
+  private hasWarnedOfLoopback = false;
 
   constructor(deps: RegistrationDependencies) {
     this.deps = deps;
-    this.directors = new DirectorList(deps.directors);
+    this.directors = new DirectorLocator(deps);
     this.registeredOnce.promise.catch(() => undefined);
   }
 
@@ -132,7 +152,7 @@ export class Registration {
       const before = this.counters.registrations;
       let address: SocketAddress | undefined;
       try {
-        address = await this.chooseDirector(attempt);
+        address = await this.directors.find(attempt, this.ended.signal);
         await this.stayRegistered(address);
       } catch (thrown) {
         if (this.ended.signal.aborted) break;
@@ -152,11 +172,6 @@ export class Registration {
       await pause(clock, this.pauseMs(attempt), this.ended.signal);
     }
     this.registered = false;
-  }
-
-  private async chooseDirector(failures: number): Promise<SocketAddress> {
-    this.directors.suggest(this.deps.gossipedDirectors?.() ?? []);
-    return await reachDirector({ ...this.deps, directors: this.directors, failures, signal: this.ended.signal });
   }
 
   /** Without an address, none of the directors has answered. */
@@ -201,7 +216,7 @@ export class Registration {
   private async stayRegistered(address: SocketAddress): Promise<void> {
     const { channels, renewRatio, logger, random } = this.deps;
     if (this.ended.signal.aborted) return;
-    const { channel, release } = channels.acquire({ address, role: 'director', id: undefined });
+    const { channel, release } = channels.acquire(anyDirectorAt(address));
     channel.connect(); // The registration has pauses of its own.
     this.channel = channel;
     // This notices the end of the connection before the next renewal would.
@@ -265,7 +280,7 @@ export class Registration {
   /** Makes a call that ends with the registration. If the director stays silent, the next call makes a new connection. */
   private async call(channel: NodeChannel, method: MethodRef, request: unknown): Promise<unknown> {
     const askedMs = this.deps.clock.nowMs();
-    const options = { ...CONTROL, timeoutMs: this.timeoutMs, signal: this.ended.signal };
+    const options = { ...CONTROL, timeoutMs: this.timeoutMs, signal: this.ended.signal, onCarrier: this.onCarrier };
     try {
       const reply = await channel.unary(method, request, options);
       this.unanswered = 0;
@@ -293,13 +308,36 @@ export class Registration {
   private applyReply(reply: unknown): number {
     const { leaseMs, ticketKey, directors, gossipKeysVersion } = decodeLeaseReply(reply);
     if (gossipKeysVersion !== undefined) this.deps.onGossipKeys?.(gossipKeysVersion);
-    if (directors !== undefined) this.directors.learn(directors);
+    if (directors !== undefined) {
+      this.directors.learn(directors);
+      this.warnOfLoopback();
+    }
     if (ticketKey !== undefined) {
       this.ticketKeyId = ticketKey.id;
       this.deps.onTicketKey(ticketKey.key);
     }
     this.leaseMs = leaseMs;
     return leaseMs;
+  }
+
+  private readonly onCarrier = (carrier: Carrier): void => {
+    this.carrier = carrier;
+  };
+
+  /** Warns once if the cluster spans machines, but this worker or the directors are known by a loopback address. */
+  private warnOfLoopback(): void {
+    const via = this.carrier?.remote?.host;
+    if (via === undefined || this.hasWarnedOfLoopback) return;
+    const { host } = this.deps.self().address;
+    const directors = this.directors.named();
+    const areLocal = directors.every((director) => isLoopback(director.host));
+    const isLocal = isLoopback(isWildcard(host) ? via : host);
+    if (areLocal ? isLoopback(via) : !isLocal) return;
+    this.hasWarnedOfLoopback = true;
+    const message = areLocal
+      ? 'the directors are known by loopback addresses, which other machines cannot reach: set advertise there'
+      : 'this worker is registered at a loopback address, which other machines cannot reach: set listen and advertise';
+    this.deps.logger.warn({ directors: directors.map(formatAddress).join(', ') }, message);
   }
 
   private async tell(method: MethodRef, request: unknown): Promise<void> {

@@ -3,20 +3,30 @@ import {
   formatAddress,
   IdleTimer,
   isRefusal,
+  type Logger,
   pause,
   RpcError,
   type SocketAddress,
   type Timer,
 } from '../../base/index.js';
-import { backoffMs, CallCarrier, methodRef, type NodeChannel, silenceLimitMs } from '../../rpc/index.js';
+import {
+  type BackoffOptions,
+  backoffMs,
+  CallCarrier,
+  methodRef,
+  type NodeChannel,
+  silenceLimitMs,
+} from '../../rpc/index.js';
 import { decodeWatchMessage, type WatchMessage } from '../messages.js';
 import { RegistryService } from '../service.js';
 import type { WorkerRecord } from '../worker-record.js';
-import { DirectorList } from './director-list.js';
-import { type DirectorAccess, reachDirector } from './reach-director.js';
+import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
 import type { WorkerTable } from './worker-table.js';
 
-export interface RegistryWatcherDependencies extends DirectorAccess {
+export interface RegistryWatcherDependencies extends LocatorDependencies {
+  /** Pauses between rounds through the directors while none can be reached. */
+  readonly reconnect: BackoffOptions;
+  readonly logger: Logger;
   /** The table that the watcher keeps up to date. */
   readonly table: WorkerTable;
 }
@@ -27,7 +37,7 @@ export interface RegistryWatcherDependencies extends DirectorAccess {
  */
 export class RegistryWatcher {
   /** All known directors: those given, and those that directors have named. */
-  readonly directors: DirectorList;
+  readonly directors: DirectorLocator;
   private readonly deps: RegistryWatcherDependencies;
   private readonly ended = new AbortController();
   private readonly synced = deferred<void>();
@@ -42,7 +52,7 @@ export class RegistryWatcher {
   constructor(deps: RegistryWatcherDependencies) {
     this.deps = deps;
     // Every client begins with a random director, so that clients spread over all of them.
-    this.directors = new DirectorList(deps.directors, deps.random.int(deps.directors.length));
+    this.directors = new DirectorLocator(deps, deps.random.int(deps.directors.length));
     this.synced.promise.catch(() => undefined);
   }
 
@@ -103,7 +113,7 @@ export class RegistryWatcher {
     while (!this.ended.signal.aborted) {
       const { directors, failures } = this;
       try {
-        const address = await reachDirector({ ...this.deps, directors, failures, signal: this.ended.signal });
+        const address = await directors.find(failures, this.ended.signal);
         if (this.ended.signal.aborted) break;
         await this.follow(address);
       } catch (thrown) {
@@ -126,7 +136,7 @@ export class RegistryWatcher {
   /** Follows one director until that fails. */
   private async follow(address: SocketAddress): Promise<void> {
     const { channels, clock } = this.deps;
-    const { channel, release } = channels.acquire({ address, role: 'director', id: undefined });
+    const { channel, release } = channels.acquire(anyDirectorAt(address));
     channel.connect(); // The watcher has pauses of its own.
     const watch = new AbortController();
     const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the client was closed'));

@@ -1,4 +1,14 @@
-import { certifies, type Logger, linkSignals, type NodeId, RpcError, sameAddress } from '../../base/index.js';
+import {
+  certifies,
+  isWildcard,
+  type Logger,
+  linkSignals,
+  type NodeId,
+  RpcError,
+  sameAddress,
+  unmapped,
+  unmappedAddress,
+} from '../../base/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type {
   LeaseReply,
@@ -45,7 +55,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       // QUIC has validated the address that the connection comes from, and a worker connects from the socket on which it
       // listens. Behind an address translation the two differ; then a stale record of another worker at the same address
       // stays until its lease expires.
-      const ownsAddress = sameAddress(context.remote, registration.address);
+      const ownsAddress = sameAddress(unmappedAddress(context.remote), registration.address);
       const record = await store.register(registration, leaseMs, ownsAddress);
       deps.certificates.seen(record.id, context.peer.notAfterMs);
       logger.info({ worker: record.id, address: record.address, instance: record.instance }, 'worker registered');
@@ -132,7 +142,7 @@ function registrationOf(request: RegisterRequest, context: CallContext): WorkerR
   const { remote } = context;
   const { address, bulkPort, tags, methods, version } = request;
   // A worker that listens on all interfaces is reachable at the address that it connects from.
-  const host = WILDCARDS.has(address.host) ? remote.host : address.host;
+  const host = unmapped(isWildcard(address.host) ? remote.host : address.host);
   return { ...keyOf(request, context), address: { host, port: address.port }, bulkPort, tags, methods, version };
 }
 
@@ -189,7 +199,6 @@ export interface WorkerTicketKeys {
 
 /** A client that comes back needs no snapshot if the history reaches back to the last revision that it was told. */
 const REPORT_MS = 30_000;
-const WILDCARDS = new Set(['0.0.0.0', '::']);
 /** About how fast records are encoded for a client. Short changes are sent without waiting for a turn. */
 const BYTES_PER_MS = 128 * 1024;
 const SHORT_BYTES = 16 * 1024;

@@ -1,0 +1,86 @@
+/** The addresses of a node: where it listens by default, and warnings about addresses with which others cannot reach it. */
+import {
+  canReach,
+  FlotillaError,
+  formatAddress,
+  isIp,
+  isLoopback,
+  isWildcard,
+  type Logger,
+  messageOf,
+  parseAddress,
+  type SocketAddress,
+} from '../base/index.js';
+import { hasIpv6 } from '../system/index.js';
+
+/** What the checks need of a node. Simulated nodes have no resolver, and are not checked. */
+export interface AddressedNode {
+  readonly endpoint: { readonly address: SocketAddress };
+  readonly logger: Logger;
+  readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
+}
+
+/**
+ * The address on which a client or worker listens. The default is a free port on all interfaces: of both families if a director has
+ * an IPv6 address, or a name that may have one.
+ *
+ * @throws FlotillaError `ADDRESS_INVALID`
+ */
+export function listenAddress(listen: string | undefined, directors: readonly SocketAddress[]): SocketAddress {
+  if (listen !== undefined) return parseAddress(listen);
+  const needsIpv6 = directors.some(({ host }) => (isIp(host) ? !canReach('0.0.0.0', host) : hasIpv6()));
+  return { host: needsIpv6 ? '::' : '0.0.0.0', port: 0 };
+}
+
+/** @throws FlotillaError `OPTION_INVALID` unless `advertised` is missing, or a port to which a fixed `bulkPort` can be mapped */
+export function checkBulkPorts(bulkPort: number, advertised: number | undefined): void {
+  if (advertised === undefined) return;
+  if (!Number.isInteger(advertised) || advertised < 1 || advertised > 65_535) {
+    const message = `option advertiseBulkPort is ${JSON.stringify(advertised)}; allowed: 1..65535`;
+    throw new FlotillaError('OPTION_INVALID', message);
+  }
+  if (bulkPort === 0) {
+    throw new FlotillaError('OPTION_INVALID', 'option advertiseBulkPort needs bulkPort, the port that is mapped to it');
+  }
+}
+
+/** Warns if the socket of a node does not receive what is sent to the address that the node advertises. Never rejects. */
+export async function warnOfAdvertised(node: AddressedNode, advertised: SocketAddress): Promise<void> {
+  const { endpoint, logger, resolve } = node;
+  const { host } = advertised;
+  if (resolve === undefined || isWildcard(host)) return;
+  const bound = endpoint.address.host;
+  const fields = { listen: formatAddress(endpoint.address), advertise: formatAddress(advertised) };
+  try {
+    const ips = isIp(host) ? [host] : await resolve(host);
+    if (!ips.some((ip) => canReach(bound, ip))) {
+      logger.warn(fields, 'wrong address family: set listen to [::], or advertise an address of the family of listen');
+    } else if (isLoopback(bound) && !isLoopback(host)) {
+      logger.warn(fields, 'listens only on loopback, which other machines cannot reach: set listen to 0.0.0.0 or [::]');
+    }
+  } catch (error) {
+    logger.warn({ ...fields, error: messageOf(error) }, 'the name of this node does not resolve: check advertise');
+  }
+}
+
+/** Warns if the name in `listen` has led to loopback, as the host name of a Debian machine does. */
+export function warnOfListen({ endpoint, logger }: AddressedNode, listen: SocketAddress): void {
+  if (isLoopback(listen.host) || !isLoopback(endpoint.address.host)) return;
+  const fields = { listen: formatAddress(listen), bound: formatAddress(endpoint.address) };
+  logger.warn(fields, 'the name resolves to loopback here: set listen to 0.0.0.0 or [::], and advertise the name');
+}
+
+/** Returns a function that is given the IP addresses of each peer, and warns of the first peer that the socket cannot reach. */
+export function peerCheck({ endpoint, logger }: AddressedNode): (ips: readonly string[]) => void {
+  let hasWarned = false;
+  return (ips) => {
+    const bound = endpoint.address.host;
+    const isOtherFamily = !ips.some((ip) => canReach(bound, ip));
+    if (hasWarned || !(isOtherFamily || (isLoopback(bound) && !ips.some(isLoopback)))) return;
+    hasWarned = true;
+    const message = isOtherFamily
+      ? 'wrong address family for a peer: set listen to [::] for both families'
+      : 'listens only on loopback, but a peer has another address: set listen to 0.0.0.0 or [::]';
+    logger.warn({ listen: formatAddress(endpoint.address), peer: ips.join(', ') }, message);
+  };
+}

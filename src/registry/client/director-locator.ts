@@ -1,0 +1,313 @@
+import {
+  type Clock,
+  deferred,
+  formatAddress,
+  isIp,
+  type NodeId,
+  type Random,
+  RpcError,
+  type SocketAddress,
+  sample,
+  validAddresses,
+} from '../../base/index.js';
+import { NodeService } from '../../node/index.js';
+import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index.js';
+import { RegistryService } from '../service.js';
+
+export interface LocatorDependencies {
+  /** The directors to begin with, at least one. Any of them will do, because it names the others. */
+  readonly directors: readonly SocketAddress[];
+  /** The channels to other nodes. Their owner closes them. */
+  readonly channels: ChannelPool;
+  /** Returns workers that can be asked where the directors are, in case that all have moved. */
+  readonly workers?: (() => readonly { readonly id: NodeId; readonly address: SocketAddress }[]) | undefined;
+  /** Returns where directors may be according to gossip. */
+  readonly gossipedDirectors?: (() => readonly string[]) | undefined;
+  /** Returns all IP addresses of a name. */
+  readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/**
+ * Finds a director for a client, a worker or a joining director. It knows the directors that the node was started with, which it
+ * never forgets, those that a director has named last, and those that were suggested last: by gossip, by other nodes, or by the
+ * addresses of a name.
+ */
+export class DirectorLocator {
+  private readonly deps: LocatorDependencies;
+  private readonly first: number;
+  private learned: readonly SocketAddress[] = [];
+  private suggested: readonly SocketAddress[] = [];
+  private addresses: readonly SocketAddress[] = [];
+  /** The addresses that each given name had last, if it had several. */
+  private readonly resolved = new Map<SocketAddress, readonly string[]>();
+  /** When `next` returned each address last, as a number that grows with each call. */
+  private readonly returned = new Map<string, number>();
+  private last: SocketAddress | undefined;
+  private calls = 0;
+
+  /** @param first index of the given director that is tried first */
+  constructor(deps: LocatorDependencies, first = 0) {
+    this.deps = deps;
+    this.first = first;
+    this.update();
+  }
+
+  get size(): number {
+    return this.addresses.length;
+  }
+
+  /** The director that was found or tried last. */
+  get current(): SocketAddress | undefined {
+    return this.last;
+  }
+
+  list(): readonly SocketAddress[] {
+    return this.addresses;
+  }
+
+  /** The directors that one of them has named last, or else those that the node was started with. */
+  named(): readonly SocketAddress[] {
+    return this.learned.length > 0 ? this.learned : this.deps.directors;
+  }
+
+  /**
+   * Returns the address of a director that answers and is in contact with the leader. The channel to it stays open for a while.
+   *
+   * A silent director costs at most 250 ms: then the next one is asked too, and the first good answer counts. Asking one after the
+   * other would take longer than the lease of a worker when two directors are gone.
+   *
+   * If there is no good answer in the first search, the address that was asked first is returned, and a call to it reports what is
+   * wrong. A later search means that the node has lost its director, so it also looks for further addresses.
+   *
+   * @param failures how many attempts in a row have failed; each gives directors more time to answer
+   * @param signal ends the search
+   * @throws RpcError that of the director that was asked first, when a later search fails
+   */
+  async find(failures: number, signal: AbortSignal): Promise<SocketAddress> {
+    const { gossipedDirectors } = this.deps;
+    if (gossipedDirectors !== undefined) this.suggest(gossipedDirectors());
+    const isLost = this.last !== undefined;
+    const first = this.next();
+    // The only director is not worth a question, unless it was lost: then it may have moved.
+    if (this.size === 1 && !isLost) return first;
+    const search = new Search({ ...this.deps, directors: this, failures }, first, isLost);
+    const stop = (): void => search.found.resolve(first);
+    signal.addEventListener('abort', stop, { once: true });
+    try {
+      this.last = await search.found.promise;
+      return this.last;
+    } finally {
+      signal.removeEventListener('abort', stop);
+      search.end();
+    }
+  }
+
+  /** Returns the director that was returned longest ago, so that new ones come first. */
+  next(): SocketAddress {
+    const { addresses, returned } = this;
+    const start = this.first % addresses.length;
+    const turnOf = (address: SocketAddress): number => returned.get(formatAddress(address)) ?? 0;
+    const inTurn = [...addresses.slice(start), ...addresses.slice(0, start)];
+    this.last = inTurn.reduce((best, address) => (turnOf(address) < turnOf(best) ? address : best));
+    returned.set(formatAddress(this.last), ++this.calls);
+    return this.last;
+  }
+
+  /** Replaces what a director named before. Malformed addresses are left out, and so are those beyond `NAMED_MAX`. */
+  learn(named: readonly string[]): void {
+    this.learned = validAddresses(named.slice(0, NAMED_MAX));
+    this.update();
+  }
+
+  /** Replaces what was suggested before, as {@link learn} does. Returns how many addresses are new. */
+  suggest(named: readonly string[]): number {
+    const before = new Set(this.addresses.map(formatAddress));
+    this.suggested = validAddresses(named.slice(0, NAMED_MAX));
+    this.update();
+    return this.addresses.filter((address) => !before.has(formatAddress(address))).length;
+  }
+
+  /**
+   * Looks for further directors, and returns how many are new. Two nodes are asked, among the workers and the directors in
+   * `leaderless`, which answer but are cut off or were removed. Their answers may be wrong: only its certificate proves a director.
+   */
+  async askOthers(leaderless: readonly SocketAddress[]): Promise<number> {
+    const { channels, random, workers, gossipedDirectors, directors } = this.deps;
+    for (const address of directors) void this.resolve(address);
+    const nodes = [
+      ...leaderless.map(anyDirectorAt),
+      ...(workers?.() ?? []).map(({ id, address }): ChannelTarget => ({ address, role: 'worker', id })),
+    ];
+    const ask = (node: ChannelTarget) => channels.ask(node, DIRECTORS, {}, OTHERS_CALL).then(directorsIn, () => []);
+    const told = await Promise.all(sample(nodes, ASKED_MAX, random).map(ask));
+    return this.suggest([...new Set([gossipedDirectors?.() ?? [], ...told, ...this.resolved.values()].flat())]);
+  }
+
+  toString(): string {
+    return this.addresses.map(formatAddress).join(', ');
+  }
+
+  /**
+   * A channel to a name stays with the first address that answers, also if that director has no leader, so each address is a
+   * candidate too. No search waits for the resolver.
+   */
+  private async resolve(given: SocketAddress): Promise<void> {
+    if (isIp(given.host)) return;
+    const hosts = (await this.deps.resolve?.(given.host).catch(() => [])) ?? [];
+    this.resolved.set(given, hosts.length < 2 ? [] : hosts.map((host) => formatAddress({ host, port: given.port })));
+  }
+
+  private update(): void {
+    const all = [...this.deps.directors, ...this.learned, ...this.suggested];
+    const known = new Map(all.map((address) => [formatAddress(address), address]));
+    this.addresses = [...known.values()];
+    for (const name of this.returned.keys()) if (!known.has(name)) this.returned.delete(name);
+  }
+}
+
+/** The target of a channel to whichever director is at an address. */
+export function anyDirectorAt(address: SocketAddress): ChannelTarget {
+  return { address, role: 'director', id: undefined };
+}
+
+function directorsIn(answer: unknown): readonly string[] {
+  const { directors } = (answer ?? {}) as { readonly directors?: unknown };
+  return Array.isArray(directors) ? directors.slice(0, TOLD_MAX).filter((each) => typeof each === 'string') : [];
+}
+
+interface SearchOptions extends Pick<LocatorDependencies, 'channels' | 'clock'> {
+  readonly directors: DirectorLocator;
+  readonly failures: number;
+}
+
+/** One search for a director that answers. */
+class Search {
+  readonly found = deferred<SocketAddress>();
+  private readonly options: SearchOptions;
+  private readonly first: SocketAddress;
+  private readonly ended = new AbortController();
+  /** Known directors that were not asked yet. */
+  private left: number;
+  /** Questions without an answer. */
+  private waiting = 0;
+  /** Whether the node has lost its director. */
+  private readonly isLost: boolean;
+  private isAskingOthers = false;
+  private readonly leaderless: SocketAddress[] = [];
+  /** Why the director that was asked first gave no good answer. */
+  private error: RpcError | undefined;
+
+  constructor(options: SearchOptions, first: SocketAddress, isLost: boolean) {
+    this.options = options;
+    this.first = first;
+    this.isLost = isLost;
+    this.left = options.directors.size;
+    this.ask(first);
+  }
+
+  end(): void {
+    this.ended.abort();
+  }
+
+  private ask(address: SocketAddress): void {
+    const { clock } = this.options;
+    this.left -= 1;
+    this.waiting += 1;
+    let isNextDue = true;
+    const askNext = (): void => {
+      if (isNextDue) this.askNext();
+      isNextDue = false;
+    };
+    const timer = clock.setTimer(this.isLost ? NEXT_MS_WHEN_LOST : NEXT_MS, askNext, { unref: true });
+    const failed = (error: RpcError): void => {
+      timer.cancel();
+      if (address === this.first) this.error = error;
+      if (error.reason === 'NO_LEADER') this.leaderless.push(address);
+      askNext();
+      this.oneEnded();
+    };
+    this.question(address).catch((error: RpcError) => {
+      failed(error);
+      this.askAgain(address, AGAIN_MS);
+    });
+  }
+
+  /** Ends the search when the director gives a good answer. Rejects with an `RpcError` otherwise. */
+  private async question(address: SocketAddress): Promise<void> {
+    const { channels, failures } = this.options;
+    const timeoutMs = Math.min(Math.max(1, failures) * ANSWER_MS, ANSWER_MS_MAX);
+    // Who refuses a connection is asked again soon. The pauses of the channel may be longer than the lease of a worker.
+    const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
+    try {
+      await channels.ask(anyDirectorAt(address), READY, {}, call);
+    } catch (thrown) {
+      const error = RpcError.from(thrown);
+      // A director of an earlier version does not know the method. It answers all the same.
+      if (error.reason !== 'METHOD_UNKNOWN') throw error;
+    }
+    this.found.resolve(address);
+  }
+
+  /**
+   * Asks a director again that gave no good answer, while the search waits for others: they may be gone for good, and this one may
+   * have found the leader since.
+   */
+  private askAgain(address: SocketAddress, afterMs: number): void {
+    const again = (): void => {
+      if (this.ended.signal.aborted) return;
+      this.question(address).catch(() => this.askAgain(address, 2 * afterMs));
+    };
+    if (!this.ended.signal.aborted) this.options.clock.setTimer(afterMs, again, { unref: true });
+  }
+
+  private askNext(): void {
+    if (this.ended.signal.aborted) return;
+    if (this.left > 0) this.ask(this.options.directors.next());
+    else if (this.isLost && !this.isAskingOthers) void this.askOthers();
+  }
+
+  /** Asks others for the addresses of directors, and asks them again while the search goes on. */
+  private async askOthers(): Promise<void> {
+    const { clock, directors } = this.options;
+    this.isAskingOthers = true;
+    this.waiting += 1;
+    this.left = await directors.askOthers(this.leaderless);
+    const goOn = (): void => {
+      this.isAskingOthers = false;
+      this.askNext();
+    };
+    if (this.left > 0) goOn();
+    else clock.setTimer(OTHERS_MS, goOn, { unref: true });
+    this.oneEnded();
+  }
+
+  private oneEnded(): void {
+    this.waiting -= 1;
+    if (this.waiting > 0) return;
+    if (this.isLost && this.error !== undefined) this.found.reject(this.error);
+    else this.found.resolve(this.first);
+  }
+}
+
+const DIRECTORS = methodRef(NodeService, 'directors');
+const READY = methodRef(RegistryService, 'ready');
+/** The delay between attempts that RFC 8305 recommends (section 5), and the least. A worker that has lost its director has little time. */
+const NEXT_MS = 250;
+const NEXT_MS_WHEN_LOST = 100;
+/** A director that needs longer is not worth waiting for as long as there are others. */
+const ANSWER_MS = 1_000;
+const ANSWER_MS_MAX = 5_000;
+/** The pause before a director is asked again. It doubles each time. */
+const AGAIN_MS = 500;
+/** What others know changes while directors move. */
+const OTHERS_MS = 500;
+/** A search ends this much later when none of the others answers. */
+const OTHERS_CALL = { priority: 'control', timeoutMs: 500 } as const;
+/** With two, one that has failed or knows nothing costs no second attempt. More would cost a large cluster many calls. */
+const ASKED_MAX = 2;
+/** All addresses are tried, so a hostile worker must not name thousands. */
+const TOLD_MAX = 16;
+/** As many directors as the largest cluster has, including learners and members that are joining or leaving. */
+const NAMED_MAX = 32;

@@ -1,0 +1,193 @@
+import { expect } from 'chai';
+import { formatAddress, nodeId, Prng, parseAddress, RpcError } from '../../../../src/base/index.js';
+import { DirectorLocator, type LocatorDependencies } from '../../../../src/registry/client/director-locator.js';
+import type { ChannelPool, ChannelTarget } from '../../../../src/rpc/index.js';
+import { SimulatedClock } from '../../../../src/testing/index.js';
+
+type Answer = 'silent' | 'ready' | 'noLeader' | 'soon' | 'old';
+
+function locatorOf(seeds: readonly string[], deps: Partial<LocatorDependencies> = {}, first = 0): DirectorLocator {
+  const defaults = { channels: {} as ChannelPool, clock: new SimulatedClock(), random: new Prng('locator') };
+  return new DirectorLocator({ ...defaults, directors: seeds.map(parseAddress), ...deps }, first);
+}
+
+function workersAt(...addresses: string[]) {
+  return addresses.map((address, at) => ({ id: nodeId(`w${at}`), address: parseAddress(address) }));
+}
+
+/** Asks directors that answer as given, and returns who was chosen and when. */
+async function reach(answers: Record<string, Answer>, latencyMs = 5, known = answers, isLost = false): Promise<string> {
+  const clock = new SimulatedClock();
+  const random = new Prng('reach');
+  const channels = {
+    ask: ({ address, role }: ChannelTarget) =>
+      new Promise((resolve, reject) => {
+        if (role === 'worker') return resolve({ directors: Object.keys(answers) });
+        const answer = answers[formatAddress(address)] as Answer;
+        if (answer === 'silent') clock.setTimer(1_000, () => reject(RpcError.of('DEADLINE', 'no answer')));
+        else
+          clock.setTimer(latencyMs * (1 + random.float() / 10), () => {
+            if (answer === 'ready' || (answer === 'soon' && clock.nowMs() >= LEADER_MS)) resolve({});
+            else reject(RpcError.of(answer === 'old' ? 'METHOD_UNKNOWN' : 'NO_LEADER', answer));
+          });
+      }),
+  };
+  const directors = locatorOf(Object.keys(known), {
+    channels: channels as unknown as ChannelPool,
+    clock,
+    workers: () => workersAt('w:1'),
+  });
+  if (isLost) directors.next();
+  const { signal } = new AbortController();
+  let text = '';
+  const ended = (what: string): void => {
+    text = `${what} after ${Math.floor(clock.nowMs() / 10) * 10} ms`;
+  };
+  void directors.find(0, signal).then(
+    (address) => ended(formatAddress(address)),
+    (error: RpcError) => ended(error.reason),
+  );
+  await clock.runUntil(() => text !== '', 10_000);
+  return text;
+}
+
+/** When the directors that answer `soon` know a leader. */
+const LEADER_MS = 400;
+
+describe('the search for a director', () => {
+  it('returns the first director when it answers, and the only one without asking', async () => {
+    expect(await reach({ 'a:1': 'ready', 'b:1': 'ready' })).to.equal('a:1 after 0 ms');
+    expect(await reach({ 'a:1': 'silent' })).to.equal('a:1 after 0 ms');
+  });
+
+  it('loses a quarter of a second for each director that is silent', async () => {
+    expect(await reach({ 'a:1': 'silent', 'b:1': 'silent', 'c:1': 'ready' })).to.equal('c:1 after 500 ms');
+  });
+
+  it('loses nothing with directors that know no leader', async () => {
+    expect(await reach({ 'a:1': 'noLeader', 'b:1': 'noLeader', 'c:1': 'ready' })).to.equal('c:1 after 10 ms');
+  });
+
+  it('asks directors that knew no leader again while others are silent', async () => {
+    expect(await reach({ 'a:1': 'silent', 'b:1': 'soon', 'c:1': 'noLeader' })).to.match(/^b:1 after 7\d0 ms$/);
+  });
+
+  it('takes a director of an earlier version, which does not know the question', async () => {
+    expect(await reach({ 'a:1': 'silent', 'b:1': 'old' })).to.equal('b:1 after 250 ms');
+  });
+
+  it('waits for a director that is slow when no other is there', async () => {
+    expect(await reach({ 'a:1': 'ready', 'b:1': 'silent' }, 600)).to.match(/^a:1 after 6\d0 ms$/);
+  });
+
+  it('returns the first one when none is ready, so that a call to it tells why', async () => {
+    expect(await reach({ 'a:1': 'noLeader', 'b:1': 'silent', 'c:1': 'silent' })).to.match(/^a:1 after 12\d0 ms$/);
+  });
+
+  it('asks others for the directors when it has lost all that it knows', async () => {
+    const answers = { 'a:1': 'silent', 'b:1': 'silent', 'c:1': 'ready' } as const;
+    expect(await reach(answers, 5, { 'a:1': 'silent' }, true)).to.equal('c:1 after 200 ms');
+    expect(await reach({ 'a:1': 'silent' }, 5, { 'a:1': 'silent' }, true)).to.equal('DEADLINE after 1000 ms');
+  });
+});
+
+function listOf(first: number, ...seeds: string[]): DirectorLocator {
+  return locatorOf(seeds, {}, first);
+}
+
+function take(list: DirectorLocator, count: number): string[] {
+  return Array.from({ length: count }, () => formatAddress(list.next()));
+}
+
+describe('the list of directors', () => {
+  it('returns the directors in turn, beginning with the given one', () => {
+    expect(take(listOf(1, 'a:1', 'b:1', 'c:1'), 4)).to.deep.equal(['b:1', 'c:1', 'a:1', 'b:1']);
+  });
+
+  it('keeps its seeds, and replaces what it has learned before', () => {
+    const list = listOf(0, 'a:1');
+    list.learn(['a:1', 'b:1', '[::1]:7']);
+    expect(String(list)).to.equal('a:1, b:1, [::1]:7');
+    list.learn(['c:1']);
+    expect(String(list)).to.equal('a:1, c:1');
+    list.learn([]);
+    expect(list.size).to.equal(1);
+  });
+
+  it('continues after the present director when it learns new ones', () => {
+    const list = listOf(0, 'a:1');
+    expect(take(list, 1)).to.deep.equal(['a:1']);
+    list.learn(['a:1', 'b:1', 'c:1']);
+    expect(take(list, 3)).to.deep.equal(['b:1', 'c:1', 'a:1']);
+    expect(take(list, 2)).to.deep.equal(['b:1', 'c:1']);
+    list.learn([]);
+    expect(take(list, 2)).to.deep.equal(['a:1', 'a:1']);
+  });
+
+  it('returns an address that was suggested before those that were tried already', () => {
+    const list = listOf(0, 'a:1', 'b:1');
+    expect(take(list, 3)).to.deep.equal(['a:1', 'b:1', 'a:1']);
+    list.suggest(['c:1', 'b:1']);
+    expect(take(list, 4)).to.deep.equal(['c:1', 'b:1', 'a:1', 'c:1']);
+    list.learn(['d:1']);
+    expect(String(list)).to.equal('a:1, b:1, d:1, c:1');
+  });
+
+  it('ignores malformed addresses, and those beyond its limit', () => {
+    const list = listOf(0, 'a:1');
+    list.learn(['', 'b', 'b:0', 'b:99999', 'b:1:1', 'http://b:1', 'b:2']);
+    expect(String(list)).to.equal('a:1, b:2');
+    list.learn(Array.from({ length: 64 }, (_, port) => `b:${port + 1}`));
+    expect(list.size).to.equal(33);
+  });
+});
+
+describe('the question where directors are', () => {
+  /** Returns the directors that a locator knows after it has asked workers with these answers. */
+  async function told(...answers: unknown[]): Promise<string[]> {
+    const ask = async ({ address }: ChannelTarget) => {
+      const directors = answers[address.port - 1];
+      if (directors instanceof Error) throw directors;
+      return { directors };
+    };
+    const workers = () => workersAt(...answers.map((_, at) => `w:${at + 1}`));
+    const locator = locatorOf(['seed:1'], { channels: { ask } as unknown as ChannelPool, workers });
+    await locator.askOthers([]);
+    return locator.list().slice(1).map(formatAddress);
+  }
+
+  it('takes the answers of two nodes together, and leaves out those that fail', async () => {
+    expect(await told(['a:1', 'b:2'], ['b:2', 'c:3'])).to.have.members(['a:1', 'b:2', 'c:3']);
+    expect(await told(RpcError.of('DEADLINE', 'no answer'), ['a:1'])).to.deep.equal(['a:1']);
+    expect(await told()).to.deep.equal([]);
+  });
+
+  it('takes few addresses from one node, and nothing but texts', async () => {
+    expect(await told(Array.from({ length: 10_000 }, (_, at) => `10.0.0.1:${at + 1}`))).to.have.length(16);
+    expect(await told([7, 'a:1', null])).to.deep.equal(['a:1']);
+    expect(await told('a:1')).to.deep.equal([]);
+  });
+
+  it('finds the director that has a leader among the addresses of a name', async () => {
+    const clock = new SimulatedClock();
+    const ask = async ({ address }: ChannelTarget) => {
+      if (address.host !== '10.0.0.2') throw RpcError.of('NO_LEADER', 'cut off');
+      return {};
+    };
+    const resolve = async () => ['10.0.0.1', '10.0.0.2'];
+    const locator = locatorOf(['directors:1'], { channels: { ask } as unknown as ChannelPool, clock, resolve });
+    const found: string[] = [];
+    void (async () => {
+      const { signal } = new AbortController();
+      for (const failures of [0, 1, 2]) found.push(await locator.find(failures, signal).then(formatAddress, String));
+    })();
+    await clock.runUntil(() => found.length === 3, 10_000);
+    expect([found[0], found[2]]).to.deep.equal(['directors:1', '10.0.0.2:1']);
+  });
+
+  it('does not wait for a resolver that is silent', async () => {
+    const resolve = () => new Promise<string[]>(() => undefined);
+    const locator = locatorOf(['directors:1'], { resolve, gossipedDirectors: () => ['a:1'] });
+    expect(await locator.askOthers([])).to.equal(1);
+  });
+});
