@@ -48,6 +48,8 @@ export interface EndpointCounters {
   connectionsOpened: number;
   connectionsRefused: number;
   connectionsClosed: number;
+  /** Connections that were closed because no bytes could be sent, although the peer was reading. */
+  connectionsStalled: number;
   handshakesFull: number;
   handshakesResumed: number;
   handshakesEarlyData: number;
@@ -59,6 +61,7 @@ export type OptionalCounter =
   | `${TrafficClass}Bytes${'Sent' | 'Received'}`
   | `${'fragments' | 'resets'}${'Sent' | 'Received'}`
   | 'packetsLost'
+  | 'connectionsStalled'
   | 'datagramsCut'
   | 'datagramsJoined'
   | 'droppedOverBudget'
@@ -99,6 +102,7 @@ export function newEndpointCounters(): EndpointCounters {
     connectionsOpened: 0,
     connectionsRefused: 0,
     connectionsClosed: 0,
+    connectionsStalled: 0,
     handshakesFull: 0,
     handshakesResumed: 0,
     handshakesEarlyData: 0,

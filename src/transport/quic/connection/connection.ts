@@ -1,4 +1,4 @@
-import { CLOSE_CODES, type Logger, type PeerIdentity, type SocketAddress } from '../../../base/index.js';
+import { CLOSE_CODES, formatAddress, type Logger, type PeerIdentity, type SocketAddress } from '../../../base/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -17,6 +17,7 @@ import { type NativeConnection, withoutZone } from '../native.js';
 import type { CostAccount } from '../peer-costs.js';
 import { Reassembly } from '../socket/fragments.js';
 import type { Inbox, InboxPlace } from '../socket/inbox.js';
+import { NOTICE } from '../streams/notices.js';
 import { type StreamCarrier, type StreamContext, StreamSet } from '../streams/stream-set.js';
 import { AckDelay, type LateAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
@@ -259,6 +260,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (this.streams.reader.isPending) this.ackDelay.requestSend();
     const isReading = native !== undefined && this.usable && this.streams.reader.runTurn(native);
     if (isReading) this.requestTurn();
+    if (native !== undefined && this.usable && this.hasReceived) this.streams.readNotices(native);
     if (native !== undefined && this.usable && this.hasReceived) this.findStoppedStreams(native);
     // Data that arrived before the peer's CONNECTION_CLOSE is read first.
     if (!isReading && native?.isDraining() === true) this.finish(reasons.peerCloseReason(native, this.wasOpen));
@@ -283,8 +285,27 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.ackDelay.onWholeMessage();
   }
 
+  onStalled(): void {
+    const { counters, logger } = this.endpoint;
+    const { peer, unsentBytes } = this;
+    counters.connectionsStalled += 1;
+    logger.warn(
+      { peer: peer?.id, peerRole: peer?.role, address: formatAddress(this.remote), unsentBytes },
+      'a connection has stalled although the peer is reading; it is closed and replaced',
+    );
+    const message = `the connection has stalled: ${unsentBytes} bytes could not be sent although the peer is reading`;
+    this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+  }
+
+  /** Has the client replace the connection. In-flight calls continue. */
+  onWornOut(): void {
+    if (this.initiator) this.handler.onWornOut?.(this);
+    else this.streams.notices.add(NOTICE.WORN_OUT);
+    this.requestTurn();
+  }
+
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more' {
-    return this.usable && this.streams.writer.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
+    return this.usable && this.streams.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
   }
 
   writePacket(native: NativeConnection, buffer: Buffer): number {
@@ -316,6 +337,12 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (native === undefined || !this.usable) return;
     this.findStoppedStreams(native);
     upkeep.countLosses(native, nowMs);
+    if (upkeep.keyUse >= KEY_USE_TO_CLOSE) {
+      const message = 'the connection has sent as many packets as its keys may protect';
+      this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+      return;
+    }
+    if (upkeep.keyUse >= KEY_USE_TO_REPLACE || streams.lacksStreams(native, nowMs)) this.onWornOut();
     const isSwept = streams.sweep(native);
     if ((this.initiator && upkeep.keepAlive(native, nowMs)) || isSwept) this.requestTurn();
   }
@@ -491,6 +518,13 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     }
   }
 }
+
+/**
+ * quiche 0.18 cannot start a key update. At these shares of the packet limit a connection is replaced, and closed if calls still use it.
+ * The rest covers the packets between two counts.
+ */
+const KEY_USE_TO_REPLACE = 0.25;
+const KEY_USE_TO_CLOSE = 0.9;
 
 /** What a connection needs of its endpoint: the resources that all connections share, and a place to report to. */
 export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext {

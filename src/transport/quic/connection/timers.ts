@@ -107,6 +107,8 @@ export class ConnectionUpkeep {
   lastReceivedMs: number;
   private received = 0;
   receivedBytes = 0;
+  /** The share of {@link packetsPerKeyMax} that the busier direction has used, as of the last seconds. */
+  keyUse = 0;
   private lastKeepAliveMs = 0;
   private stopScanMs = 0;
   /** The value of `received` at the last look for stopped streams. */
@@ -180,7 +182,8 @@ export class ConnectionUpkeep {
   countLosses(native: NativeConnection, nowMs: number): void {
     if (nowMs - this.lossesMs < LOSSES_MS) return;
     this.lossesMs = nowMs;
-    const { lost, recv } = native.stats();
+    const { lost, recv, sent } = native.stats();
+    this.keyUse = Math.max(sent, recv) / packetsPerKeyMax(native.maxSendUdpPayloadSize());
     this.counters.packetsLost += lost - this.countedLost;
     this.countedLost = lost;
     // `recv` counts the packets that quiche could use. A datagram of the handshake has several.
@@ -197,6 +200,14 @@ export class ConnectionUpkeep {
     native.sendAckEliciting();
     return true;
   }
+}
+
+/**
+ * How many packets of up to `packetBytes` one AES-GCM key may protect (RFC 9001, section 6.6 and appendix B.1.1): 2^23 of 64 KiB, and
+ * 2^28 of 2 KiB. The bound depends on the product of both numbers.
+ */
+export function packetsPerKeyMax(packetBytes: number): number {
+  return 2 ** 39 / Math.max(2 ** 11, 2 ** Math.ceil(Math.log2(packetBytes)));
 }
 
 const SLACK_MS = 0.5;

@@ -105,23 +105,25 @@ export class StreamReader<S extends ReceivingStream> {
     stream.paused = paused;
   }
 
-  /**
-   * Stops reading a stream. Its unread data is read and dropped, because it would otherwise count against the flow control
-   * of the connection.
-   */
-  discard(native: NativeConnection | undefined, stream: S): void {
+  /** The handler of the stream gets nothing more. */
+  drop(stream: S): void {
     this.endRemote(stream);
     stream.held = undefined;
-    if (native === undefined) return;
+  }
+
+  /** Reads and drops the data of a stream, which returns its part of the connection's window. Returns whether the stream has ended. */
+  discard(native: NativeConnection, id: number): boolean {
     try {
-      while (native.streamReadable(stream.id)) {
-        const result = native.streamRecv(stream.id, DISCARD);
-        this.readBytes += result?.[0] ?? 0;
-        if (result === null || result[1]) return;
+      while (native.streamReadable(id)) {
+        const result = native.streamRecv(id, DISCARD);
+        if (result === null) break;
+        this.readBytes += result[0];
+        if (result[1]) return true;
       }
     } catch {
-      // The peer has reset the stream, so there is nothing to drop.
+      return true; // The peer has reset the stream.
     }
+    return native.streamFinished(id);
   }
 
   private readLanes(native: NativeConnection): void {
@@ -155,6 +157,7 @@ export class StreamReader<S extends ReceivingStream> {
     const from = this.isBehind ? this.scanFrom : 0;
     for (let i = 0; i < ids.length; i += 1) {
       const id = ids[(from + i) % ids.length] as number;
+      if (streams.aborts.drain(native, id)) continue;
       const stream = streams.byId.get(id) ?? this.open(native, id);
       if (stream !== undefined && !stream.paused && !stream.remoteDone) this.read(native, stream);
       if (!streams.usable) return;
@@ -253,6 +256,8 @@ interface ReadStreams<S> {
   readonly byId: ReadonlyMap<number, S>;
   /** False once the connection has ended, which any call of a handler may cause. */
   readonly usable: boolean;
+  /** `drain` discards the data of a stream that this side has stopped, and returns whether it is one. */
+  readonly aborts: { drain(native: NativeConnection, id: number): boolean };
   /** Makes the stream for an unknown id that has data. Returns `undefined` if it is an ended stream of this side. */
   accept(native: NativeConnection, id: number): S | undefined;
   /** Finds out whether the peer has stopped the sending half. */

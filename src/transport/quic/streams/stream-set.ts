@@ -1,4 +1,4 @@
-import { CLOSE_CODES, LIMITS, SendBuffer } from '../../../base/index.js';
+import { CLOSE_CODES, type Clock, LIMITS, SendBuffer, type Timer } from '../../../base/index.js';
 import {
   type CloseReason,
   SILENT_STREAM_HANDLER,
@@ -7,8 +7,11 @@ import {
   type TrafficClass,
 } from '../../connection.js';
 import type { BufferAccount } from '../buffer-budget.js';
-import { isStreamGone, type NativeConnection, SHUTDOWN_READ, SHUTDOWN_WRITE } from '../native.js';
+import type { NativeConnection } from '../native.js';
+import { StreamAborts } from './aborts.js';
+import { NOTICE, Notices, takesNotices } from './notices.js';
 import { type ReaderContext, type ReceivingStream, StreamReader } from './reader.js';
+import { STALLED_MS, StallGuard } from './stall-guard.js';
 import { type SendingStream, StreamWriter, type WriterContext } from './writer.js';
 
 /** The streams of one connection, from their opening until quiche has released them. */
@@ -16,17 +19,25 @@ export class StreamSet {
   readonly byId = new Map<number, QuicStream>();
   readonly reader: StreamReader<QuicStream>;
   readonly writer: StreamWriter<QuicStream>;
+  readonly notices = new Notices();
+  readonly aborts: StreamAborts;
   private readonly carrier: StreamCarrier;
-  private readonly stopped = new StoppedStreams();
+  private readonly clock: Clock;
+  private readonly guard = new StallGuard();
+  /** Runs while bytes or notices wait for the peer. */
+  private timer: Timer | undefined;
   /** The next ids of this side. Streams of one kind have every fourth number (RFC 9000, section 2.1). */
   private nextBidirectional: number;
   private nextUnidirectional: number;
   private acceptedCount = 0;
+  private lackingSinceMs: number | undefined;
 
   constructor(carrier: StreamCarrier, context: StreamContext) {
     this.carrier = carrier;
     this.reader = new StreamReader(this, context, carrier.initiator);
     this.writer = new StreamWriter(this, context, carrier.buffers);
+    this.clock = context.clock;
+    this.aborts = new StreamAborts(this.notices, context.clock, (native, id) => this.reader.discard(native, id));
     this.nextBidirectional = carrier.initiator ? 0 : 1;
     this.nextUnidirectional = carrier.initiator ? 2 : 3;
   }
@@ -52,7 +63,7 @@ export class StreamSet {
 
   accept(native: NativeConnection, id: number): QuicStream | undefined {
     if (this.isOwn(id)) {
-      this.shutdown(id, SHUTDOWN_READ, CLOSE_CODES.CANCELLED);
+      this.aborts.stop(native, id, CLOSE_CODES.CANCELLED, false);
       return undefined;
     }
     this.acceptedCount += 1;
@@ -71,15 +82,67 @@ export class StreamSet {
     if (!stream.localDone) this.writer.checkStopped(native, stream);
   }
 
-  /** Sends STOP_SENDING (direction 0) or RESET_STREAM (direction 1). */
-  shutdown(id: number, direction: 0 | 1, code: number): void {
-    try {
-      this.carrier.native?.streamShutdown(id, direction, code);
-    } catch {
-      // The stream has already ended, so there is nothing to tell the peer.
-    }
-    if (direction === SHUTDOWN_READ) this.stopped.add(id);
+  /** Passes notices and unsent bytes to quiche; see `StreamWriter.fill`. */
+  fill(native: NativeConnection, hasBacklog: boolean, receivedBytes: number): boolean {
+    const { writer, aborts } = this;
+    this.notices.flush(native);
+    aborts.flush(native);
+    const isTurnLimited = writer.fill(native, hasBacklog, receivedBytes);
+    if (writer.unsentBytes === 0) this.guard.onDrained();
+    if (this.timer === undefined && (writer.unsentBytes > 0 || aborts.isWaiting)) this.checkLater();
+    return isTurnLimited;
   }
+
+  /** Handles the notices that have arrived. Call it after reading, so that the streams that they name are known. */
+  readNotices(native: NativeConnection): void {
+    this.notices.read(native, this.onNotice);
+  }
+
+  private readonly onNotice = (type: number, first: number, second: number): void => {
+    const { carrier, writer } = this;
+    const { native } = carrier;
+    if (native === undefined || !carrier.usable) return;
+    if (type === NOTICE.STOP) {
+      const stream = this.byId.get(first);
+      this.aborts.onStop(first, stream?.localDone === false);
+      if (stream !== undefined) writer.onStopped(stream, second);
+    } else if (type === NOTICE.RESET) {
+      const stream = this.byId.get(first);
+      if (stream === undefined || stream.remoteDone) return;
+      stream.stop(second);
+      stream.handler.onReset(second);
+    } else if (type === NOTICE.BLOCKED) {
+      if (!native.isReadable()) this.notices.add(NOTICE.READING, this.reader.readBytes);
+    } else if (type === NOTICE.READING) {
+      const verdict = this.guard.onReading(first, writer.sentBytes, this.clock.nowMs());
+      if (verdict === 'stalled') carrier.onStalled();
+      else if (verdict === 'probe') writer.isProbeDue = true;
+    } else if (type === NOTICE.WORN_OUT && carrier.initiator) carrier.onWornOut();
+    carrier.requestFlush(false);
+  };
+
+  private checkLater(): void {
+    const backoffMs = this.aborts.isWaiting ? 0 : Math.min(CHECK_MS_MAX, CHECK_MS_MIN * this.guard.idleChecks);
+    const delayMs = Math.max(CHECK_MS_MIN, backoffMs, CHECK_ROUND_TRIPS * this.carrier.rttMs());
+    this.timer = this.clock.setTimer(delayMs, this.check, { unref: true });
+  }
+
+  /** Repeats unanswered notices, and asks the peer why bytes wait. The next `fill` sets the timer again. */
+  private readonly check = (): void => {
+    const { carrier, writer } = this;
+    const { native } = carrier;
+    this.timer = undefined;
+    if (native === undefined || !carrier.usable) return;
+    // While congestion control delays earlier notices, more of them would not help.
+    if (native.dgramSendQueueLen() === 0) {
+      this.aborts.repeat(native);
+      if (writer.unsentBytes > 0 && this.guard.check(writer.sentBytes)) {
+        if (takesNotices(native)) this.notices.add(NOTICE.BLOCKED);
+        else writer.isProbeDue = true;
+      }
+    }
+    carrier.requestFlush(false);
+  };
 
   /** Forgets a stream if both of its directions have ended. */
   retire(stream: QuicStream): void {
@@ -91,7 +154,7 @@ export class StreamSet {
 
   /** Has quiche release stopped streams, and returns whether something has to be sent for that. */
   sweep(native: NativeConnection): boolean {
-    return this.stopped.size > 0 && this.stopped.sweep(native, this.byId);
+    return this.aborts.sweep(native, this.byId);
   }
 
   /**
@@ -99,11 +162,27 @@ export class StreamSet {
    * exists, and it does not release some streams at all.
    */
   isWornOut(streamsMax: number): boolean {
-    return this.stopped.stuck > streamsMax / 2 || this.acceptedCount > LIMITS.connectionStreamsMax;
+    return this.aborts.stuck > streamsMax / 2 || this.acceptedCount > LIMITS.connectionStreamsMax;
+  }
+
+  /**
+   * Whether the peer has allowed no further stream for seconds, although at most half of those that it permits are in use. quiche 0.18 does
+   * not retransmit MAX_STREAMS, and sends the next one only when another stream ends.
+   */
+  lacksStreams(native: NativeConnection, nowMs: number): boolean {
+    let isLacking = native.peerStreamsLeftBidi() === 0 || native.peerStreamsLeftUni() === 0;
+    if (isLacking) {
+      const { peerInitialMaxStreamsBidi, peerInitialMaxStreamsUni } = native.stats();
+      const usable = Math.min(peerInitialMaxStreamsBidi, peerInitialMaxStreamsUni) / 2;
+      isLacking = [...this.byId.keys()].filter((id) => this.isOwn(id)).length <= usable && usable > 0;
+    }
+    this.lackingSinceMs = isLacking ? (this.lackingSinceMs ?? nowMs) : undefined;
+    return nowMs - (this.lackingSinceMs ?? nowMs) >= STALLED_MS;
   }
 
   /** The connection has ended. All methods of its streams do nothing from now on. */
   close(): void {
+    this.timer?.cancel();
     for (const stream of this.byId.values()) {
       stream.localDone = true;
       stream.remoteDone = true;
@@ -137,6 +216,11 @@ export interface StreamCarrier {
   onWholeMessage(): void;
   requestFlush(now: boolean): void;
   refuse(reason: CloseReason): void;
+  rttMs(): number;
+  /** Bytes wait and none leaves, although the peer has read everything. */
+  onStalled(): void;
+  /** The server asks for a new connection. */
+  onWornOut(): void;
 }
 
 /** A QUIC stream. It holds the state on which the reader and the writer work. */
@@ -152,6 +236,7 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
   countedBytes = 0;
   held: ReceivingStream['held'];
   drainOwed = false;
+  isKnown: boolean;
   /** What the handler uses for a message that has arrived in part. */
   private keptBytes = 0;
   private readonly set: StreamSet;
@@ -163,6 +248,7 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
     this.id = id;
     this.trafficClass = trafficClass;
     this.handler = handler;
+    this.isKnown = !set.isOwn(id);
     const isUnidirectional = (id & 2) !== 0;
     this.localDone = isUnidirectional && !set.isOwn(id);
     this.remoteDone = isUnidirectional && set.isOwn(id);
@@ -206,13 +292,13 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
   reset(code: number): void {
     if (this.localDone) return;
     this.set.writer.drop(this);
-    this.shutdown(SHUTDOWN_WRITE, code);
+    this.abort('reset', code);
   }
 
   stop(code: number): void {
     if (this.remoteDone) return;
-    this.set.reader.discard(this.carrier.native, this);
-    this.shutdown(SHUTDOWN_READ, code);
+    this.set.reader.drop(this);
+    this.abort('stop', code);
   }
 
   isTurnOver(): boolean {
@@ -247,8 +333,9 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
     this.carrier.requestFlush(false);
   }
 
-  private shutdown(direction: 0 | 1, code: number): void {
-    this.set.shutdown(this.id, direction, code);
+  private abort(how: 'stop' | 'reset', code: number): void {
+    const { native } = this.carrier;
+    if (native !== undefined) this.set.aborts[how](native, this.id, code, this.isKnown);
     this.set.retire(this);
     this.carrier.requestFlush(false);
   }
@@ -256,68 +343,7 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
 
 /** About what a stream takes here and in quiche. A peer can open many and send nothing on them. */
 const STREAM_BYTES = 3_072;
-
-/**
- * The streams that this side has stopped and that quiche has not released yet.
- *
- * quiche 0.18 releases a stream, so that the peer may open another one, when its send side is acknowledged or when the
- * application reads its end. Neither happens if a stream is stopped after its send side was acknowledged, so it would
- * stay as long as the connection. Sending its empty FIN once more brings another acknowledgement.
- */
-class StoppedStreams {
-  /** How many sweeps each stream has survived, by stream id. */
-  private readonly sweeps = new Map<number, number>();
-
-  get size(): number {
-    return this.sweeps.size;
-  }
-
-  /** How many streams quiche will probably never release. */
-  stuck = 0;
-
-  add(id: number): void {
-    this.sweeps.set(id, 0);
-  }
-
-  /**
-   * Has quiche release streams, and returns whether something has to be sent for that.
-   *
-   * @param open the streams that are still in use. This side may go on writing to them, so they must not get a FIN
-   */
-  sweep(native: NativeConnection, open: ReadonlyMap<number, unknown>): boolean {
-    let hasToSend = false;
-    this.stuck = 0;
-    for (const [id, survived] of this.sweeps) {
-      if (open.has(id)) continue;
-      if (isReleased(native, id)) {
-        this.sweeps.delete(id);
-        continue;
-      }
-      this.sweeps.set(id, survived + 1);
-      if (survived > SWEEPS_MAX) this.stuck += 1;
-      if (native.streamFinished(id) && resendFin(native, id)) hasToSend = true;
-    }
-    return hasToSend;
-  }
-}
-
-function isReleased(native: NativeConnection, id: number): boolean {
-  try {
-    native.streamCapacity(id);
-    return false;
-  } catch (error) {
-    return isStreamGone(error);
-  }
-}
-
-function resendFin(native: NativeConnection, id: number): boolean {
-  try {
-    return native.streamSend(id, NOTHING, true) !== null;
-  } catch {
-    return false;
-  }
-}
-
-/** A sweep is made about once a second. */
-const SWEEPS_MAX = 30;
-const NOTHING = Buffer.alloc(0);
+/** The interval of checks while something waits for the peer. It grows to the maximum while a slow reader is the cause. */
+const CHECK_MS_MIN = 100;
+const CHECK_MS_MAX = 1_000;
+const CHECK_ROUND_TRIPS = 2;

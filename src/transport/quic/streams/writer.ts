@@ -10,6 +10,10 @@ import type { YoungGarbage } from '../young-garbage.js';
 export class StreamWriter<S extends SendingStream> {
   /** Bytes that wait in the buffers of all streams. */
   unsentBytes = 0;
+  /** Bytes that quiche has accepted so far. */
+  sentBytes = 0;
+  /** Whether the next `fill` may take a byte from the reserve for probes; see `StallGuard`. */
+  isProbeDue = false;
   private readonly streams: WrittenStreams<S>;
   private readonly context: WriterContext;
   private readonly buffers: BufferAccount;
@@ -104,8 +108,9 @@ export class StreamWriter<S extends SendingStream> {
     if (this.ending.length > 0) this.sendFins(native);
     if (this.unsentBytes === 0) return false;
     const { scheduler, streams } = this;
+    if (this.isProbeDue) this.probe(native);
     scheduler.beginTurn();
-    let capacity = this.capacity(native);
+    let capacity = Math.max(0, this.capacity(native) - PROBE_RESERVE_BYTES);
     const { unsentBytes } = this;
     if (hasBacklog) capacity = Math.min(capacity, BACKLOG_CAPACITY_BYTES);
     for (;;) {
@@ -123,6 +128,17 @@ export class StreamWriter<S extends SendingStream> {
     this.noteRoom(hasBacklog ? 0 : capacity, unsentBytes - this.unsentBytes, receivedBytes);
     if (this.unsentBytes > 0 && capacity > 0 && !hasBacklog && !scheduler.turnLimited) this.measureWindow(native);
     return scheduler.turnLimited;
+  }
+
+  /** Passes one byte of the first stream that may send it. */
+  private probe(native: NativeConnection): void {
+    this.isProbeDue = false;
+    this.scheduler.beginTurn();
+    for (;;) {
+      const pick = this.scheduler.pick(Number.POSITIVE_INFINITY);
+      const stream = pick === null ? undefined : this.streams.byId.get(pick.streamId);
+      if (stream === undefined || this.handOver(native, stream, 1) > 0) return;
+    }
   }
 
   private noteRoom(leftBytes: number, passedBytes: number, receivedBytes: number): void {
@@ -144,6 +160,8 @@ export class StreamWriter<S extends SendingStream> {
     }
     if (accepted > 0) {
       this.context.counters[SENT[stream.trafficClass]] += accepted;
+      this.sentBytes += accepted;
+      stream.isKnown = true;
       out.consume(accepted);
       this.context.garbage?.count(accepted);
       stream.countedBytes -= accepted;
@@ -180,11 +198,15 @@ export class StreamWriter<S extends SendingStream> {
     this.streams.retire(stream);
   }
 
-  /** The peer has stopped the stream. */
   private onError(stream: S, error: unknown): void {
+    this.onStopped(stream, stopCodeIn(error) ?? CLOSE_CODES.CANCELLED);
+  }
+
+  /** The peer has stopped the stream. */
+  onStopped(stream: S, code: number): void {
     if (stream.localDone) return;
     this.drop(stream);
-    stream.handler.onStopped(stopCodeIn(error) ?? CLOSE_CODES.CANCELLED);
+    stream.handler.onStopped(code);
     this.streams.retire(stream);
   }
 
@@ -241,6 +263,8 @@ export interface SendingStream {
   countedBytes: number;
   /** Whether `out` has passed the high-water mark, so that the handler is waiting for `onDrained`. */
   drainOwed: boolean;
+  /** Whether the peer has opened the stream, or quiche has accepted bytes of it. */
+  isKnown: boolean;
 }
 
 interface WrittenStreams<S> {
@@ -264,6 +288,8 @@ const URGENCY: Readonly<Record<TrafficClass, number>> = { control: 0, data: 3, b
 const NOTHING = Buffer.alloc(0);
 /** The capacity while quiche has a backlog. It is about the reserve for control, so data and bulk get hardly any. */
 const BACKLOG_CAPACITY_BYTES = 8_192;
+/** The part of the capacity that only probes use, one byte each. */
+const PROBE_RESERVE_BYTES = 16;
 /** More than the headers of a packet take, in bytes and as a share of a full one. */
 const HEADER_BYTES = 128;
 const HEADER_SHARE = 1 / 16;

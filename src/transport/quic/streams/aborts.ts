@@ -1,0 +1,199 @@
+import type { Clock } from '../../../base/index.js';
+import { isStreamGone, type NativeConnection, SHUTDOWN_READ, SHUTDOWN_WRITE } from '../native.js';
+import { fitsNotice, NOTICE, type Notices, takesNotices } from './notices.js';
+
+/**
+ * Ends streams early, without losing a part of the connection's window.
+ *
+ * quiche 0.18 never returns the window for bytes that RESET_STREAM or STOP_SENDING leaves unread or undelivered, so a few
+ * cancelled transfers block a connection. It does not always retransmit these frames either. Notices therefore take their place, and
+ * for quiche the stream ends normally:
+ *
+ * ```
+ *   writer                     reader
+ *     | -- RESET ------------->  |   only if the writer aborts; repeated until STOP arrives
+ *     | <------------- STOP ---  |   repeated until FIN arrives; the reader discards all data from here on
+ *     | -- one byte and FIN -->  |
+ * ```
+ *
+ * The FIN waits for `STOP`, because a reader that does not discard yet would take it for the regular end. It comes with a
+ * byte, because quiche may release a stream before an empty FIN has been delivered.
+ *
+ * The frames of QUIC remain for peers without notices, for streams that the peer does not know yet, and for a peer that does not answer.
+ */
+export class StreamAborts {
+  private readonly notices: Notices;
+  private readonly clock: Clock;
+  private readonly discard: (native: NativeConnection, id: number) => boolean;
+  /** The streams that wait for the peer's FIN, and those that wait for its `STOP`, by id. */
+  private readonly stopping = new Map<number, Abort>();
+  private readonly resetting = new Map<number, Abort>();
+  /** The streams whose last byte waits for send capacity. */
+  private readonly ending = new Set<number>();
+  private readonly stopped = new StoppedStreams();
+
+  /** @param discard drops the unread data of a stream, and returns whether the stream has ended */
+  constructor(notices: Notices, clock: Clock, discard: (native: NativeConnection, id: number) => boolean) {
+    this.notices = notices;
+    this.clock = clock;
+    this.discard = discard;
+  }
+
+  /** Whether {@link repeat} has work to do. */
+  get isWaiting(): boolean {
+    return this.stopping.size > 0 || this.resetting.size > 0;
+  }
+
+  /** How many streams quiche will probably never release. */
+  get stuck(): number {
+    return this.stopped.stuck;
+  }
+
+  /** Ends the receiving half of a stream. @param isKnown whether the peer knows the stream, or will */
+  stop(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
+    if (this.discard(native, id)) this.stopped.add(id);
+    else if (isKnown && fitsNotice(code) && takesNotices(native)) {
+      this.stopping.set(id, { code, sinceMs: this.clock.nowMs() });
+      this.notices.add(NOTICE.STOP, id, code);
+    } else this.shutdown(native, id, SHUTDOWN_READ, code);
+  }
+
+  /** Ends the sending half of a stream. @param isKnown whether the peer knows the stream, or will */
+  reset(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
+    if (isKnown && fitsNotice(code) && takesNotices(native)) {
+      this.resetting.set(id, { code, sinceMs: this.clock.nowMs() });
+      this.notices.add(NOTICE.RESET, id, code);
+    } else this.shutdown(native, id, SHUTDOWN_WRITE, code);
+  }
+
+  /** `STOP` has arrived. @param wasWriting whether the sending half was in use until now */
+  onStop(id: number, wasWriting: boolean): void {
+    if (this.resetting.delete(id) || wasWriting) this.ending.add(id);
+  }
+
+  /** Discards the data of a readable stream if it was stopped, and returns whether it was. */
+  drain(native: NativeConnection, id: number): boolean {
+    if (!this.stopping.has(id)) return false;
+    if (this.discard(native, id)) this.stopping.delete(id);
+    return true;
+  }
+
+  /** Passes the ends of stopped streams to quiche, as far as it accepts them. */
+  flush(native: NativeConnection): void {
+    if (this.ending.size === 0) return;
+    for (const id of this.ending) {
+      try {
+        if (native.streamSend(id, LAST_BYTE, true) === 1) this.ending.delete(id);
+      } catch {
+        this.ending.delete(id); // STOP_SENDING has ended the stream.
+      }
+    }
+  }
+
+  /** Sends the unanswered notices again. */
+  repeat(native: NativeConnection): void {
+    const overdueMs = this.clock.nowMs() - ANSWER_MS;
+    for (const [aborts, type, direction] of [
+      [this.stopping, NOTICE.STOP, SHUTDOWN_READ],
+      [this.resetting, NOTICE.RESET, SHUTDOWN_WRITE],
+    ] as const) {
+      for (const [id, { code, sinceMs }] of aborts) {
+        if (sinceMs > overdueMs) this.notices.add(type, id, code);
+        else {
+          aborts.delete(id);
+          this.shutdown(native, id, direction, code);
+        }
+      }
+    }
+  }
+
+  /** See {@link StoppedStreams.sweep}. A stream that waits for `STOP` or for capacity must not get a FIN either. */
+  sweep(native: NativeConnection, open: ReadonlyMap<number, unknown>): boolean {
+    const { stopped, resetting, ending } = this;
+    return stopped.size > 0 && stopped.sweep(native, (id) => open.has(id) || resetting.has(id) || ending.has(id));
+  }
+
+  /** Sends STOP_SENDING or RESET_STREAM. */
+  private shutdown(native: NativeConnection, id: number, direction: 0 | 1, code: number): void {
+    try {
+      native.streamShutdown(id, direction, code);
+    } catch {
+      // The stream has already ended, so there is nothing to tell the peer.
+    }
+    if (direction === SHUTDOWN_READ) this.stopped.add(id);
+  }
+}
+
+interface Abort {
+  readonly code: number;
+  readonly sinceMs: number;
+}
+
+/** How long a notice is repeated. */
+const ANSWER_MS = 30_000;
+const LAST_BYTE = Buffer.alloc(1);
+
+/**
+ * The streams that this side has stopped and that quiche has not released yet.
+ *
+ * quiche 0.18 releases a stream, so that the peer may open another one, when its send side is acknowledged or when the
+ * application reads its end. Neither happens if a stream is stopped after its send side was acknowledged, so it would
+ * stay as long as the connection. Sending its empty FIN once more brings another acknowledgement.
+ */
+class StoppedStreams {
+  /** How many sweeps each stream has survived, by stream id. */
+  private readonly sweeps = new Map<number, number>();
+
+  get size(): number {
+    return this.sweeps.size;
+  }
+
+  /** How many streams quiche will probably never release. */
+  stuck = 0;
+
+  add(id: number): void {
+    this.sweeps.set(id, 0);
+  }
+
+  /**
+   * Has quiche release streams, and returns whether something has to be sent for that.
+   *
+   * @param isOpen whether a stream is still in use. This side may go on writing to it, so it must not get a FIN
+   */
+  sweep(native: NativeConnection, isOpen: (id: number) => boolean): boolean {
+    let hasToSend = false;
+    this.stuck = 0;
+    for (const [id, survived] of this.sweeps) {
+      if (isOpen(id)) continue;
+      if (isReleased(native, id)) {
+        this.sweeps.delete(id);
+        continue;
+      }
+      this.sweeps.set(id, survived + 1);
+      if (survived > SWEEPS_MAX) this.stuck += 1;
+      if (native.streamFinished(id) && resendFin(native, id)) hasToSend = true;
+    }
+    return hasToSend;
+  }
+}
+
+function isReleased(native: NativeConnection, id: number): boolean {
+  try {
+    native.streamCapacity(id);
+    return false;
+  } catch (error) {
+    return isStreamGone(error);
+  }
+}
+
+function resendFin(native: NativeConnection, id: number): boolean {
+  try {
+    return native.streamSend(id, NOTHING, true) !== null;
+  } catch {
+    return false;
+  }
+}
+
+/** A sweep is made about once a second. */
+const SWEEPS_MAX = 30;
+const NOTHING = Buffer.alloc(0);

@@ -1,0 +1,75 @@
+import type { NativeConnection } from '../native.js';
+
+/**
+ * Short messages between the stream sets of a connection. They travel in DATAGRAM frames (RFC 9221), which flow control does not
+ * block. Those frames are not retransmitted, so whoever sends a notice repeats it until it has had its effect.
+ *
+ * A datagram holds up to 40 notices. Each has its type in one byte and two numbers of six bytes. Unknown types are ignored.
+ */
+export class Notices {
+  private readonly waiting: number[] = [];
+
+  add(type: NoticeType, first = 0, second = 0): void {
+    this.waiting.push(type, first, second);
+  }
+
+  /** Passes the added notices to quiche. Those for which its queue has no space are lost. */
+  flush(native: NativeConnection): void {
+    const { waiting } = this;
+    if (waiting.length === 0) return;
+    if (takesNotices(native)) {
+      for (let at = 0; at < waiting.length && !native.isDgramSendQueueFull(); ) {
+        let size = 0;
+        while (at < waiting.length && size < DATAGRAM.length) {
+          size = DATAGRAM.writeUInt8(waiting[at++] as number, size);
+          size = DATAGRAM.writeUIntBE(waiting[at++] as number, size, NUMBER_BYTES);
+          size = DATAGRAM.writeUIntBE(waiting[at++] as number, size, NUMBER_BYTES);
+        }
+        native.dgramSend(DATAGRAM.subarray(0, size));
+      }
+    }
+    waiting.length = 0;
+  }
+
+  /** Calls `onNotice` for each notice that has arrived. */
+  read(native: NativeConnection, onNotice: (type: number, first: number, second: number) => void): void {
+    while (native.dgramRecvQueueLen() > 0) {
+      const bytes = native.dgramRecvVec();
+      if (bytes === null || bytes.length > DATAGRAM.length) continue;
+      const datagram = Buffer.from(bytes);
+      for (let at = 0; at + NOTICE_BYTES <= datagram.length; at += NOTICE_BYTES) {
+        const first = datagram.readUIntBE(at + 1, NUMBER_BYTES);
+        onNotice(datagram[at] as number, first, datagram.readUIntBE(at + 1 + NUMBER_BYTES, NUMBER_BYTES));
+      }
+    }
+  }
+}
+
+export const NOTICE = {
+  /** Stream id and code: the sender discards what arrives on the stream, and the receiver has to end it. */
+  STOP: 1,
+  /** Stream id and code: the sender has abandoned what it was writing, and waits for `STOP`. */
+  RESET: 2,
+  /** Bytes wait at the sender, and flow control accepts none. */
+  BLOCKED: 3,
+  /** The answer to `BLOCKED` if nothing is left to read, with the number of bytes that were read so far. */
+  READING: 4,
+  /** The server asks the client to replace the connection. */
+  WORN_OUT: 5,
+} as const;
+
+type NoticeType = (typeof NOTICE)[keyof typeof NOTICE];
+
+/** Whether the peer has announced DATAGRAM frames in its transport parameters, which releases before 0.3.0 do not. */
+export function takesNotices(native: NativeConnection): boolean {
+  return native.isEstablished() && (native.dgramMaxWritableLen() ?? 0) >= DATAGRAM.length;
+}
+
+/** Whether a number can be part of a notice. */
+export function fitsNotice(value: number): boolean {
+  return Number.isInteger(value) && value >= 0 && value < 2 ** (8 * NUMBER_BYTES);
+}
+
+const NUMBER_BYTES = 6;
+const NOTICE_BYTES = 1 + 2 * NUMBER_BYTES;
+const DATAGRAM = Buffer.alloc(40 * NOTICE_BYTES);
