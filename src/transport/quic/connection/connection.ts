@@ -1,4 +1,11 @@
-import { CLOSE_CODES, formatAddress, type Logger, type PeerIdentity, type SocketAddress } from '../../../base/index.js';
+import {
+  CLOSE_CODES,
+  formatAddress,
+  type Logger,
+  type PeerIdentity,
+  type SocketAddress,
+  transportMark,
+} from '../../../base/index.js';
 import {
   type CloseReason,
   type Connection,
@@ -182,6 +189,10 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.refuse({ by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: this.wasOpen });
   }
 
+  keepOpen(untilMs: number): void {
+    this.upkeep.excusedUntilMs = untilMs;
+  }
+
   /** Ends the connection after an internal error, or because it could not be started. */
   fail(message: string): void {
     this.refuse(reasons.closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
@@ -219,6 +230,15 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   receive(datagram: Buffer, isLast: boolean): void {
     const { native } = this;
     if (native === undefined) return;
+    transportMark[0] = 1;
+    try {
+      this.process(native, datagram, isLast);
+    } finally {
+      transportMark[0] = 0;
+    }
+  }
+
+  private process(native: NativeConnection, datagram: Buffer, isLast: boolean): void {
     if (!this.confirmed) this.sender.onReceived(datagram.length);
     const startMs = this.costs?.begin() ?? 0;
     try {
@@ -256,6 +276,15 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** Does the work of one turn: reads what was put off, sends what waits, and sets the timer. */
   runTurn(): void {
+    transportMark[0] = 1;
+    try {
+      this.readAndSend();
+    } finally {
+      transportMark[0] = 0;
+    }
+  }
+
+  private readAndSend(): void {
     const { native } = this;
     if (this.streams.reader.isPending) this.ackDelay.requestSend();
     const isReading = native !== undefined && this.usable && this.streams.reader.runTurn(native);
@@ -324,6 +353,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   /** Ends an overdue or worn-out connection, releases stopped streams, and keeps a quiet connection alive. */
   housekeep(nowMs: number): void {
     const { native, upkeep, streams } = this;
+    upkeep.keptMs = nowMs;
     if (this.state === 'closed') return;
     const { handshakeTimeoutMs, streamsMax } = this.endpoint.options;
     // `wasOpen` would be wrong here: 0-RTT data opens a server's side before the client has proved that it exists.
@@ -405,8 +435,14 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   private readonly onTimer = (): void => {
+    if (this.confirmed && this.usable && this.upkeep.postponesTimeouts(this.endpoint.clock.nowMs())) {
+      this.timer.set(POSTPONED_MS);
+      return;
+    }
     const startMs = this.costs?.begin() ?? 0;
+    transportMark[0] = 1;
     this.native?.onTimeout();
+    transportMark[0] = 0;
     this.sender.onTimeout();
     if (this.costs?.end(startMs, 0) === true) this.endpoint.refusePeer(this);
     this.transmitGuarded();
@@ -439,7 +475,11 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   private send(native: NativeConnection): SendOutcome {
+    // Handlers get here too, and continue afterwards.
+    const mark = transportMark[0] as number;
+    transportMark[0] = 1;
     const outcome = this.sender.send(native);
+    transportMark[0] = mark;
     if (outcome !== 'done') this.ackDelay.requestSend();
     if (outcome === 'more') this.endpoint.schedule(this);
     else if (outcome === 'blocked') this.endpoint.waitForSocket(this);
@@ -525,6 +565,8 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
  */
 const KEY_USE_TO_REPLACE = 0.25;
 const KEY_USE_TO_CLOSE = 0.9;
+/** A postponed timeout is considered again after this time. */
+const POSTPONED_MS = 100;
 
 /** What a connection needs of its endpoint: the resources that all connections share, and a place to report to. */
 export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext {

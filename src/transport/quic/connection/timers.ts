@@ -105,6 +105,10 @@ class LazyTimer {
 export class ConnectionUpkeep {
   private readonly startedMs: number;
   lastReceivedMs: number;
+  /** When the connection's housekeeping last ran. */
+  keptMs: number;
+  /** Until then, a silent peer is not given up. */
+  excusedUntilMs = 0;
   private received = 0;
   receivedBytes = 0;
   /** The share of {@link packetsPerKeyMax} that the busier direction has used, as of the last seconds. */
@@ -130,6 +134,7 @@ export class ConnectionUpkeep {
     this.startedMs = clock.nowMs();
     this.lastReceivedMs = this.startedMs;
     this.lossesMs = this.startedMs;
+    this.keptMs = this.startedMs;
   }
 
   /** Whether the peer has sent nothing since the first flight of a client, which has one or two datagrams. */
@@ -141,6 +146,17 @@ export class ConnectionUpkeep {
     this.receivedBytes += bytes;
     this.lastReceivedMs = nowMs;
     this.received += 1;
+  }
+
+  /**
+   * Whether quiche's timeouts have to wait, because the idle timeout is among them: the peer is known to be busy, or this process
+   * was blocked itself and has not read the peer's packets yet.
+   */
+  postponesTimeouts(nowMs: number): boolean {
+    if (nowMs - this.keptMs > BLOCKED_MS) {
+      this.excusedUntilMs = Math.max(this.excusedUntilMs, nowMs + EXCUSED_SILENCE_MS);
+    }
+    return nowMs < this.excusedUntilMs && nowMs - this.lastReceivedMs > EXCUSED_SILENCE_MS;
   }
 
   isHandshakeOverdue(nowMs: number): boolean {
@@ -216,6 +232,10 @@ const FAR_MS = 1_000;
 /** Messages at longer intervals than this are few enough to have a timer each. */
 const BUSY_MS = 5;
 
+/** Housekeeping runs every second, so a longer gap means that the event loop was blocked. */
+const BLOCKED_MS = 2_000;
+/** A shorter silence may be packet loss, whose recovery must not wait. */
+const EXCUSED_SILENCE_MS = 1_000;
 const AGE_GRACE = 1.1;
 const LOSSES_MS = 5_000;
 const STOP_SCAN_STREAMS = 32;
