@@ -136,6 +136,11 @@ export class ConnectionManager implements ConnectionOwner {
     if (dialing === undefined) this.dial();
   }
 
+  /** Suspends the idle timeout of all connections until this time of the clock. */
+  keepOpen(untilMs: number): void {
+    for (const { connection } of this.connections()) connection?.keepOpen?.(untilMs);
+  }
+
   /** Closes all connections, because the process at their other end is gone. The next call makes a new one. */
   dropAll(): void {
     for (const connection of [...this.connections()]) this.drop(connection);
