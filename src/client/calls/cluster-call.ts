@@ -1,6 +1,7 @@
 import {
   type Clock,
   type FlotillaError,
+  linkSignals,
   REASONS,
   RpcError,
   rejectAtCaller,
@@ -231,14 +232,13 @@ class Hedge {
   /** The caller's options, with a signal that also cancels the slower attempt. */
   readonly options: ClusterCallOptions;
   private readonly slower = new AbortController();
+  private readonly linked: ReturnType<typeof linkSignals> | undefined;
   private readonly timer: Timer;
 
   constructor(clock: Clock, options: ClusterCallOptions, afterMs: number, onDue: () => void) {
     const { signal } = this.slower;
-    this.options = {
-      ...options,
-      signal: options.signal === undefined ? signal : AbortSignal.any([options.signal, signal]),
-    };
+    this.linked = options.signal === undefined ? undefined : linkSignals(options.signal, signal);
+    this.options = { ...options, signal: this.linked?.signal ?? signal };
     this.timer = clock.setTimer(afterMs, onDue);
   }
 
@@ -246,6 +246,7 @@ class Hedge {
   stop(): void {
     this.timer.cancel();
     this.slower.abort();
+    this.linked?.unlink();
   }
 }
 

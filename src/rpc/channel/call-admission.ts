@@ -1,4 +1,4 @@
-import { RpcError, type Timer } from '../../base/index.js';
+import { type AbortSource, offAbort, onAbort, RpcError, type Timer } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { abortError, watchSignals } from './call.js';
 import { type ClientConnection, targetName } from './connection.js';
@@ -50,16 +50,16 @@ export class CallAdmission {
     const { signal, deadlineMs } = call;
     const { clock } = this.options;
     let timer: Timer | undefined;
-    const onAbort = () => this.fail(call, abortError(signal as AbortSignal, false));
+    const cancel = () => this.fail(call, abortError(signal as AbortSource, false));
     this.waiters.set(call, () => {
       timer?.cancel();
-      signal?.removeEventListener('abort', onAbort);
+      offAbort(signal, cancel);
     });
     if (deadlineMs !== Number.POSITIVE_INFINITY) {
       const delayMs = Math.max(0, deadlineMs - clock.nowMs());
       timer = clock.setTimer(delayMs, () => this.fail(call, this.notConnected(call.lateReason)));
     }
-    signal?.addEventListener('abort', onAbort, { once: true });
+    onAbort(signal, cancel);
   }
 
   /** Sends the waiting calls, or only the idempotent ones. */
@@ -137,7 +137,7 @@ interface WaitingCall {
   readonly deadlineMs: number;
   /** The reason of the error at the deadline. */
   readonly lateReason: 'NOT_CONNECTED' | 'DEADLINE';
-  readonly signal?: AbortSignal | undefined;
+  readonly signal?: AbortSource | undefined;
   go(): void;
   fail(error: RpcError): void;
 }

@@ -13,7 +13,8 @@ import { type CompressionPolicy, messageBytes, readPayload } from '../messages/p
 import type { MessageReceiver } from '../messages/writer.js';
 import type { CallContext, Headers } from '../service.js';
 import type { CallHead } from '../wire/frame.js';
-import { type Hello, readsCollections } from '../wire/hello.js';
+import { dialectOf, type Hello } from '../wire/hello.js';
+import type { Dialect } from '../wire/marks.js';
 import { type CallKind, type CallPlaces, overloaded, type PeerCalls } from './call-places.js';
 import type { CallStopper, StoppableCall } from './call-stopper.js';
 import { endedByCaller } from './handler-error.js';
@@ -34,7 +35,8 @@ export class ConnectionCalls implements MessageReceiver {
   /** What all connections with the certificate of this client use. */
   readonly peerCalls: PeerCalls;
   readonly messageBytesMax: number;
-  readonly readsCollections: boolean;
+  /** Which marks the client decodes. */
+  readonly dialect: Dialect;
   private readonly hello: Hello;
   private readonly watched = new Map<number, StoppableCall>();
   private readonly deadlines: DeadlineTimer;
@@ -50,7 +52,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.peer = new CallingPeer(peer, server.access);
     this.peerCalls = server.places.join(peer.fingerprint);
     this.messageBytesMax = hello.messageBytesMax;
-    this.readsCollections = readsCollections(hello);
+    this.dialect = dialectOf(hello);
     this.hello = hello;
     this.deadlines = new DeadlineTimer(server.clock, (nowMs) => this.expire(nowMs));
   }

@@ -20,6 +20,7 @@ import {
   writePreamble,
 } from '../wire/frame.js';
 import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-reader.js';
+import type { Dialect } from '../wire/marks.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 
 /** When this many bytes of replies are waiting, they are sent at the end of the turn, together with others. */
@@ -115,9 +116,9 @@ export class ServerLane implements StreamHandler {
     }
   }
 
-  error(callId: number, load: number, error: RpcError, marksCollections: boolean, now: boolean): void {
+  error(callId: number, load: number, error: RpcError, dialect: Dialect, now: boolean): void {
     const mark = beginFrame(this.out, FRAME.ERROR, 0, callId);
-    writeErrorBody(this.out, load, error, marksCollections);
+    writeErrorBody(this.out, load, error, dialect);
     endFrame(this.out, mark);
     this.flush(now);
   }

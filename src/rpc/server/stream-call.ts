@@ -340,7 +340,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     this.inputs?.finish(error);
     const mark = beginFrame(this.stream.out, FRAME.ERROR, 0, call?.callId ?? 0);
-    writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.readsCollections);
+    writeErrorBody(this.stream.out, this.calls.server.load, error, this.calls.dialect);
     endFrame(this.stream.out, mark);
     this.leaveStream();
   }

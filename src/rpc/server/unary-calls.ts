@@ -33,7 +33,7 @@ export class UnaryCalls {
       if (call !== undefined) calls.finish(call);
       const error = RpcError.from(thrown);
       if (error.reason === 'MESSAGE_UNDECODABLE') calls.server.counters.refusedUndecodable++;
-      lane.error(callId, calls.server.load, error, calls.readsCollections, calls.isIdle);
+      lane.error(callId, calls.server.load, error, calls.dialect, calls.isIdle);
       return;
     }
     this.run(lane, call, input);
@@ -100,7 +100,7 @@ export class UnaryCalls {
     let body: EncodedMessage | Buffer;
     let isCompressed = false;
     try {
-      const encoded = encodeMessage(output, 'output', calls.readsCollections);
+      const encoded = encodeMessage(output, 'output', calls.dialect);
       const size = encodedBytes(encoded);
       if (size > calls.messageBytesMax) throw tooLarge(size, calls.messageBytesMax);
       const policy = calls.compression(call.served);
@@ -169,7 +169,7 @@ export class UnaryCalls {
     this.calls.server.countFailure(lane.trafficClass);
     call.served.calls.failed(lane.trafficClass, error, call.durationMs);
     this.calls.reportForbidden(call.method, error);
-    lane.error(call.callId, this.calls.server.load, error, this.calls.readsCollections, this.calls.isIdle);
+    lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle);
   }
 
   /** Ends a call that was cancelled or whose time is over. It is answered at once, and its handler is told. */
@@ -180,7 +180,7 @@ export class UnaryCalls {
     call.abort(error);
     this.calls.server.counters.callsCancelled++;
     call.served.calls.failed(lane.trafficClass, error, this.calls.server.clock.nowMs() - call.startedMs);
-    if (!this.calls.closed) lane.error(call.callId, this.calls.server.load, error, this.calls.readsCollections, false);
+    if (!this.calls.closed) lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, false);
   }
 }
 
