@@ -64,5 +64,14 @@ export {
   unary,
 } from './service.js';
 export { CallCarrier, silenceLimitMs, watchAnswer } from './silence.js';
+export {
+  isSlotGrant,
+  SLOT_HEADER,
+  SLOTS_PER_MESSAGE_MAX,
+  type SlotGrant,
+  SlotOutbox,
+  type SlotRequest,
+  SlotService,
+} from './slot-service.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
 export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
