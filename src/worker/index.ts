@@ -1,2 +1,9 @@
 export type { WorkerOptions } from './options.js';
+export {
+  exportedImplementations,
+  inThreads,
+  isThreaded,
+  THREADS_MAX,
+  type ThreadOptions,
+} from './threads/in-threads.js';
 export { Worker, type WorkerCounters } from './worker.js';

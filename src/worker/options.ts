@@ -45,6 +45,7 @@ export interface WorkerOptions extends WorkerGroups {
    * and a worker with twice the `weight` (0.01 to 1,000, default 1) gets twice as many calls.
    */
   readonly tags?: Readonly<Record<string, string>> | undefined;
+  /** What `implement` or `inThreads` returns. */
   readonly services: readonly Implementation[];
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   /**

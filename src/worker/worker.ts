@@ -41,6 +41,7 @@ import type { EndpointCounters } from '../transport/index.js';
 import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
 import { advertisedAddress, type CheckedOptions, checkOptions, type WorkerOptions } from './options.js';
+import { ThreadPools } from './threads/thread-pools.js';
 
 export interface WorkerCounters {
   /** Number of calls whose handler has not finished. */
@@ -80,6 +81,7 @@ export class Worker implements AsyncDisposable {
   private readonly accessFollower: AccessFollower;
   private readonly nodeClient: NodeClient;
   private http: HttpEndpoint | undefined;
+  private threads: ThreadPools | undefined;
   private ignoreSignals: (() => void) | undefined;
   private closing: Promise<void> | undefined;
 
@@ -164,14 +166,18 @@ export class Worker implements AsyncDisposable {
     const checked = checkOptions(options);
     const runtime = await openNode(checked.node);
     let worker: Worker | undefined;
+    const threads = new ThreadPools(runtime);
     try {
-      worker = new Worker(checked, runtime, true);
+      const services = await threads.start(options.services);
+      worker = new Worker({ ...checked, given: { ...options, services } }, runtime, true);
+      worker.threads = threads;
       worker.http = await serveHttp(options.http, worker, options.tls, runtime.logger);
       if (checked.registerTimeoutMs > 0) await worker.firstRegistration(checked.registerTimeoutMs);
       if (checked.signalDrain !== undefined) worker.handleSignals(checked.signalDrain);
       return worker;
     } catch (error) {
       await (worker === undefined ? closeSockets(runtime, 'the worker did not start') : worker.close());
+      await threads.close();
       throw error;
     }
   }
@@ -329,6 +335,7 @@ export class Worker implements AsyncDisposable {
     this.gossip?.close();
     await Promise.all([this.registration.close(), this.accessFollower.close()]);
     this.server.close();
+    await this.threads?.close();
     await this.nodeClient.close();
     this.audit.close();
     this.reporter.close();

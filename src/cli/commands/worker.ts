@@ -2,9 +2,17 @@ import { randomBytes } from 'node:crypto';
 import type { Command } from 'commander';
 import { parseAddress } from '../../base/index.js';
 import { ensureNodeCertificate, workerCertificateId } from '../../certs/index.js';
-import { Worker } from '../../worker/index.js';
+import { THREADS_MAX, Worker } from '../../worker/index.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import { address, addressList, httpAddress, reachableAddress, tagList, workerIdentifier } from '../input/flags.js';
+import {
+  address,
+  addressList,
+  httpAddress,
+  reachableAddress,
+  tagList,
+  wholeNumber,
+  workerIdentifier,
+} from '../input/flags.js';
 import {
   addServingNode,
   HTTP,
@@ -26,6 +34,7 @@ interface WorkerFlags extends NodeServingFlags, HttpFlags {
   readonly id?: string;
   readonly tags?: Readonly<Record<string, string>>;
   readonly service?: string;
+  readonly threads?: number | 'auto';
 }
 
 export function addWorker(program: Command, finish: Finish): void {
@@ -51,7 +60,12 @@ export function addWorker(program: Command, finish: Finish): void {
     .option('--tags <K=V,...>', 'tags for filters, added to role=worker (default: role=worker alone)', tagList)
     .option('--http <HOST:PORT>', HTTP, httpAddress)
     .option('--http-token <FILE>', HTTP_TOKEN)
-    .option('--service <FILE>', 'ES module that exports implementations (default: built-in echo.echo and text.count)');
+    .option('--service <FILE>', 'ES module that exports implementations (default: built-in echo.echo and text.count)')
+    .option(
+      '--threads <N>',
+      'run the handlers of --service in N worker threads; auto follows the CPU limit (default: in the main thread)',
+      (text) => (text === 'auto' ? text : wholeNumber(1, THREADS_MAX)(text)),
+    );
   addServingNode(command).action((flags: WorkerFlags) => finish(runWorker(flags)));
 }
 
@@ -64,7 +78,10 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const http = httpOption(flags);
   // A service can take any time to load. Signals still have their default effect here, but the parent sends none.
   const parent = parentRequest(flags);
-  const services = await Promise.race([loadServices(flags.service), ...(parent === undefined ? [] : [parent])]);
+  const services = await Promise.race([
+    loadServices(flags.service, flags.threads),
+    ...(parent === undefined ? [] : [parent]),
+  ]);
   if (typeof services === 'string') return EXIT_OK;
   const tls = await ensureNodeCertificate({ dir: certs, role: 'worker', id: workerCertificateId(certs, chosen) });
   const tags = { role: 'worker', ...flags.tags };

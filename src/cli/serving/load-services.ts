@@ -1,49 +1,53 @@
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../base/index.js';
-import { type Implementation, implement, type Service } from '../../rpc/index.js';
-import { CommandFailure } from '../failure.js';
+import { type Implementation, implement } from '../../rpc/index.js';
+import { exportedImplementations, inThreads, isThreaded } from '../../worker/index.js';
+import { CommandFailure, UsageError } from '../failure.js';
 import { BUILTIN_SERVICES } from './builtin-services.js';
 
 /**
  * Loads the implementations that an ES module exports. They may have any names, and may be in lists. Without a file
  * these are the built-in services.
  *
+ * @param threads runs all handlers in threads, and replaces the number that `inThreads` in the module declares
  * @throws CommandFailure when the module cannot be loaded or exports no implementation
  */
-export async function loadServices(file: string | undefined): Promise<readonly Implementation[]> {
-  if (file === undefined) return BUILTIN_SERVICES;
-  const exported = Object.values(await load(file)).flat();
-  // A module may export one implementation under two names.
-  const found = [...new Set(exported.filter(isImplementation))];
+export async function loadServices(
+  file: string | undefined,
+  threads?: number | 'auto',
+): Promise<readonly Implementation[]> {
+  if (file === undefined) {
+    if (threads !== undefined) throw new UsageError('--threads needs --service FILE');
+    return BUILTIN_SERVICES;
+  }
+  const url = pathToFileURL(resolve(file));
+  const found = exportedImplementations(await load(file, url));
   if (found.length === 0) {
     throw new CommandFailure(
       `--service ${file} exports no implementation; export what implement(Service, handlers) returns, or a list of them`,
     );
   }
-  // The module may use another copy of this package, or export plain objects with `service` and `handlers`. `implement`
-  // of this copy checks them.
-  return found.map(({ service, handlers }) => implement(service as Service, handlers as never));
+  const count = threads === 'auto' ? undefined : threads;
+  const declared = new Set(found.filter(isThreaded).map(({ service }) => service.name));
+  return found.flatMap((item) => {
+    if (isThreaded(item)) {
+      const { module, graceMs } = item.inThreads;
+      return threads === undefined ? item : inThreads(item.service, module, { threads: count, graceMs });
+    }
+    // A module that declares threads for its own handlers exports both.
+    if (declared.has(item.service.name)) return [];
+    // The module may use another copy of this package, or export plain objects with `service` and `handlers`. `implement`
+    // of this copy checks them.
+    const checked = implement(item.service, item.handlers as never);
+    return threads === undefined ? checked : inThreads(item.service, url, { threads: count });
+  });
 }
 
-async function load(file: string): Promise<Readonly<Record<string, unknown>>> {
+async function load(file: string, url: URL): Promise<Readonly<Record<string, unknown>>> {
   try {
-    return (await import(pathToFileURL(resolve(file)).href)) as Record<string, unknown>;
+    return (await import(url.href)) as Record<string, unknown>;
   } catch (error) {
     throw new CommandFailure(`--service ${file} cannot be loaded: ${messageOf(error)}`);
   }
-}
-
-function isImplementation(value: unknown): value is Implementation {
-  return (
-    isObject(value) &&
-    isObject(value.service) &&
-    typeof value.service.name === 'string' &&
-    isObject(value.service.methods) &&
-    isObject(value.handlers)
-  );
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null;
 }

@@ -1,0 +1,99 @@
+import { isAbsolute } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { FlotillaError, isRecord } from '../../base/index.js';
+import type { Implementation, Service } from '../../rpc/index.js';
+
+export interface ThreadOptions {
+  /**
+   * Number of threads, 1 to 1,024. Each runs one call at a time. Default: the number of cores that the process may use,
+   * which in a container is its CPU limit, rounded up.
+   */
+  readonly threads?: number | undefined;
+  /** Time that a handler has to end after its call was cancelled, in milliseconds. Then its thread is replaced. Default 2,000. */
+  readonly graceMs?: number | undefined;
+}
+
+/** Where and how the handlers of a service run. */
+export interface ThreadSettings {
+  /** The URL of the module with the handlers. */
+  readonly module: string;
+  readonly threads: number | undefined;
+  readonly graceMs: number;
+}
+
+export interface ThreadedImplementation extends Implementation {
+  readonly inThreads: ThreadSettings;
+}
+
+/**
+ * Declares a service whose handlers run in a pool of worker threads, so that they may compute without blocking the worker.
+ *
+ * ```ts
+ * await Worker.start({ join, tls, services: [inThreads(Images, new URL('./handlers.js', import.meta.url))] });
+ * ```
+ *
+ * Each worker starts its own pool. Services with the same module and options share it. The methods without `concurrency`
+ * share one slot for each thread.
+ *
+ * @param module the file URL or absolute path of a module that exports `implement(service, handlers)` under any name. Each
+ * thread loads it; the main thread does not.
+ * @throws FlotillaError `SERVICE_INVALID`, `OPTION_INVALID`
+ */
+export function inThreads(service: Service, module: URL | string, options: ThreadOptions = {}): Implementation {
+  if (!isService(service)) {
+    throw new FlotillaError('SERVICE_INVALID', 'the first argument of inThreads is what defineService returns');
+  }
+  const settings: ThreadSettings = { module: moduleUrl(module), ...checkedOptions(options) };
+  const notHere = (): never => {
+    throw new FlotillaError('SERVICE_INVALID', `service ${service.name} runs in threads, which only a Worker has`);
+  };
+  const handlers = Object.fromEntries(Object.keys(service.methods).map((name) => [name, notHere]));
+  const implementation: ThreadedImplementation = { service, handlers, inThreads: settings };
+  return implementation;
+}
+
+export function isThreaded(implementation: Implementation): implementation is ThreadedImplementation {
+  return 'inThreads' in implementation;
+}
+
+/** Returns the implementations that a module exports. They may have any names, and may be in lists. */
+export function exportedImplementations(exports: Readonly<Record<string, unknown>>): Implementation[] {
+  // A module may export one implementation under two names.
+  return [...new Set(Object.values(exports).flat().filter(isImplementation))];
+}
+
+function isImplementation(value: unknown): value is Implementation {
+  return isRecord(value) && isService(value.service) && isRecord(value.handlers);
+}
+
+function isService(value: unknown): value is Service {
+  return isRecord(value) && typeof value.name === 'string' && isRecord(value.methods);
+}
+
+function moduleUrl(module: URL | string): string {
+  const text = String(module);
+  if (text.startsWith('file:')) return text;
+  if (isAbsolute(text)) return pathToFileURL(text).href;
+  throw new FlotillaError(
+    'SERVICE_INVALID',
+    `inThreads needs the file URL or absolute path of a module, not ${text}: write new URL('./handlers.js', import.meta.url)`,
+  );
+}
+
+function checkedOptions(options: ThreadOptions): Omit<ThreadSettings, 'module'> {
+  const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
+  if (!isRecord(options as unknown)) throw invalid('the options of inThreads are an object, such as { threads: 4 }');
+  const { threads, graceMs = GRACE_MS, ...others } = options;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined) throw invalid(`unknown option ${unknown} of inThreads; known options: threads, graceMs`);
+  if (threads !== undefined && !(Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)) {
+    throw invalid(`option threads is ${String(threads)}; allowed: 1..${THREADS_MAX}`);
+  }
+  if (!(typeof graceMs === 'number' && graceMs >= 0)) {
+    throw invalid(`option graceMs is ${String(graceMs)}; allowed: 0..Infinity`);
+  }
+  return { threads, graceMs };
+}
+
+export const THREADS_MAX = 1_024;
+const GRACE_MS = 2_000;

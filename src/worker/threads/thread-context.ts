@@ -1,0 +1,88 @@
+import type { ContextClient } from '../../client/index.js';
+import {
+  type CallContext,
+  type Caller,
+  type CallPeer,
+  type ClusterCallOptions,
+  type MethodRef,
+  type Service,
+  serviceClient,
+} from '../../rpc/index.js';
+import { systemClock } from '../../system/index.js';
+import { Shared } from './references.js';
+
+/** What the main thread sends of a context. */
+export interface ContextParts {
+  /** Arrives as a proxy. */
+  readonly context: unknown;
+  /** The members that the handler can read without waiting for the main thread. */
+  readonly copied: Pick<CallContext, 'method' | 'headers' | 'remote' | 'earlyData' | 'signal' | 'peer'>;
+  readonly remainingMs: number | undefined;
+  readonly values: () => unknown;
+}
+
+/** Called in the main thread. */
+export function contextParts(context: CallContext): ContextParts {
+  const { method, headers, remote, earlyData, signal, peer: caller } = context;
+  const { id, role, organizations = [], notAfterMs, fingerprint } = caller;
+  const may = (right: string) => caller.may(right);
+  const demand = (right: string) => caller.demand(right);
+  const peer: CallPeer = { id, role, organizations, notAfterMs, fingerprint, may, demand };
+  return {
+    context: new Shared(context),
+    copied: { method, headers, remote, earlyData, signal, peer },
+    remainingMs: context.remainingMs(),
+    values: () => new Shared(context.values),
+  };
+}
+
+/** Called in the handler's thread. */
+export function threadContext({ context: proxy, copied, remainingMs, values }: ContextParts): CallContext {
+  const deadline = remainingMs === undefined ? undefined : systemClock.nowMs() + remainingMs;
+  const mainClient = Object.getOwnPropertyDescriptor(proxy, 'client')?.get as () => ContextClient;
+  let client: ContextClient | undefined;
+  let sharedValues: unknown;
+  return override(proxy as CallContext, {
+    ...copied,
+    deadline,
+    remainingMs: () => (deadline === undefined ? undefined : Math.max(0, deadline - systemClock.nowMs())),
+    get client() {
+      client ??= threadClient(mainClient());
+      return client;
+    },
+    get values() {
+      sharedValues ??= values();
+      return sharedValues;
+    },
+  });
+}
+
+/** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are made here. */
+function threadClient(client: ContextClient): ContextClient {
+  // The methods of a proxy are bound to it.
+  const { unary, serverStream, clientStream, bidiStream } = client;
+  const caller: Caller<ClusterCallOptions> = {
+    unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
+    async *serverStream(method, input, options) {
+      yield* serverStream(withoutSchemas(method), input, options);
+    },
+    clientStream: async (method, inputs, options) =>
+      await clientStream(withoutSchemas(method), asStream(inputs), options),
+    async *bidiStream(method, inputs, options) {
+      yield* bidiStream(withoutSchemas(method), asStream(inputs), options);
+    },
+  };
+  return override(client, { ...caller, service: (service: Service) => serviceClient(service, caller) });
+}
+
+function withoutSchemas({ name, definition: { input: _input, output: _output, ...definition } }: MethodRef): MethodRef {
+  return { name, definition };
+}
+
+async function* asStream(inputs: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<unknown> {
+  yield* inputs;
+}
+
+function override<Proxy extends object>(proxy: Proxy, members: object): Proxy {
+  return Object.defineProperties(proxy, Object.getOwnPropertyDescriptors(members));
+}

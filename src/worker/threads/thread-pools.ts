@@ -1,0 +1,155 @@
+import type { Piscina } from 'piscina';
+import { type Clock, FlotillaError, type Logger, messageOf, pause } from '../../base/index.js';
+import {
+  type Implementation,
+  type MethodDefinition,
+  methodName,
+  type Service,
+  type UntypedHandler,
+} from '../../rpc/index.js';
+import { usableCores } from './cpu-limit.js';
+import type { Implemented, Task } from './handler-thread.js';
+import { isThreaded, type ThreadSettings } from './in-threads.js';
+import { type CallHost, ThreadedCall } from './threaded-call.js';
+import { Moved } from './values.js';
+
+export interface PoolRuntime {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Pool {
+  /** One slot for each thread, so that calls do not wait here while other workers are free. */
+  readonly slots: { readonly concurrency: number; readonly slotGroup: string };
+  readonly host: CallHost;
+  readonly implemented: Implemented;
+}
+
+/** The threads of one worker. */
+export class ThreadPools {
+  private readonly runtime: PoolRuntime;
+  private readonly started: Piscina[] = [];
+  /** By their settings as JSON. */
+  private readonly pools = new Map<string, Pool>();
+  private isClosed = false;
+
+  constructor(runtime: PoolRuntime) {
+    this.runtime = runtime;
+  }
+
+  /**
+   * Starts the threads of the services that `inThreads` has declared, and waits until each has loaded its module. Returns
+   * the services with handlers that pass their calls to the threads. After a failure, call {@link close}.
+   *
+   * @throws FlotillaError `SERVICE_INVALID` when a module cannot be loaded or does not implement its service
+   */
+  async start(services: readonly Implementation[]): Promise<Implementation[]> {
+    const served: Implementation[] = [];
+    for (const implementation of services) {
+      if (!isThreaded(implementation)) {
+        served.push(implementation);
+        continue;
+      }
+      const { service, inThreads: settings } = implementation;
+      const key = JSON.stringify(settings);
+      const pool = this.pools.get(key) ?? (await this.startPool(settings));
+      this.pools.set(key, pool);
+      checkImplemented(service, settings.module, pool.implemented);
+      served.push(threadedImplementation(service, pool));
+    }
+    return served;
+  }
+
+  /** Terminates the threads. One that is inside a native function ends when that returns, which is not awaited. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    if (this.started.length === 0) return;
+    const destroyed = Promise.all(this.started.splice(0).map((piscina) => piscina.destroy()));
+    await Promise.race([destroyed, pause(this.runtime.clock, CLOSE_TIMEOUT_MS)]);
+  }
+
+  private async startPool({ module, graceMs, threads = usableCores() }: ThreadSettings): Promise<Pool> {
+    const { clock, logger } = this.runtime;
+    const { Piscina } = await import('piscina');
+    const piscina = new Piscina({
+      // Also from the CommonJS copy of the library: threads use the loader of Node.js, which takes the ES modules.
+      filename: new URL('./handler-thread.js', import.meta.url).href,
+      name: 'run',
+      minThreads: threads,
+      maxThreads: threads,
+      stricterFIFO: true,
+      recordTiming: false,
+      // With atomics, the timers and sockets of an idle thread would be paused.
+      atomics: 'disabled',
+    });
+    this.started.push(piscina);
+    piscina.on('error', (err: unknown) => {
+      if (!this.isClosed) logger.error({ module, err }, 'an idle thread has crashed');
+    });
+    const run: CallHost['run'] = (link, signal) =>
+      piscina.run({ module, link } satisfies Task, { transferList: [link.port] as never, signal });
+    try {
+      // A thread takes one task at a time, so each gets one of these.
+      const loaded = Array.from({ length: threads }, () => piscina.run({ module } satisfies Task));
+      const [implemented] = await Promise.all(loaded);
+      const slots = { concurrency: threads, slotGroup: `threads-${this.pools.size}` };
+      return { slots, host: { clock, logger, graceMs, run }, implemented };
+    } catch (cause) {
+      throw new FlotillaError('SERVICE_INVALID', `${module} cannot be loaded in a thread: ${messageOf(cause)}`, {
+        cause,
+      });
+    }
+  }
+}
+
+function checkImplemented(service: Service, module: string, implemented: Implemented): void {
+  const kinds = implemented.get(service.name);
+  if (kinds === undefined) {
+    const message = `${module} does not implement service ${service.name}: export what implement(Service, handlers) returns`;
+    throw new FlotillaError('SERVICE_INVALID', message);
+  }
+  for (const [name, { kind }] of Object.entries(service.methods)) {
+    if (kinds.get(name) === kind) continue;
+    throw new FlotillaError(
+      'SERVICE_INVALID',
+      `${module} has no ${kind} handler for ${methodName(service.name, name)}`,
+    );
+  }
+}
+
+function threadedImplementation(service: Service, { slots, host }: Pool): Implementation {
+  const methods: Record<string, MethodDefinition> = {};
+  const handlers: Record<string, UntypedHandler> = {};
+  for (const [name, definition] of Object.entries(service.methods)) {
+    methods[name] = definition.concurrency === undefined ? { ...definition, ...slots } : definition;
+    handlers[name] = threadedHandler(host, service.name, name, definition);
+  }
+  return { service: { name: service.name, methods }, handlers };
+}
+
+function threadedHandler(host: CallHost, service: string, method: string, { kind }: MethodDefinition): UntypedHandler {
+  const start = (call: ThreadedCall, input: unknown): Promise<unknown> => {
+    const hasOneInput = kind === 'unary' || kind === 'serverStream';
+    return call.start(service, method, hasOneInput ? new Moved(input) : Moved.each(input as AsyncIterable<unknown>));
+  };
+  if (kind === 'unary' || kind === 'clientStream') {
+    return async (input, context) => {
+      const call = new ThreadedCall(host, context);
+      try {
+        return await start(call, input);
+      } finally {
+        call.end();
+      }
+    };
+  }
+  return async function* (input, context) {
+    const call = new ThreadedCall(host, context);
+    try {
+      yield* (await start(call, input)) as AsyncIterable<unknown>;
+    } finally {
+      call.end();
+    }
+  };
+}
+
+const CLOSE_TIMEOUT_MS = 1_000;

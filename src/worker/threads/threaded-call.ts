@@ -1,0 +1,85 @@
+import { MessageChannel } from 'node:worker_threads';
+import { type Clock, type Logger, messageOf, type Timer } from '../../base/index.js';
+import type { CallContext } from '../../rpc/index.js';
+import type { Handle } from './handler-thread.js';
+import { contextParts } from './thread-context.js';
+import { type LinkEnd, ThreadLink } from './thread-link.js';
+
+export interface CallHost {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly graceMs: number;
+  /** Passes the channel to a thread. Rejects when that crashes, or is terminated by `kill`. */
+  run(link: LinkEnd, kill: AbortSignal): Promise<unknown>;
+}
+
+/** The main thread's side of a call whose handler runs in a thread. */
+export class ThreadedCall {
+  private readonly host: CallHost;
+  private readonly context: CallContext;
+  private readonly link: ThreadLink;
+  private readonly kill = new AbortController();
+  private state: 'waiting' | 'running' | 'over' = 'waiting';
+  private grace: Timer | undefined;
+
+  /** @throws RpcError when the call is cancelled already */
+  constructor(host: CallHost, context: CallContext) {
+    context.signal.throwIfAborted();
+    this.host = host;
+    this.context = context;
+    const { port1, port2 } = new MessageChannel();
+    const posted = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    this.link = new ThreadLink({ port: port1, posted }, 'main');
+    context.signal.addEventListener('abort', this.onCancel);
+    host.run({ port: port2, posted }, this.kill.signal).then(() => this.leaveThread(), this.onThreadLost);
+  }
+
+  /** Waits for a thread and runs the handler. Resolves with its output, or its stream of outputs. */
+  async start(service: string, method: string, input: unknown): Promise<unknown> {
+    const handle = (await this.link.offered) as Handle;
+    this.state = 'running';
+    return await handle(service, method, input, contextParts(this.context));
+  }
+
+  /** Frees the thread. Call it when the handler has ended. */
+  end(): void {
+    this.link.close();
+    // Code that the handler has left running may keep the thread from noticing.
+    this.startGrace();
+  }
+
+  private readonly onCancel = (): void => {
+    // A thread that is still loading the module is left alone: its replacement would have to start again.
+    if (this.state === 'waiting') this.link.close(this.context.signal.reason);
+    else this.startGrace();
+  };
+
+  private startGrace(): void {
+    const { clock, logger, graceMs } = this.host;
+    if (this.state !== 'running' || this.grace !== undefined) return;
+    const replace = (): void => {
+      const { method } = this.context;
+      logger.warn(
+        { method, graceMs },
+        'replacing a thread that is still busy after its call has ended: check context.signal in the handler',
+      );
+      this.kill.abort();
+    };
+    this.grace = clock.setTimer(graceMs, replace, { unref: true });
+  }
+
+  private readonly onThreadLost = (cause: unknown): void => {
+    const { method, signal } = this.context;
+    this.leaveThread();
+    // The reply may have been posted just before the crash.
+    this.link.readMessages();
+    const crash = new Error(`the thread that ran ${method} has crashed: ${messageOf(cause)}`, { cause });
+    this.link.close(signal.aborted ? signal.reason : crash);
+  };
+
+  private leaveThread(): void {
+    this.state = 'over';
+    this.grace?.cancel();
+    this.context.signal.removeEventListener('abort', this.onCancel);
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Prepares values for `postMessage`, and restores them in the other thread. Structured cloning alone would turn a `Buffer`
+ * into a `Uint8Array`, copy all the memory of which it is a view, and drop prototypes.
+ */
+import { types } from 'node:util';
+import { FlotillaError, LIMITS, RpcError } from '../../base/index.js';
+import { decodeMessage, encodeMessage, joinedMessage } from '../../rpc/index.js';
+
+/** Marks a value whose large buffers are transferred. They are empty for the sender afterwards. */
+export class Moved {
+  readonly value: unknown;
+
+  constructor(value: unknown) {
+    this.value = value;
+  }
+
+  static async *each(messages: AsyncIterable<unknown>): AsyncGenerator<Moved> {
+    for await (const message of messages) yield new Moved(message);
+  }
+}
+
+/** Plain data, in which empty objects are placeholders for all other values. Cloning preserves their identity. */
+export interface Packed<Special> {
+  readonly data: unknown;
+  readonly specials: ReadonlyMap<unknown, Special>;
+}
+
+/**
+ * @param describe returns what is sent for a value that is not plain data; `undefined` for one that is
+ * @param transfer receives the memory to be transferred
+ * @throws RpcError `OUTPUT_INVALID` for a cycle, or for a buffer that an earlier message has transferred
+ */
+export function pack<Special>(
+  root: unknown,
+  describe: (value: object | symbol) => Special | undefined,
+  transfer: Set<ArrayBuffer>,
+): Packed<Special> {
+  const specials = new Map<unknown, Special>();
+  const walk = (value: unknown, isMoved: boolean, depth: number): unknown => {
+    if (value === null || !['object', 'function', 'symbol'].includes(typeof value)) return value;
+    if (value instanceof Moved) return walk(value.value, true, depth);
+    if (ArrayBuffer.isView(value)) return packView(value, isMoved, transfer);
+    const special = describe(value as object | symbol);
+    if (special !== undefined) {
+      const placeholder = {};
+      specials.set(placeholder, special);
+      return placeholder;
+    }
+    if (depth > DEPTH_MAX) {
+      throw RpcError.of(
+        'OUTPUT_INVALID',
+        `a value is nested deeper than ${LIMITS.messageDepthMax}; does it refer to itself?`,
+      );
+    }
+    return mapItems(value as object, (item) => walk(item, isMoved, depth + 1));
+  };
+  const data = walk(root, false, 0);
+  for (const buffer of transfer) transferred.add(buffer);
+  return { data, specials };
+}
+
+export function unpack<Special>({ data, specials }: Packed<Special>, restore: (special: Special) => unknown): unknown {
+  const walk = (value: unknown): unknown => {
+    if (typeof value !== 'object' || value === null) return value;
+    if (types.isUint8Array(value)) return asBuffer(value);
+    const special = specials.get(value);
+    return special === undefined ? mapItems(value, walk) : restore(special);
+  };
+  return walk(data);
+}
+
+/** Whether structured cloning reproduces the object, if it reproduces the items. */
+export function isData(value: object | symbol): boolean {
+  if (typeof value !== 'object') return false;
+  if (Array.isArray(value) || isPlainObject(value)) return true;
+  return types.isMap(value) || types.isSet(value) || types.isDate(value) || types.isAnyArrayBuffer(value);
+}
+
+function isPlainObject(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  // Jest has its own `Object.prototype`.
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
+  return !(Symbol.asyncIterator in value) && !('toJSON' in value && typeof value.toJSON === 'function');
+}
+
+function mapItems(value: object, map: (item: unknown) => unknown): object {
+  if (Array.isArray(value)) return Array.from(value, (item) => map(item));
+  if (isPlainObject(value)) return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, map(item)]));
+  if (types.isMap(value)) return new Map(Array.from(value, ([key, item]) => [map(key), map(item)]));
+  return types.isSet(value) ? new Set(Array.from(value, (item) => map(item))) : value;
+}
+
+function packView(view: ArrayBufferView, isMoved: boolean, transfer: Set<ArrayBuffer>): ArrayBufferView {
+  const { buffer } = view;
+  if (!types.isArrayBuffer(buffer)) return view;
+  if (transferred.has(buffer) && buffer.byteLength === 0) {
+    throw RpcError.of(
+      'OUTPUT_INVALID',
+      'a large buffer is empty because an earlier message has transferred it to another thread: send a copy, Buffer.from(buffer), of one that you keep',
+    );
+  }
+  if (view.byteLength === buffer.byteLength) {
+    if (isMoved && view.byteLength >= TRANSFER_BYTES_MIN) transfer.add(buffer);
+    return view;
+  }
+  if (!types.isTypedArray(view)) return view;
+  // The rest of the memory belongs to other views. The `slice` of a `Buffer` would not copy.
+  const copy = types.isUint8Array(view) ? new Uint8Array(view) : view.slice();
+  transfer.add(copy.buffer);
+  return copy;
+}
+
+function asBuffer({ buffer, byteOffset, byteLength }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, byteLength);
+}
+
+/** Encodes a value as a message. @throws RpcError `INPUT_INVALID` */
+export function toWire(value: unknown, name: string): Uint8Array {
+  return new Uint8Array(joinedMessage(encodeMessage(value, name)));
+}
+
+export function fromWire(bytes: Uint8Array): unknown {
+  return decodeMessage(asBuffer(bytes), 0, bytes.length);
+}
+
+export interface PackedError {
+  /** The index of its class in `ERROR_CLASSES`; -1 for other classes. */
+  readonly type: number;
+  readonly message: string;
+  /** The name, the stack, and those properties that can be sent. */
+  readonly fields: ReadonlyMap<string, Uint8Array>;
+  readonly cause: PackedError | undefined;
+}
+
+export function packError(error: Error, depth = 0): PackedError {
+  const { name, message, stack, cause } = error;
+  const fields = new Map<string, Uint8Array>();
+  for (const [key, value] of Object.entries({ ...error, name, stack })) {
+    try {
+      fields.set(key, toWire(value, key));
+    } catch {
+      // Errors of libraries refer to sockets and requests. The rest of the error is still worth having.
+    }
+  }
+  return {
+    type: ERROR_CLASSES.findIndex((type) => error instanceof type),
+    message: String(message),
+    fields,
+    cause: cause instanceof Error && depth < CAUSES_MAX ? packError(cause, depth + 1) : undefined,
+  };
+}
+
+export function unpackError({ type, message, fields, cause }: PackedError): Error {
+  const options = cause === undefined ? {} : { cause: unpackError(cause) };
+  const error = Reflect.construct(Error, [message, options], ERROR_CLASSES[type] ?? Error);
+  for (const [key, bytes] of fields) Reflect.set(error, key, fromWire(bytes));
+  return error;
+}
+
+/** Smaller buffers are copied: that is cheap, and a handler can keep them. */
+const TRANSFER_BYTES_MIN = 1024 * 1024;
+/** A message is wrapped in a list of arguments or the result of an iterator. */
+const DEPTH_MAX = LIMITS.messageDepthMax + 4;
+const ERROR_CLASSES = [RpcError, FlotillaError, TypeError, RangeError, SyntaxError] as const;
+const CAUSES_MAX = 4;
+const transferred = new WeakSet<ArrayBuffer>();
