@@ -1,0 +1,65 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { defineService, serverStream } from '../../../src/index.js';
+import { inThreads } from '../../../src/worker/index.js';
+import { temporaryDirectory } from '../../support/certs.js';
+import { rejects } from '../../support/rejects.js';
+import { errorOf, until } from '../cluster/support.js';
+import { HANDLERS, ThreadCluster } from './thread-cluster.js';
+import { Helper, Jobs } from './thread-handlers.js';
+
+describe('a pool of threads', () => {
+  let pool: ThreadCluster;
+
+  beforeEach(async () => {
+    pool = await ThreadCluster.start();
+  });
+
+  afterEach(async () => {
+    await pool.close();
+  });
+
+  it('fails only the call of a crashed thread, releases its lock, and replaces the thread', async () => {
+    await pool.addWorker({ threads: 2, graceMs: 600_000 });
+    const cancel = new AbortController();
+    const other = errorOf(pool.run('compute', null, { signal: cancel.signal }));
+    await pool.sees('computing');
+    // The second crash needs a new thread, and the lock that the first has held.
+    for (const how of ['exit', 'throw']) {
+      expect(await errorOf(pool.run('crash', how))).to.include({ reason: 'HANDLER_FAILED', retryable: false });
+    }
+    expect(pool.logged.map(({ err }) => err?.message)).to.deep.equal([
+      'the thread that ran jobs.run has crashed: worker exited with code: 3',
+      'the thread that ran jobs.run has crashed: uncaught',
+    ]);
+    expect(await pool.run('echo', 1)).to.equal(1);
+    cancel.abort();
+    expect((await other).reason).to.equal('CANCELLED_BY_CALLER');
+    await pool.sees('CANCELLED_BY_CALLER');
+  });
+
+  it('replaces a thread that ignores a cancellation', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 50 });
+    const cancel = new AbortController();
+    const call = errorOf(pool.run('ignoreSignal', null, { signal: cancel.signal }));
+    await pool.sees('ignoring');
+    cancel.abort();
+    await call;
+    await until(() => pool.logged.length > 0);
+    expect(pool.logged[0]).to.include({ method: 'jobs.run' });
+    expect(pool.logged[0]?.message).to.include('replacing a thread');
+    expect(await pool.run('echo', 1)).to.equal(1);
+  });
+
+  it('prevents the start of a worker when its module does not load or lacks a handler', async () => {
+    const start = (...args: Parameters<typeof inThreads>) => pool.cluster.addWorker({ services: [inThreads(...args)] });
+    const broken = join(temporaryDirectory(), 'broken.mjs');
+    writeFileSync(broken, "throw new Error('no model');");
+    const one = { threads: 1 };
+    await rejects(start(Jobs, broken, one), /broken\.mjs cannot be loaded in a thread: no model/, 'SERVICE_INVALID');
+    await rejects(start(Helper, HANDLERS, one), /does not implement service helper/, 'SERVICE_INVALID');
+    const changed = defineService('jobs', { run: serverStream() });
+    await rejects(start(changed, HANDLERS, one), /has no serverStream handler for jobs\.run/, 'SERVICE_INVALID');
+  });
+});

@@ -1,0 +1,185 @@
+/** The service of the thread tests. Its handlers run in threads, and for comparison in the main thread. */
+import { BroadcastChannel, isMainThread, threadId } from 'node:worker_threads';
+import { trace } from '@opentelemetry/api';
+import * as v from 'valibot';
+import {
+  bidiStream,
+  type CallContext,
+  clientStream,
+  defineService,
+  implement,
+  MetadataEntry,
+  RpcError,
+  serverStream,
+  unary,
+} from '../../../src/index.js';
+
+export const Helper = defineService('helper', {
+  length: unary({ input: v.string(), output: v.number() }),
+  count: serverStream<number, number>(),
+  sum: clientStream<number, number>(),
+  wait: unary<null, never>(),
+});
+
+export const Jobs = defineService('jobs', {
+  run: unary<{ readonly job: keyof typeof JOBS; readonly input?: unknown }, unknown>(),
+  parse: unary({
+    input: v.pipe(
+      v.string(),
+      v.url(),
+      v.transform((text) => new URL(text)),
+    ),
+    output: v.pipe(v.string(), v.nonEmpty()),
+  }),
+  progress: serverStream<null, number>(),
+  sum: clientStream<Buffer, number>(),
+  double: bidiStream<number, number>(),
+});
+
+/** The name of the channel on which handlers report what they do. */
+export const EVENTS = 'thread tests';
+
+function report(event: string): void {
+  const channel = new BroadcastChannel(EVENTS);
+  channel.postMessage(event);
+  channel.close();
+}
+
+/** Blocks the thread, as a computation does, but leaves the core to other tests. */
+function block(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+}
+
+class Point {
+  readonly x = 1;
+}
+
+const kept = { small: Buffer.alloc(100_000, 1), large: Buffer.alloc(2 ** 21, 2) };
+let lastContext: CallContext | undefined;
+
+const JOBS = {
+  thread: () => (isMainThread ? 0 : threadId),
+  echo: (input: unknown) => input,
+  areBuffers: (input: unknown) => (input as unknown[]).map((item) => Buffer.isBuffer(item)),
+  instances: () => ({ point: new Point(), url: new URL('https://a.example/b'), json: { toJSON: () => 5 } }),
+  slice: () => kept.small.subarray(5, 8),
+  kept: (size: unknown) => kept[size as 'small' | 'large'],
+  function: () => ({ list: [() => 1] }),
+  cycle: () => {
+    const list: unknown[] = [];
+    list.push(list);
+    return list;
+  },
+  reject: () => {
+    throw new RpcError('NOT_FOUND', 'no such image', { details: { id: Buffer.from('a') }, retryAfterMs: 7 });
+  },
+  fail: () => {
+    throw new TypeError('a bug');
+  },
+  context: (_: unknown, context: CallContext) => {
+    const { method, headers, peer, remote, values, earlyData } = context;
+    context.setHeader('Answered-By', 'handler');
+    values.set('seen', values.get('user'));
+    const remainingMs = context.remainingMs() ?? 0;
+    const hasDeadline = remainingMs > 0 && remainingMs <= 100_000 && (context.deadline ?? 0) > performance.now();
+    const rights = [peer.may('call:jobs.run'), peer.may('administer')];
+    return { method, header: headers.tenant, peer: peer.id, rights, host: remote.host, earlyData, hasDeadline };
+  },
+  nested: async (_: unknown, { client }: CallContext) => {
+    const helper = client.service(Helper);
+    const counted: number[] = [];
+    for await (const n of helper.count(1_000)) if (counted.push(n) === 3) break;
+    const cancel = new AbortController();
+    const waiting = helper.wait(null, { signal: cancel.signal });
+    cancel.abort();
+    const failures = [waiting, helper.length(5 as never)].map((call) =>
+      call.catch((error: unknown) => error instanceof RpcError && error.reason),
+    );
+    const all = await client.callAllWorkers('helper.length', 'ab');
+    return {
+      length: await helper.length('abc'),
+      counted,
+      sum: await helper.sum(new Set([1, 2, 3]).values()),
+      failures: await Promise.all(failures),
+      all: all.map((result) => result.ok && result.value),
+    };
+  },
+  metadata: async (_: unknown, { client: { metadata } }: CallContext) => {
+    await using watch = metadata.watch('k');
+    await watch.ready();
+    await using lease = await metadata.lease(600_000);
+    await metadata.put('k', { json: { a: 1 } }, { lease });
+    const entry = await metadata.get('k');
+    const { value: event } = await watch[Symbol.asyncIterator]().next();
+    const lock = await metadata.lock('l', { ttlMs: 600_000 });
+    const { succeeded } = await metadata.txn({ if: [{ key: lock.key, createRevision: lock.fencingToken }], do: [] });
+    const held = [lock.isHeld];
+    await lock.release();
+    held.push(lock.isHeld, lock.lost.aborted);
+    const leased = entry?.lease === lease.id;
+    return {
+      isEntry: entry instanceof MetadataEntry,
+      json: entry?.json(),
+      leased,
+      event: event?.type,
+      succeeded,
+      held,
+    };
+  },
+  keepContext: (_: unknown, context: CallContext) => {
+    lastContext = context;
+  },
+  useKeptContext: () => lastContext?.setHeader('a', 'b'),
+  startTracing: async () => {
+    const { NodeTracerProvider } = await import('@opentelemetry/sdk-trace-node');
+    new NodeTracerProvider().register();
+  },
+  span: (_: unknown, { client }: CallContext) =>
+    trace.getTracer('test').startActiveSpan('inner', async (span) => {
+      await client.service(Helper).length('a');
+      span.end();
+      return { ...span.spanContext() };
+    }),
+  compute: (_: unknown, { signal }: CallContext) => {
+    report('computing');
+    while (!signal.aborted) block(2);
+    report((signal.reason as RpcError).reason);
+  },
+  ignoreSignal: () => {
+    report('ignoring');
+    block(Number.POSITIVE_INFINITY);
+  },
+  crash: async (how: unknown, { client }: CallContext) => {
+    await client.metadata.lock('crash', { ttlMs: 600_000 });
+    if (how === 'exit') process.exit(3);
+    setImmediate(() => {
+      throw new Error('uncaught');
+    });
+    await new Promise(() => undefined);
+  },
+};
+
+export const jobs = implement(Jobs, {
+  run: ({ job, input }, context) => JOBS[job](input, context),
+  parse: (url) => url.pathname.slice(1),
+  *progress(_, { signal }) {
+    try {
+      yield 1;
+      yield 2;
+      for (;;) {
+        signal.throwIfAborted();
+        block(2);
+      }
+    } finally {
+      report('cleaned up');
+    }
+  },
+  sum: async (chunks) => {
+    let sum = 0;
+    for await (const chunk of chunks) sum += chunk.readUInt8(0);
+    return sum;
+  },
+  async *double(numbers) {
+    for await (const n of numbers) yield 2 * n;
+  },
+});
