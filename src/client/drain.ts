@@ -1,4 +1,4 @@
-import { FlotillaError } from '../base/index.js';
+import { FlotillaError, OPTION, OptionReader } from '../base/index.js';
 
 export interface DrainOptions {
   /** Maximum time to wait for in-flight calls, in milliseconds. Default 10,000. */
@@ -7,8 +7,9 @@ export interface DrainOptions {
 
 /** Returns the timeout of a drain, or its default. @throws FlotillaError `OPTION_INVALID` */
 export function drainTimeoutMs(options: DrainOptions = {}): number {
-  const isObject = typeof options === 'object' && options !== null;
-  const timeoutMs = isObject ? (options.timeoutMs ?? 10_000) : undefined;
-  if (typeof timeoutMs === 'number' && !Number.isNaN(timeoutMs)) return Math.max(0, timeoutMs);
-  throw new FlotillaError('OPTION_INVALID', 'the options of a drain are { timeoutMs }, with a number of milliseconds');
+  if (typeof options === 'number')
+    throw new FlotillaError('OPTION_INVALID', `write { timeoutMs: ${options} } for a drain`);
+  return Math.max(0, OPTIONS.read(options).timeoutMs ?? 10_000);
 }
+
+const OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.duration });

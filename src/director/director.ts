@@ -1,6 +1,15 @@
 import { AccessControl, AccessService } from '../access/index.js';
 import type { ClusterStatus } from '../admin/index.js';
-import { deferred, FlotillaError, type NodeId, pause, RpcError, type SocketAddress } from '../base/index.js';
+import {
+  deferred,
+  FlotillaError,
+  type NodeId,
+  OPTION,
+  OptionReader,
+  pause,
+  RpcError,
+  type SocketAddress,
+} from '../base/index.js';
 import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
 import type { EtcdGateway } from '../etcd/index.js';
 import { type GossipNode, GossipService } from '../gossip/index.js';
@@ -211,7 +220,7 @@ export class Director implements AsyncDisposable {
    * @throws RpcError `GROUP_WAITING` after `timeoutMs`, `GROUP_UNKNOWN`, `CLOSED`
    */
   async groupStarted(id: number, options: { readonly timeoutMs?: number } = {}): Promise<ReplicatedGroup> {
-    return await this.member.joiningGroups.started(id, options.timeoutMs);
+    return await this.member.joiningGroups.started(id, WAIT_OPTIONS.read(options).timeoutMs);
   }
 
   /**
@@ -418,6 +427,7 @@ export class Director implements AsyncDisposable {
 }
 
 /** Time for the last replies to arrive. */
+const WAIT_OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.duration });
 const LINGER_MS = 100;
 /** Workers that have lost their director look for one at growing intervals. This is about the longest. */
 const RETURN_MS = 8_000;

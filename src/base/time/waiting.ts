@@ -1,3 +1,4 @@
+import { offAbort, onAbort } from '../linked-signals.js';
 import type { Clock, Timer } from './clock.js';
 
 /** Resolves after `delayMs`, or at once when `signal` is aborted. Does not keep the process alive. */
@@ -9,11 +10,11 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
     }
     const finish = (): void => {
       timer.cancel();
-      signal?.removeEventListener('abort', finish);
+      offAbort(signal, finish);
       resolve();
     };
     const timer = clock.setTimer(delayMs, finish, { unref: true });
-    signal?.addEventListener('abort', finish, { once: true });
+    onAbort(signal, finish);
   });
 }
 

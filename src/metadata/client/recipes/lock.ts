@@ -1,5 +1,5 @@
-import { type Clock, RpcError } from '../../../base/index.js';
-import type { MetadataValue } from '../entry.js';
+import { type Clock, linkSignals, OPTION, OptionReader, RpcError } from '../../../base/index.js';
+import { bytesOfValue, type MetadataValue } from '../entry.js';
 import { type LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
 
 export interface LockOptions {
@@ -67,7 +67,8 @@ export class MetadataLock implements AsyncDisposable {
  * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST`, `CANCELLED_BY_CALLER`, and as writes do
  */
 export async function acquire(queue: LockQueue, options: LockOptions, clock: Clock): Promise<QueuePlace> {
-  const { ttlMs = LOCK_TTL_MS, timeoutMs, signal, value = '' } = options;
+  const { ttlMs = LOCK_TTL_MS, timeoutMs, signal, value = '' } = OPTIONS.read(options);
+  const bytes = bytesOfValue(value);
   const timeout = new AbortController();
   const timer =
     timeoutMs === undefined
@@ -75,9 +76,9 @@ export async function acquire(queue: LockQueue, options: LockOptions, clock: Clo
       : clock.setTimer(timeoutMs, () =>
           timeout.abort(RpcError.of('DEADLINE', `not free within ${timeoutMs} ms`, { maybeExecuted: false })),
         );
-  const ending = signal === undefined ? timeout.signal : AbortSignal.any([signal, timeout.signal]);
+  const { signal: ending, unlink } = linkSignals(timeout.signal, ...(signal === undefined ? [] : [signal]));
   try {
-    const place = await queue.join(value, ttlMs, ending);
+    const place = await queue.join(bytes, ttlMs, ending);
     try {
       await queue.waitForTurn(place, ending);
       return place;
@@ -89,13 +90,14 @@ export async function acquire(queue: LockQueue, options: LockOptions, clock: Clo
     throw ending.aborted ? reasonOf(ending) : thrown;
   } finally {
     timer?.cancel();
+    unlink();
   }
 }
 
 /** Joins the queue, and leaves it at once unless the place is the first one. */
 export async function tryAcquire(queue: LockQueue, options: LockOptions): Promise<QueuePlace | undefined> {
-  const { ttlMs = LOCK_TTL_MS, signal, value = '' } = options;
-  const place = await queue.join(value, ttlMs, signal);
+  const { ttlMs = LOCK_TTL_MS, signal, value = '' } = OPTIONS.read(options);
+  const place = await queue.join(bytesOfValue(value), ttlMs, signal);
   try {
     if ((await queue.placeBefore(place, signal ?? new AbortController().signal)) === undefined) return place;
   } catch (error) {
@@ -121,3 +123,8 @@ function reasonOf({ reason }: AbortSignal): RpcError {
 }
 
 const LOCK_TTL_MS = 10_000;
+const OPTIONS = new OptionReader('KV_INVALID', {
+  timeoutMs: OPTION.duration,
+  ttlMs: OPTION.duration,
+  signal: OPTION.signal,
+});
