@@ -58,7 +58,10 @@ export interface ReplicatedGroup {
    * `PROPOSALS_FULL`, `DISK_FULL`, `KV_TOO_LARGE`, `CLOSED`
    */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array>;
-  /** Like `propose`, with callbacks and at this node only. Rejects with `NOT_LEADER` when it does not lead. */
+  /**
+   * Like `propose`, with callbacks and at this node only. Rejects with `NOT_LEADER` when it does not lead. `command` is not copied,
+   * so the caller must not change it afterwards.
+   */
   submit(command: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void;
   /**
    * Like `submit`, for an encoded list of commands (`encodeByteList`). They stay together in one entry, in their order,

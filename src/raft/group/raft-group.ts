@@ -1,4 +1,13 @@
-import { byteListCount, FlotillaError, type NodeId, pollUntil, RpcError } from '../../base/index.js';
+import {
+  byteListCount,
+  FlotillaError,
+  type NodeId,
+  OPTION,
+  OptionReader,
+  oneOf,
+  pollUntil,
+  RpcError,
+} from '../../base/index.js';
 import type { Restored } from '../core/effects.js';
 import { restored } from '../core/log/restore.js';
 import type { MemberChange } from '../core/membership/conf-change.js';
@@ -97,9 +106,12 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     return this.starting;
   }
 
-  /** The caller must not change `command` until the promise is settled. */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array> {
-    return this.router.propose(command, options);
+    try {
+      return this.router.propose(Buffer.from(command), options && OPTIONS.read(options));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /** A group that has ended answers `NOT_LEADER` too, so that the sender looks for the next leader. */
@@ -131,7 +143,8 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     if (consistency === 'eventual') return Promise.resolve();
     if (engine === undefined) return Promise.reject(RpcError.of('NO_LEADER', 'the group has not started yet'));
     return new Promise((resolve, reject) => {
-      engine.reads.add(consistency, options?.timeoutMs, { resolve, reject }, engine.nowMs());
+      const timeoutMs = options && OPTIONS.read(options).timeoutMs;
+      engine.reads.add(OPTIONS.argument('consistency', consistency), timeoutMs, { resolve, reject }, engine.nowMs());
     });
   }
 
@@ -337,3 +350,9 @@ function closed(): RpcError {
 }
 
 const POLL_MS = 5;
+
+const OPTIONS = new OptionReader('INPUT_INVALID', {
+  timeoutMs: OPTION.duration,
+  priority: oneOf('urgent', 'high', 'normal', 'low'),
+  consistency: oneOf('linearizable', 'lease', 'eventual'),
+});

@@ -24,6 +24,21 @@ describe('raft/group: proposals', () => {
     expect(text(await cluster.run(leader.group.propose(bytes('a'))))).to.equal('1');
   });
 
+  it('a command is what it was at the call, and wrong options are rejected by name', async () => {
+    const cluster = await GroupCluster.start();
+    const leader = await cluster.leader();
+    for (const { group } of cluster.nodes) {
+      const command = bytes('a');
+      const proposed = group.propose(command);
+      command.fill(0);
+      await cluster.run(proposed);
+    }
+    expect(leader.machine.items).to.deep.equal(['a', 'a', 'a']);
+    const messageOf = (call: Promise<unknown>) => call.then(String, (error: RpcError) => error.message);
+    expect(await messageOf(leader.group.propose(bytes('b'), { timeout: 5 } as never))).to.include('timeoutMs');
+    expect(await messageOf(leader.group.readBarrier('strong' as never))).to.include('consistency must be');
+  });
+
   it('a command proposed at any member is executed once, on all of them', async () => {
     const cluster = await GroupCluster.start();
     await cluster.leader();
