@@ -81,6 +81,7 @@ export function limitsPage(limits, source) {
 Source: \`src/base/limits.ts\`.
 
 These limits of the wire protocol and of memory are fixed. You can change [options](options.md), which stay within them.
+The [etcd API](../guide/etcd.md) and the [dashboard](../guide/dashboard.md) have further limits, which their pages state.
 
 ${table(['Limit', 'Value', 'Meaning'], rows)}
 `;

@@ -1,4 +1,4 @@
-import { type NodeRole, RpcError } from '../base/index.js';
+import { LIMITS, type NodeRole, RpcError } from '../base/index.js';
 
 /** What some certificates may do. */
 export interface AccessRule {
@@ -71,12 +71,12 @@ export function checkRule({ who, rights }: AccessRule): void {
     const example = '`client:web`, `client:web-*`, `client:O=shop` or `worker:*`';
     throw RpcError.of('INPUT_INVALID', `${JSON.stringify(who)} names no certificates; write something like ${example}`);
   }
-  if (rights.length > RIGHTS_MAX) {
-    throw RpcError.of('INPUT_INVALID', `${rights.length} rights for ${who}; ${RIGHTS_MAX} are allowed`);
+  if (rights.length > LIMITS.ruleRightsMax) {
+    throw RpcError.of('INPUT_INVALID', `${rights.length} rights for ${who}; ${LIMITS.ruleRightsMax} are allowed`);
   }
   for (const right of rights) {
-    if (right === '' || right.length > RIGHT_LENGTH_MAX) {
-      throw RpcError.of('INPUT_INVALID', `a right has 1 to ${RIGHT_LENGTH_MAX} characters, not ${right.length}`);
+    if (right === '' || right.length > LIMITS.rightCharsMax) {
+      throw RpcError.of('INPUT_INVALID', `a right has 1 to ${LIMITS.rightCharsMax} characters, not ${right.length}`);
     }
     if (WITH_TARGET.includes(right)) {
       throw RpcError.of(
@@ -142,6 +142,4 @@ export const CLIENT_RIGHTS: readonly string[] = ['read:*', 'write:*', 'watch:*',
 const WHO = /^(?:client|worker):(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63}\*?|\*|O=[^\p{Cc}*]{1,64})$/u;
 /** Rights that are for something: `read:KEY`. */
 const WITH_TARGET = ['read', 'write', 'watch', 'call'];
-const RIGHTS_MAX = 256;
-const RIGHT_LENGTH_MAX = 1_024;
 export const ADMINISTER = 'administer';

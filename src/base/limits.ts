@@ -72,6 +72,34 @@ export const LIMITS = {
   connectionStreamsMax: 1_048_576,
   /** Most bytes of unfinished frames of one connection. A call beyond this gets `OVERLOADED`. */
   reassemblyBytesMax: 128 * MiB,
+  /** Maximum length of an error message that reaches the caller. A longer one is shortened, and ends with `…`. */
+  errorMessageCharsMax: 1_024,
+  /** Size of an encoded error from which its `details` are replaced by `{ omitted }`, which says why. */
+  errorBytesMax: 32 * KiB,
+  /** Longest `retryAfterMs` that a caller accepts from a peer. A longer one counts as this. */
+  retryAfterMsMax: 3_600_000,
+  /** Maximum number of methods of a worker, over all its services. */
+  workerMethodsMax: 1_024,
+  /** Maximum number of tags of a worker. */
+  workerTagsMax: 31,
+  /** Maximum encoded size of all tags of a worker, including a reserved one for its role. They travel in gossip datagrams. */
+  workerTagsBytesMax: 512,
+  /** Maximum length of the name of a tag. */
+  tagNameCharsMax: 128,
+  /** Maximum length of the value of a tag. */
+  tagValueCharsMax: 256,
+  /** Maximum number of permissions in one access rule. */
+  ruleRightsMax: 256,
+  /** Maximum length of one permission. */
+  rightCharsMax: 1_024,
+  /** Maximum number of directors that bootstrap a cluster. More can join later. */
+  bootstrapDirectorsMax: 9,
+  /** Maximum number of members of a Raft group, including learners. */
+  groupMembersMax: 64,
+  /** Highest id of a Raft group. */
+  groupIdMax: 65_535,
+  /** Maximum number of key prefixes that have a limit (`flotilla access limit`). */
+  kvKeyLimitsMax: 100,
   /** Most workers that share a certificate. */
   sharedCertificateWorkersMax: 5_000,
   /** Most methods and tags that they have in all. */

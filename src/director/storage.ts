@@ -1,4 +1,4 @@
-import { FlotillaError } from '../base/index.js';
+import { FlotillaError, LIMITS } from '../base/index.js';
 import type { GroupId, LogStore, SnapshotStore, StateMachine } from '../raft/index.js';
 import type { DurableRecord } from '../storage/index.js';
 
@@ -67,8 +67,8 @@ export interface UserGroup {
 export function checkUserGroups(groups: readonly UserGroup[]): void {
   const seen = new Set<number>();
   for (const { id, machine } of groups) {
-    if (!Number.isInteger(id) || id < 1 || id > GROUP_ID_MAX) {
-      throw new FlotillaError('OPTION_INVALID', `option groups has id ${id}; allowed: 1..${GROUP_ID_MAX}`);
+    if (!Number.isInteger(id) || id < 1 || id > LIMITS.groupIdMax) {
+      throw new FlotillaError('OPTION_INVALID', `option groups has id ${id}; allowed: 1..${LIMITS.groupIdMax}`);
     }
     if (seen.has(id)) throw new FlotillaError('OPTION_INVALID', `option groups has id ${id} twice`);
     if (typeof machine?.apply !== 'function') {
@@ -77,5 +77,3 @@ export function checkUserGroups(groups: readonly UserGroup[]): void {
     seen.add(id);
   }
 }
-
-const GROUP_ID_MAX = 65_535;

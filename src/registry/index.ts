@@ -12,4 +12,4 @@ export { RegistryStore } from './server/registry-store.js';
 export { WorkerLiveness } from './server/worker-liveness.js';
 export { RegistryService } from './service.js';
 export type { WorkerMethod, WorkerRecord, WorkerRegistration, WorkerState } from './worker-record.js';
-export { checkWeight, tagWarnings, workerWeight } from './worker-record.js';
+export { checkWorkerTags, tagWarnings, workerWeight } from './worker-record.js';

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { type NodeId, RpcError } from '../base/index.js';
+import { LIMITS, type NodeId, RpcError } from '../base/index.js';
 import type { WorkerRecord } from './worker-record.js';
 
 /**
@@ -20,11 +20,13 @@ const stateSchema = v.picklist(['active', 'draining']);
 const ticketKeyIdSchema = v.pipe(v.string(), v.maxLength(64));
 
 const TAGS_MAX = 64;
-const METHODS_MAX = 1_024;
 const DOUBTED_MAX = 100_000;
 
 const tagsSchema = v.pipe(
-  v.record(v.pipe(v.string(), v.minLength(1), v.maxLength(128)), v.pipe(v.string(), v.maxLength(256))),
+  v.record(
+    v.pipe(v.string(), v.minLength(1), v.maxLength(LIMITS.tagNameCharsMax)),
+    v.pipe(v.string(), v.maxLength(LIMITS.tagValueCharsMax)),
+  ),
   v.check((tags) => Object.keys(tags).length <= TAGS_MAX, `at most ${TAGS_MAX} tags`),
 );
 
@@ -41,7 +43,7 @@ const registrationEntries = {
   address: v.object({ host: v.pipe(v.string(), v.minLength(1), v.maxLength(255)), port: portSchema }),
   bulkPort: v.optional(portSchema),
   tags: tagsSchema,
-  methods: v.pipe(v.array(methodSchema), v.maxLength(METHODS_MAX)),
+  methods: v.pipe(v.array(methodSchema), v.maxLength(LIMITS.workerMethodsMax)),
   version: v.optional(v.pipe(v.string(), v.maxLength(64))),
 };
 

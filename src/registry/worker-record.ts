@@ -1,4 +1,4 @@
-import { FlotillaError, type NodeId, type SocketAddress } from '../base/index.js';
+import { FlotillaError, isRecord, LIMITS, type NodeId, type SocketAddress } from '../base/index.js';
 
 /** Identifies one process of one worker. */
 export interface WorkerKey {
@@ -57,14 +57,32 @@ export interface RegistrySnapshot {
 
 /**
  * How many calls a worker should get compared with others, according to its tag `weight`: 4 means four times as many as
- * 1. Without a valid tag it is 1. `checkWeight` reports an invalid tag when the worker starts.
+ * 1. Without a valid tag it is 1. `checkWorkerTags` reports an invalid tag when the worker starts.
  */
 export function workerWeight(tags: Readonly<Record<string, string>>): number {
   return (Object.hasOwn(tags, WEIGHT_TAG) ? readWeight(tags[WEIGHT_TAG] as string) : undefined) ?? 1;
 }
 
-/** @throws FlotillaError `OPTION_INVALID` when there is a tag `weight` that is not a valid weight */
-export function checkWeight(tags: Readonly<Record<string, string>>): void {
+/** Rejects at startup what a director would reject or drop. @throws FlotillaError `OPTION_INVALID` */
+export function checkWorkerTags(tags: Readonly<Record<string, string>>): void {
+  const invalid = (what: string): FlotillaError => new FlotillaError('OPTION_INVALID', what);
+  if (!isRecord(tags) || tags instanceof Map) throw invalid("option tags is not an object such as { zone: 'a' }");
+  const entries = Object.entries(tags);
+  if (entries.length > LIMITS.workerTagsMax)
+    throw invalid(`there are ${entries.length} tags; at most ${LIMITS.workerTagsMax} are allowed`);
+  for (const [name, value] of entries) {
+    if (name === '' || name.length > LIMITS.tagNameCharsMax) {
+      throw invalid(`the name of a tag has ${name.length} characters; allowed: 1..${LIMITS.tagNameCharsMax}`);
+    }
+    if (typeof value !== 'string') throw invalid(`tag ${name} is of type ${typeof value}; allowed: a string`);
+    if (value.length > LIMITS.tagValueCharsMax) {
+      throw invalid(`tag ${name} has ${value.length} characters; at most ${LIMITS.tagValueCharsMax} are allowed`);
+    }
+  }
+  checkWeight(tags);
+}
+
+function checkWeight(tags: Readonly<Record<string, string>>): void {
   const text = Object.hasOwn(tags, WEIGHT_TAG) ? tags[WEIGHT_TAG] : undefined;
   if (text === undefined || readWeight(text) !== undefined) return;
   const allowed = `a number from ${WEIGHT_MIN} to ${WEIGHT_MAX}`;
@@ -78,6 +96,8 @@ export function tagWarnings(tags: Readonly<Record<string, string>>): string[] {
     const meant = key.trim().toLowerCase();
     if (key !== meant && [WEIGHT_TAG, 'zone'].includes(meant))
       return `${tag} has no effect on balancing; did you mean ${meant}?`;
+    if (['__proto__', 'constructor', 'prototype'].includes(key))
+      return `directors drop the ${tag}; choose another name`;
     if (!/^[\w./:@+*-]+$/.test(key)) return `no filter can name the ${tag}; use letters, digits and . _ - / : @ + *`;
     if (value !== value.trim()) return `the value of ${tag} starts or ends with a space, which filters do not ignore`;
     return /,\s*[\w./-]+=/.test(value) ? `the value of ${tag} looks like several tags; give each its own key` : [];

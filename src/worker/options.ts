@@ -1,5 +1,5 @@
 import { isIPv6 } from 'node:net';
-import { FlotillaError, type Logger, parseAddress, type SocketAddress } from '../base/index.js';
+import { FlotillaError, LIMITS, type Logger, parseAddress, type SocketAddress } from '../base/index.js';
 import { type DrainOptions, drainTimeoutMs } from '../client/index.js';
 import {
   numberOption,
@@ -12,7 +12,7 @@ import {
 } from '../config/index.js';
 import { memberTags } from '../gossip/index.js';
 import { type AuditEntry, type HttpOption, listenAddress, type NodeOptions } from '../node/index.js';
-import { checkWeight } from '../registry/index.js';
+import { checkWorkerTags } from '../registry/index.js';
 import type { Implementation, ServerInterceptor } from '../rpc/index.js';
 import type { SessionStore, TlsOptions } from '../transport/index.js';
 
@@ -90,8 +90,13 @@ export interface CheckedOptions {
  */
 export function checkOptions(given: WorkerOptions): CheckedOptions {
   checkServices(given.services);
+  const methods = given.services.reduce((sum, { service }) => sum + Object.keys(service.methods).length, 0);
+  if (methods > LIMITS.workerMethodsMax) {
+    const allowed = `at most ${LIMITS.workerMethodsMax} are allowed`;
+    throw new FlotillaError('SERVICE_INVALID', `the services have ${methods} methods; ${allowed}`);
+  }
   const tags = given.tags ?? {};
-  checkWeight(tags);
+  checkWorkerTags(tags);
   memberTags(tags, 'worker'); // throws when gossip cannot carry the tags
   const directors = parseDirectors(given.join, 'join');
   const settings = parseWorkerOptions(optionGroups(given, OWN));

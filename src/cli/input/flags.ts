@@ -5,6 +5,7 @@ import { InvalidArgumentError } from 'commander';
 import {
   type FlotillaError,
   formatAddress,
+  LIMITS,
   nodeId,
   parseAddress,
   parseDuration,
@@ -89,7 +90,7 @@ export function peerList(text: string): Record<string, string> {
     if (id === undefined || at === undefined) throw allowed('ID=HOST:PORT pairs, separated by commas');
     return [identifier(id), reachableAddress(at)];
   });
-  if (pairs.length > PEERS_MAX) throw allowed(`at most ${PEERS_MAX} directors`);
+  if (pairs.length > LIMITS.bootstrapDirectorsMax) throw allowed(`at most ${LIMITS.bootstrapDirectorsMax} directors`);
   for (const column of [0, 1] as const) {
     if (new Set(pairs.map((pair) => pair[column])).size !== pairs.length) {
       throw allowed('each id and each address once');
@@ -178,8 +179,6 @@ function allowed(what: string): InvalidArgumentError {
 }
 
 const UNIT_MS = { milliseconds: 1, seconds: 1_000, days: 86_400_000 };
-/** A cluster is founded by at most this many directors. */
-const PEERS_MAX = 9;
 
 export const ETCD_HTTP_WRITES =
   'with --etcd: plain HTTP requests without a certificate, such as those of curl, may write too (default: they only read)';

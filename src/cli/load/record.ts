@@ -97,10 +97,7 @@ export class WorkerCalls {
   }
 }
 
-/**
- * The histogram counts in tenths of a microsecond. Latencies above one minute are recorded as one minute, so that all
- * values fit into 32 bits.
- */
+/** The histogram counts in tenths of a microsecond, up to the longest `--timeout`. */
 const TICKS_PER_MS = 10_000;
-const TICKS_MAX = 60_000 * TICKS_PER_MS;
+const TICKS_MAX = 86_400_000 * TICKS_PER_MS;
 const ORDER = new Intl.Collator('en', { numeric: true });

@@ -1,6 +1,7 @@
 import {
   FlotillaError,
   formatAddress,
+  LIMITS,
   type NodeId,
   nodeId,
   parseAddress,
@@ -21,7 +22,8 @@ export function parsePeers(peers: Peers): Map<NodeId, SocketAddress> {
   }
   const addresses = new Set([...parsed.values()].map(formatAddress));
   if (addresses.size !== parsed.size) throw invalid('gives two directors the same address');
-  if (parsed.size === 0 || parsed.size > FOUNDERS_MAX) throw invalid(`names ${parsed.size} directors; allowed: 1..9`);
+  if (parsed.size === 0 || parsed.size > LIMITS.bootstrapDirectorsMax)
+    throw invalid(`names ${parsed.size} directors; allowed: 1..9`);
   return parsed;
 }
 
@@ -41,6 +43,3 @@ function pairsOf(peers: Peers): (readonly [string, string])[] {
 function invalid(what: string): FlotillaError {
   return new FlotillaError('OPTION_INVALID', `option peers ${what}`);
 }
-
-/** More voters make writes slower, and help against no realistic failure. */
-const FOUNDERS_MAX = 9;

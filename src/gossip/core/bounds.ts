@@ -1,11 +1,13 @@
+import { LIMITS } from '../../base/index.js';
+
 /** Upper bounds of the gossip protocol. Messages beyond them are rejected. */
 export const GOSSIP_BOUNDS = {
   /** Incarnations are unsigned 32-bit numbers. */
   incarnationMax: 0xffff_ffff,
-  /** Number of tags of one member. */
-  tagsMax: 32,
+  /** Number of tags of one member, including the reserved one for its role. */
+  tagsMax: LIMITS.workerTagsMax + 1,
   /** Encoded size of the tags of one member. An `alive` with this many still fits into a datagram. */
-  tagsBytesMax: 512,
+  tagsBytesMax: LIMITS.workerTagsBytesMax,
   /** Number of messages in one datagram. */
   datagramMessagesMax: 1_024,
   /**

@@ -85,8 +85,8 @@ export class KeyLimits {
       throw RpcError.of('INPUT_INVALID', 'no key of a user can begin with this prefix');
     }
     const { records } = this.records;
-    if (limit !== undefined && records.size >= LIMITS_MAX && !records.has(keyOfText(prefix))) {
-      throw RpcError.of('INPUT_INVALID', `there are ${LIMITS_MAX} limits, and no more are allowed`);
+    if (limit !== undefined && records.size >= LIMITS.kvKeyLimitsMax && !records.has(keyOfText(prefix))) {
+      throw RpcError.of('INPUT_INVALID', `there are ${LIMITS.kvKeyLimitsMax} limits, and no more are allowed`);
     }
     await writeRecord(this.metadata, key, limit);
   }
@@ -166,4 +166,3 @@ function parsed(value: Uint8Array): KeyLimit | undefined {
 
 /** Where the records are. Backups contain them. */
 export const LIMIT_KEYS = { from: `${RESERVED_PREFIX}limits/`, to: `${RESERVED_PREFIX}limits0` } as const;
-const LIMITS_MAX = 100;

@@ -404,7 +404,11 @@ function answerEncoded(machine: Pick<KvMachine, 'read' | 'revision'>, command: R
 /** The keys of a lease can have 40 MB together. @throws RpcError `KV_TOO_LARGE` */
 function checkKeys(keys: readonly string[]): void {
   const bytes = keys.reduce((sum, key) => sum + key.length, 0);
-  if (bytes > LIMITS.kvReplyBytesMax) throw RpcError.of('KV_TOO_LARGE', `the keys of the lease have ${bytes} bytes`);
+  if (bytes > LIMITS.kvReplyBytesMax)
+    throw RpcError.of(
+      'KV_TOO_LARGE',
+      `the keys of the lease have ${bytes} bytes; ${LIMITS.kvReplyBytesMax} fit into a reply`,
+    );
 }
 
 /** Waits for the results of several commands, and settles once: with the list of all replies, or with an error. */

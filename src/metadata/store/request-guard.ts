@@ -177,7 +177,7 @@ export class RequestGuard {
     if (previous > LIMITS.messageBytesDefault) {
       throw RpcError.of(
         'KV_TOO_LARGE',
-        `a transaction that returns or keeps ${previous} bytes of previous values; do it in parts`,
+        `a transaction that returns or keeps ${previous} bytes of previous values; ${LIMITS.messageBytesDefault} are allowed, so do it in parts`,
       );
     }
     const bytes = read + previous + (keys < FEW_KEYS ? 0 : keys * KEY_BYTES);

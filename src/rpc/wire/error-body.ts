@@ -15,12 +15,6 @@ import {
 import { DIALECT, type Dialect } from './marks.js';
 import { decodeMessage, type EncodedMessage, encodeMessage } from './message.js';
 
-/** Longest wait that a peer can ask for: an hour. */
-const RETRY_AFTER_MS_MAX = 3_600_000;
-
-/** Longest message text that is sent; a longer one is cut and ends with an ellipsis. */
-const MESSAGE_CHARS_MAX = 1_024;
-
 /** @param dialect that of the receiver */
 export function writeErrorBody(
   out: SendBuffer,
@@ -52,7 +46,7 @@ export function readErrorBody(bytes: Buffer, start: number, end: number): RpcErr
       ...(typeof retryable === 'boolean' ? { retryable } : {}),
       ...(typeof maybeExecuted === 'boolean' ? { maybeExecuted } : {}),
       ...(typeof retryAfterMs === 'number' && retryAfterMs >= 0
-        ? { retryAfterMs: Math.min(retryAfterMs, RETRY_AFTER_MS_MAX) }
+        ? { retryAfterMs: Math.min(retryAfterMs, LIMITS.retryAfterMsMax) }
         : {}),
     });
   } catch {
@@ -65,7 +59,8 @@ function encodeError(error: RpcError, dialect: Dialect | boolean): EncodedMessag
   const { message, details } = error;
   const fields = {
     reason: error.reason,
-    message: message.length > MESSAGE_CHARS_MAX ? `${message.slice(0, MESSAGE_CHARS_MAX - 1)}…` : message,
+    message:
+      message.length > LIMITS.errorMessageCharsMax ? `${message.slice(0, LIMITS.errorMessageCharsMax - 1)}…` : message,
     retryable: error.retryable,
     maybeExecuted: error.maybeExecuted,
     ...(error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs }),
@@ -75,12 +70,10 @@ function encodeError(error: RpcError, dialect: Dialect | boolean): EncodedMessag
   try {
     const encoded = encodeMessage({ ...fields, details }, 'error', dialect);
     const size = encoded.end - encoded.start;
-    if (size < ERROR_BYTES_MAX) return encoded;
-    why = `the error has ${size} bytes; allowed: less than ${ERROR_BYTES_MAX}`;
+    if (size < LIMITS.errorBytesMax) return encoded;
+    why = `the error has ${size} bytes; allowed: less than ${LIMITS.errorBytesMax}`;
   } catch (thrown) {
-    why = RpcError.from(thrown).message.slice(0, MESSAGE_CHARS_MAX);
+    why = RpcError.from(thrown).message.slice(0, LIMITS.errorMessageCharsMax);
   }
   return encodeMessage({ ...fields, details: { omitted: why } }, 'error', dialect);
 }
-
-const ERROR_BYTES_MAX = LIMITS.laneFrameBytesMax / 2;

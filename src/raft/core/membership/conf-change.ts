@@ -1,4 +1,4 @@
-import type { NodeId } from '../../../base/index.js';
+import { LIMITS, type NodeId } from '../../../base/index.js';
 import type { LogIndex, MemberId } from '../../log-entry.js';
 import { type ClusterConfig, isJoint, isMember, type Member } from './cluster-config.js';
 
@@ -77,7 +77,7 @@ function refusalOf(current: ClusterConfig, changes: readonly MemberChange[]): Co
   const isThere = ({ id, node }: Member) => joining.includes(node) && !removed.has(id);
   if (current.members.some(isThere)) return 'CONFIG_MEMBER_TWICE';
   if (changes.some((change) => !fitsRole(current, change))) return 'CONFIG_ROLE';
-  return current.members.length + joining.length > MEMBERS_MAX ? 'CONFIG_TOO_LARGE' : undefined;
+  return current.members.length + joining.length > LIMITS.groupMembersMax ? 'CONFIG_TOO_LARGE' : undefined;
 }
 
 function fitsRole(current: ClusterConfig, change: MemberChange): boolean {
@@ -128,6 +128,3 @@ class Draft {
 function sorted(ids: Iterable<MemberId>): MemberId[] {
   return [...ids].sort((a, b) => a - b);
 }
-
-/** The leader sends every entry to every member, so groups are small. */
-const MEMBERS_MAX = 64;
