@@ -32,7 +32,7 @@ export {
 // The roles, and a whole cluster in one process.
 export { Cluster, type LocalClusterOptions } from './local-cluster.js';
 export { Director, type DirectorOptions, type Peers, type UserGroup } from './director/index.js';
-export { Worker, type WorkerCounters, type WorkerOptions } from './worker/index.js';
+export { inThreads, type ThreadOptions, Worker, type WorkerCounters, type WorkerOptions } from './worker/index.js';
 export {
   ClusterClient,
   type ClusterClientOptions,

@@ -13,7 +13,12 @@ import { ENTRIES } from './entries.mjs';
  */
 export async function bundle(root, dependencies) {
   const compiled = (path) => join(root, 'dist', `${path}.js`);
-  const entries = { ...ENTRIES, flotilla: 'src/cli/main', 'watchdog-thread': 'src/system/watchdog-thread' };
+  const entries = {
+    ...ENTRIES,
+    flotilla: 'src/cli/main',
+    'watchdog-thread': 'src/system/watchdog-thread',
+    'handler-thread': 'src/worker/threads/handler-thread',
+  };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
   const modules = await rollup({
     input,

@@ -1,4 +1,4 @@
-import { formatDuration } from '../base/index.js';
+import { escapeText, formatDuration } from '../base/index.js';
 import type { NodeActivity } from '../node/index.js';
 import { type GroupView, groupViews, type Survey } from './ask-directors.js';
 import type { ClusterMember, ClusterStatus, GroupMember } from './cluster-service.js';
@@ -49,7 +49,7 @@ export function formatVerdict(problems: readonly Problem[], survey: Survey): str
     const { workers } = survey.answering[0]?.status ?? { workers: { active: 0 } };
     return `WELL: ${count(survey.answering.length, 'director')} and ${count(workers.active, 'worker')}`;
   }
-  return problems.map(({ state, what, todo }) => `${state.toUpperCase()}: ${what}: ${todo}`).join('\n');
+  return problems.map(({ state, what, todo }) => escapeText(`${state.toUpperCase()}: ${what}: ${todo}`)).join('\n');
 }
 
 function leaderless({ group }: GroupView): Problem[] {

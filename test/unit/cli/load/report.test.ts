@@ -110,3 +110,11 @@ describe('progress', () => {
     expect([0.43812, 12.06, 1_234.5].map(milliseconds)).to.deep.equal(['0.438 ms', '12.1 ms', '1230 ms']);
   });
 });
+
+describe('the record of a load test', () => {
+  it('keeps the latency of a job that takes hours', () => {
+    const record = new LoadRecord();
+    record.success(7_200_000);
+    expect(record.latencies().max).to.be.closeTo(7_200_000, 7_200);
+  });
+});
