@@ -2,6 +2,7 @@ import { type NodeId, type NodeRole, RpcError, type Settle, type SocketAddress }
 import type { DatagramSize, TrafficClass } from '../transport/index.js';
 import type { ClassLatency } from './latency.js';
 import {
+  type Accepted,
   type AnyMethod,
   type CallContext,
   type Headers,
@@ -11,6 +12,10 @@ import {
   type Service,
 } from './service.js';
 
+/**
+ * The options of a call. They are read when the call is made. An invalid value or a misspelt name fails the call with
+ * `INPUT_INVALID`. Text from configuration, such as `'5s'` or `'true'`, is understood.
+ */
 export interface CallOptions {
   /** Cancels the call, also at the handler. */
   readonly signal?: AbortSignal | undefined;
@@ -128,6 +133,8 @@ export interface NodeChannel extends Caller {
   connect(): void;
   /** Call this when the peer owes an answer since `sinceMs`; see `RpcChannel`. */
   onSilence(sinceMs: number): void;
+  /** Suspends the idle timeout of the connections until this time of the clock, because the peer is alive but cannot send. */
+  keepOpen?(untilMs: number): void;
   /** Replaces the connection at once, because the process at its other end is known to be gone. */
   reconnect(): void;
   /** Closes the channel after its last call, at most `timeoutMs` later. Resolves to whether all calls had ended. */
@@ -150,15 +157,17 @@ export interface ChannelTarget {
 
 /** The type of a method of a {@link ServiceClient}. */
 export type ClientMethod<D, Options> =
-  D extends MethodDefinition<'unary', infer In, infer Out>
-    ? (input: In, options?: Options) => Promise<Out>
-    : D extends MethodDefinition<'serverStream', infer In, infer Out>
-      ? (input: In, options?: Options) => AsyncIterable<Out>
-      : D extends MethodDefinition<'clientStream', infer In, infer Out>
-        ? (inputs: AsyncIterable<In> | Iterable<In>, options?: Options) => Promise<Out>
-        : D extends MethodDefinition<'bidiStream', infer In, infer Out>
-          ? (inputs: AsyncIterable<In> | Iterable<In>, options?: Options) => AsyncIterable<Out>
+  D extends MethodDefinition<'unary', infer In, infer Out, infer RawIn>
+    ? (input: Accepted<RawIn, In>, options?: Options) => Promise<Out>
+    : D extends MethodDefinition<'serverStream', infer In, infer Out, infer RawIn>
+      ? (input: Accepted<RawIn, In>, options?: Options) => AsyncIterable<Out>
+      : D extends MethodDefinition<'clientStream', infer In, infer Out, infer RawIn>
+        ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => Promise<Out>
+        : D extends MethodDefinition<'bidiStream', infer In, infer Out, infer RawIn>
+          ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => AsyncIterable<Out>
           : never;
+
+type Inputs<Message> = AsyncIterable<Message> | Iterable<Message>;
 
 export type ServiceClient<M extends Methods, Options> = { readonly [Name in keyof M]: ClientMethod<M[Name], Options> };
 

@@ -5,7 +5,11 @@ import type { CallPeer } from './access-policy.js';
 /** The kind of a method: how many messages the client and the server send. */
 export type MethodKind = 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
 
-export interface MethodOptions<In, Out> {
+/**
+ * `In` is what the handler receives, and `Out` what the caller receives. `RawIn` and `RawOut` are what the schemas take, before
+ * their transforms and defaults.
+ */
+export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
   /**
    * Whether a call may be executed more than once without harm. Only such calls are retried after they may have been
    * executed, and sent as 0-RTT data. Default false.
@@ -25,19 +29,26 @@ export interface MethodOptions<In, Out> {
   readonly compressible?: boolean;
   /**
    * Checks the input before the handler runs. Any Standard Schema validator can be used, such as zod, valibot or
-   * arktype.
+   * arktype. The caller passes the schema's input type, and the handler receives its output type.
    */
-  readonly input?: StandardSchemaV1<unknown, In>;
-  /** Checks the output before the reply is sent. */
-  readonly output?: StandardSchemaV1<unknown, Out>;
+  readonly input?: StandardSchemaV1<RawIn, In>;
+  /** Checks the output before the reply is sent. The handler returns the schema's input type, and the caller receives its output type. */
+  readonly output?: StandardSchemaV1<RawOut, Out>;
 }
 
 /** A method of a service: its kind and options. Its type also has the types of the messages. */
-export interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, Out = unknown>
-  extends MethodOptions<In, Out> {
+export interface MethodDefinition<
+  Kind extends MethodKind = MethodKind,
+  In = unknown,
+  Out = unknown,
+  RawIn = unknown,
+  RawOut = unknown,
+> extends MethodOptions<In, Out, RawIn, RawOut> {
   readonly kind: Kind;
   /** Set for methods of Flotilla's own services that carry data of users. The limits of users' calls count them. */
   readonly forUsers?: boolean;
+  /** Methods of a worker with the same group share their slots. @internal */
+  readonly slotGroup?: string;
   /** The types of the messages. This field never has a value. */
   readonly types?: { readonly input: In; readonly output: Out };
 }
@@ -53,22 +64,30 @@ export interface Service<M extends Methods = Methods> {
 }
 
 /** Defines a method with one request and one reply. */
-export function unary<In, Out>(options: MethodOptions<In, Out> = {}): MethodDefinition<'unary', In, Out> {
+export function unary<In, Out, RawIn = unknown, RawOut = unknown>(
+  options: MethodOptions<In, Out, RawIn, RawOut> = {},
+): MethodDefinition<'unary', In, Out, RawIn, RawOut> {
   return { ...options, kind: 'unary' };
 }
 
 /** Defines a method with one request and a stream of replies. */
-export function serverStream<In, Out>(options: MethodOptions<In, Out> = {}): MethodDefinition<'serverStream', In, Out> {
+export function serverStream<In, Out, RawIn = unknown, RawOut = unknown>(
+  options: MethodOptions<In, Out, RawIn, RawOut> = {},
+): MethodDefinition<'serverStream', In, Out, RawIn, RawOut> {
   return { ...options, kind: 'serverStream' };
 }
 
 /** Defines a method with a stream of requests and one reply. */
-export function clientStream<In, Out>(options: MethodOptions<In, Out> = {}): MethodDefinition<'clientStream', In, Out> {
+export function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(
+  options: MethodOptions<In, Out, RawIn, RawOut> = {},
+): MethodDefinition<'clientStream', In, Out, RawIn, RawOut> {
   return { ...options, kind: 'clientStream' };
 }
 
 /** Defines a method with a stream of requests and a stream of replies, which are independent of each other. */
-export function bidiStream<In, Out>(options: MethodOptions<In, Out> = {}): MethodDefinition<'bidiStream', In, Out> {
+export function bidiStream<In, Out, RawIn = unknown, RawOut = unknown>(
+  options: MethodOptions<In, Out, RawIn, RawOut> = {},
+): MethodDefinition<'bidiStream', In, Out, RawIn, RawOut> {
   return { ...options, kind: 'bidiStream' };
 }
 
@@ -116,7 +135,28 @@ export function methodName(service: string, method: string): string {
   return `${service}.${method}`;
 }
 
+/**
+ * What a schema from `Raw` to `Parsed` accepts: `Raw`, and parsed values that are valid input again. `Parsed` stands in where `Raw` is
+ * not known, as for a method without a schema.
+ */
+export type Accepted<Raw, Parsed> = unknown extends Raw
+  ? Parsed
+  : IsSame<Raw, Parsed> extends true
+    ? Parsed
+    : Raw | Extract<Parsed, DeepReadonly<Raw>>;
+
+type IsSame<A, B> = (<T>() => T extends A ? 1 : 0) extends <T>() => T extends B ? 1 : 0 ? true : false;
+
+/** Functions are kept, so that the type of a `Date`, for example, stays what it is. */
+type DeepReadonly<T> = unknown extends T
+  ? T
+  : T extends (...parameters: never[]) => unknown
+    ? T
+    : { readonly [Key in keyof T]: DeepReadonly<T[Key]> };
+
+/** The input that the handler of a method receives. */
 export type InputOf<D> = D extends MethodDefinition<MethodKind, infer In, infer _Out> ? In : never;
+/** The output that the caller of a method receives. */
 export type OutputOf<D> = D extends MethodDefinition<MethodKind, infer _In, infer Out> ? Out : never;
 
 /** Metadata of a call: small strings, with keys in lower case. */
@@ -163,14 +203,14 @@ export interface CallContext {
 
 /** The function that handles the calls of a method. */
 export type Handler<D> =
-  D extends MethodDefinition<'unary', infer In, infer Out>
-    ? (input: In, context: CallContext) => Out | PromiseLike<Out>
-    : D extends MethodDefinition<'serverStream', infer In, infer Out>
-      ? (input: In, context: CallContext) => AsyncIterable<Out> | Iterable<Out>
-      : D extends MethodDefinition<'clientStream', infer In, infer Out>
-        ? (inputs: AsyncIterable<In>, context: CallContext) => Out | Promise<Out>
-        : D extends MethodDefinition<'bidiStream', infer In, infer Out>
-          ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Out>
+  D extends MethodDefinition<'unary', infer In, infer Out, unknown, infer RawOut>
+    ? (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>>
+    : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut>
+      ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>>
+      : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut>
+        ? (inputs: AsyncIterable<In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>>
+        : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut>
+          ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>>
           : never;
 
 export type Handlers<M extends Methods> = { readonly [Name in keyof M]: Handler<M[Name]> };
