@@ -27,13 +27,13 @@ export class OptionReader {
 
   /** Returns a copy, which later changes of `options` do not affect. `null` means the same as `undefined`. */
   read<Options extends object>(options: Options | undefined): Options {
-    const copy: Record<string, unknown> = {};
     // `items.map(method)` passes the index as the second argument.
-    if (options === undefined || options === null || typeof options === 'number') return copy as Options;
+    if (options === undefined || options === null || typeof options === 'number') return {} as Options;
     if (typeof options !== 'object' || isSignal(options)) {
       throw this.error(`the options must be an object such as { ${[...this.rules.keys()][0]} }, not ${shown(options)}`);
     }
     const given = options as Readonly<Record<string, unknown>>;
+    const copy = { ...given };
     for (const name in given) this.take(given, name, copy);
     // The getters of a class are not enumerable.
     if (given.constructor !== Object) for (const name of this.rules.keys()) this.take(given, name, copy);
@@ -51,14 +51,13 @@ export class OptionReader {
   private take(given: Readonly<Record<string, unknown>>, name: string, copy: Record<string, unknown>): void {
     const value = given[name];
     if (this.rules.has(name)) {
-      if (value !== undefined && value !== null) copy[name] = this.argument(name, value);
+      if (value !== undefined) copy[name] = value === null ? undefined : this.argument(name, value);
       return;
     }
     const meant = this.namesByStem.get(stemOf(name));
     if (meant !== undefined && value !== undefined && value !== null && given[meant] === undefined) {
       throw this.error(`there is no option ${JSON.stringify(name)}; did you mean ${meant}?`);
     }
-    if (name !== '__proto__') copy[name] = value;
   }
 
   private error(message: string): Error {

@@ -4,7 +4,10 @@ import type { MethodKind, UntypedHandler } from './service.js';
 /** A call, as a client interceptor gets it. To change the call, pass on a changed copy. */
 export interface ClientRequest<Options extends CallOptions = CallOptions> {
   readonly method: MethodRef;
-  /** The message. For `clientStream` and `bidiStream`, the iterable of messages. */
+  /**
+   * The message. For `clientStream` and `bidiStream`, the iterable of messages. Plain data is a copy that was made at the call;
+   * class instances in it are the caller's.
+   */
   readonly input: unknown;
   readonly options: Options;
 }
@@ -61,7 +64,7 @@ export function chainServer(
   }, handler);
 }
 
-function hasStreamResult(kind: MethodKind): boolean {
+export function hasStreamResult(kind: MethodKind): boolean {
   return kind === 'serverStream' || kind === 'bidiStream';
 }
 

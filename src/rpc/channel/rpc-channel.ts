@@ -1,10 +1,13 @@
-import { Listeners, type RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
+import { Listeners, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
+import { CALL_OPTIONS } from '../call-options.js';
 import type { Caller, CallOptions, MethodRef } from '../caller.js';
+import { capturingChain } from '../capture.js';
 import { IdleWaiters } from '../idle-waiters.js';
-import { type ClientInvoke, type ClientRequest, chainClient } from '../interceptor.js';
+import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
+import { captureMessage } from '../wire/message.js';
 import { CallAdmission, usable } from './call-admission.js';
 import { type ClientConnection, connectError, targetName } from './connection.js';
 import {
@@ -50,7 +53,8 @@ export class RpcChannel implements Caller {
   private readonly streams: StreamCalls;
   private readonly listeners = new Listeners<[state: ChannelState]>();
   private readonly replacedListeners = new Listeners();
-  private readonly invoke: ClientInvoke | undefined;
+  private readonly invoke: ClientInvoke;
+  private readonly hasInterceptors: boolean;
   private readonly retries: RetryHost;
   private readonly idleWaiters = new IdleWaiters();
 
@@ -62,7 +66,8 @@ export class RpcChannel implements Caller {
     this.streams = new StreamCalls(options.clock, this.connections, this.admission, this.latency);
     this.retries = this.retryHost();
     const interceptors = options.interceptors ?? [];
-    if (interceptors.length > 0) this.invoke = chainClient(interceptors, (request) => this.carry(request));
+    this.hasInterceptors = interceptors.length > 0;
+    this.invoke = capturingChain(interceptors, (request) => this.carry(request));
   }
 
   get state(): ChannelState {
@@ -147,6 +152,11 @@ export class RpcChannel implements Caller {
     if (this.admission.waitingCount > 0) this.connections.start();
   }
 
+  /** Suspends the idle timeout of the connections until this time of the clock, because the peer is alive but cannot send. */
+  keepOpen(untilMs: number): void {
+    this.connections.keepOpen(untilMs);
+  }
+
   /**
    * Connects, and resolves when calls of any kind can be made.
    *
@@ -155,12 +165,14 @@ export class RpcChannel implements Caller {
   ready(timeoutMs: number): Promise<void> {
     this.connections.start();
     return new Promise((resolve, reject) => {
+      const deadlineMs =
+        this.options.clock.nowMs() + CALL_OPTIONS.argument('timeoutMs', timeoutMs ?? Number.POSITIVE_INFINITY);
       if (this.connections.current?.state === 'open') return resolve();
       if (this.state === 'closed') return reject(this.admission.closedError());
       this.admission.wait({
         idempotent: false,
         patient: true,
-        deadlineMs: this.options.clock.nowMs() + timeoutMs,
+        deadlineMs,
         go: resolve,
         fail: reject,
         lateReason: 'NOT_CONNECTED',
@@ -173,31 +185,44 @@ export class RpcChannel implements Caller {
    * returns. `ClusterClient` uses this for its calls.
    */
   begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void {
-    this.attempt(method, input, options, this.admission.deadlineOf(options), settle);
+    let checked: CallOptions | undefined;
+    try {
+      checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
+    } catch (error) {
+      settle.reject(RpcError.from(error));
+      return;
+    }
+    this.attempt(method, input, checked, this.admission.deadlineOf(checked), settle);
   }
 
   unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
-    if (this.invoke !== undefined) return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
-    return this.unaryWithRetry(method, input, options);
+    if (this.hasInterceptors) return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
+    try {
+      const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
+      return this.unaryWithRetry(method, captureMessage(input), checked);
+    } catch (error) {
+      return Promise.reject(RpcError.from(error));
+    }
   }
 
   serverStream(method: MethodRef, input: unknown, options?: CallOptions): AsyncIterable<unknown> {
-    return this.streamed({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
+    return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
   }
 
   clientStream(method: MethodRef, inputs: Messages, options?: CallOptions): Promise<unknown> {
-    return this.streamed({ method, input: inputs, options: options ?? {} }) as Promise<unknown>;
+    return this.invoke({ method, input: inputs, options: options ?? {} }) as Promise<unknown>;
   }
 
   bidiStream(method: MethodRef, inputs: Messages, options?: CallOptions): AsyncIterable<unknown> {
-    return this.streamed({ method, input: inputs, options: options ?? {} }) as AsyncIterable<unknown>;
+    return this.invoke({ method, input: inputs, options: options ?? {} }) as AsyncIterable<unknown>;
   }
 
   /**
    * Waits until no call is in progress, at most `timeoutMs`, and closes the channel. Without `timeoutMs` it waits as
    * long as the calls take. Make no new calls meanwhile. Resolves to whether all calls had ended.
    */
-  async drain({ timeoutMs }: { readonly timeoutMs?: number | undefined } = {}): Promise<boolean> {
+  async drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<boolean> {
+    const { timeoutMs } = CALL_OPTIONS.read(options);
     if (this.inFlight > 0) await this.idleWaiters.wait(this.options.clock, timeoutMs);
     const idle = this.inFlight === 0;
     await this.close();
@@ -255,10 +280,6 @@ export class RpcChannel implements Caller {
     if (this.idleWaiters.count > 0 && this.inFlight === 0) this.idleWaiters.wake();
   }
 
-  private streamed(request: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
-    return this.invoke === undefined ? this.carry(request) : this.invoke(request);
-  }
-
   private carry({ method, input, options }: ClientRequest): Promise<unknown> | AsyncIterable<unknown> {
     switch (method.definition.kind) {
       case 'unary':
@@ -308,27 +329,33 @@ export class RpcChannel implements Caller {
 
   private startUnary(
     method: MethodRef,
-    input: unknown,
+    given: unknown,
     options: CallOptions | undefined,
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const current = this.connections.current;
-    if (current !== undefined && usable(current, method, options)) {
-      const isTransfer = options?.priority === 'bulk';
-      if (!isTransfer) options?.onCarrier?.(current);
-      const obstacle = isTransfer ? 'needsStream' : current.start(method, input, options, deadlineMs, settle);
-      if (obstacle === 'needsStream') this.transfer(current, method, input, options, deadlineMs, settle);
-      if (
-        obstacle === 'largeReplyLikely' &&
-        !this.streams.diverted(current, method, input, options, deadlineMs, settle)
-      ) {
-        this.startUnary(method, input, options, deadlineMs, settle);
-      }
-      if (obstacle !== 'needsHello') return;
+    const { current } = this.connections;
+    const isUsable = current !== undefined && usable(current, method, options);
+    let obstacle: ReturnType<ClientConnection['start']>;
+    if (isUsable && options?.priority === 'bulk') obstacle = 'needsStream';
+    else if (isUsable) {
+      options?.onCarrier?.(current);
+      obstacle = current.start(method, given, options, deadlineMs, settle);
+      if (obstacle === undefined) return;
+    }
+    // The call may have to wait, and `begin` has not captured its input.
+    let input: unknown;
+    try {
+      input = captureMessage(given);
+    } catch (error) {
+      settle.reject(RpcError.from(error));
+      return;
     }
     const go = () => this.startUnary(method, input, options, deadlineMs, settle);
-    this.admission.waitOrFail(method, options, deadlineMs, go, (error) => settle.reject(error));
+    if (!isUsable || obstacle === 'needsHello') {
+      this.admission.waitOrFail(method, options, deadlineMs, go, (error) => settle.reject(error));
+    } else if (obstacle === 'needsStream') this.transfer(current, method, input, options, deadlineMs, settle);
+    else if (!this.streams.diverted(current, method, input, options, deadlineMs, settle)) go();
   }
 }
 

@@ -234,7 +234,7 @@ interface Dated {
   getTime(): number;
 }
 
-function isDate(value: object): value is Dated {
+export function isDate(value: object): value is Dated {
   return 'getTime' in value && Object.prototype.toString.call(value) === '[object Date]';
 }
 

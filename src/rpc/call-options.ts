@@ -1,0 +1,34 @@
+import { OPTION, OptionReader, type OptionRule, oneOf, parseSize, SIZE_FORMS } from '../base/index.js';
+import { TRAFFIC_CLASSES } from '../transport/index.js';
+import type { ClusterCallOptions } from './caller.js';
+import { typeOf } from './wire/sendable.js';
+
+/** Reads the options of a call. Its errors are `INPUT_INVALID`. */
+export const CALL_OPTIONS = new OptionReader('INPUT_INVALID', {
+  timeoutMs: OPTION.duration,
+  signal: OPTION.signal,
+  headers: {
+    expected: 'a plain object of strings',
+    parse: (value) => (isObject(value) && typeOf(value) === 'Object' ? { ...value } : undefined),
+  },
+  priority: oneOf(...TRAFFIC_CLASSES),
+  idempotent: OPTION.flag,
+  waitForReady: OPTION.flag,
+  compress: { expected: `true, false, ${SIZE_FORMS}`, parse: parseCompress },
+  context: { expected: 'the context of a handler', parse: (value) => (isObject(value) ? value : undefined) },
+  onHeaders: OPTION.callback,
+  onCarrier: OPTION.callback,
+  filter: { expected: 'a string such as "zone=a"', parse: (value) => (typeof value === 'string' ? value : undefined) },
+  hedgeAfterMs: OPTION.duration,
+  hashKey: OPTION.key,
+} satisfies Record<keyof ClusterCallOptions, OptionRule>);
+
+function parseCompress(value: unknown): unknown {
+  if (typeof value === 'number') return Number.isNaN(value) ? undefined : value;
+  const sizeBytes = parseSize(value);
+  return Number.isNaN(sizeBytes) ? OPTION.flag.parse(value) : sizeBytes;
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}

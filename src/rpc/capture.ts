@@ -1,0 +1,110 @@
+/**
+ * A call sends its input and options as they are when it is made, however long it waits and however often it is retried. Each
+ * entry to a call captures them with the functions of this file.
+ */
+import { LIMITS, RpcError } from '../base/index.js';
+import { CALL_OPTIONS } from './call-options.js';
+import type { CallOptions } from './caller.js';
+import { type ClientInterceptor, type ClientInvoke, chainClient, hasStreamResult } from './interceptor.js';
+import type { MethodKind } from './service.js';
+import { setOwn } from './wire/marks.js';
+import { captureMessage } from './wire/message.js';
+import { isBytes, isDate } from './wire/sendable.js';
+
+/**
+ * Returns the entry to calls that pass `interceptors`. `start` gets checked options and an encoded input. If either is invalid, the
+ * call fails without reaching it.
+ */
+export function capturingChain<Options extends CallOptions>(
+  interceptors: readonly ClientInterceptor<Options>[],
+  start: ClientInvoke<Options>,
+): ClientInvoke<Options> {
+  const innermost = preparing(captureInput, start);
+  return interceptors.length === 0 ? innermost : preparing(copyInput, chainClient(interceptors, innermost));
+}
+
+function preparing<Options extends CallOptions>(
+  prepare: (kind: MethodKind, input: unknown) => unknown,
+  next: ClientInvoke<Options>,
+): ClientInvoke<Options> {
+  return ({ method, input, options }) => {
+    const { kind } = method.definition;
+    let request: Parameters<typeof next>[0];
+    try {
+      request = { method, options: CALL_OPTIONS.read(options), input: prepare(kind, input) };
+    } catch (error) {
+      return hasStreamResult(kind) ? failedStream(error) : Promise.reject(RpcError.from(error));
+    }
+    return next(request);
+  };
+}
+
+/**
+ * Encodes the input of a call. The messages of an array or a `Set` exist already and are encoded now; those of other iterables
+ * are encoded as they are produced.
+ *
+ * @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE`
+ */
+export function captureInput(kind: MethodKind, input: unknown): unknown {
+  if (!hasStreamInput(kind)) return captureMessage(input);
+  if (!isCollection(input)) return input;
+  // A list may have the same large chunk many times.
+  const captured = new Map<unknown, unknown>();
+  return Array.from(input, (message) => {
+    if (typeof message !== 'object') return message;
+    if (!captured.has(message)) captured.set(message, captureMessage(message));
+    return captured.get(message);
+  });
+}
+
+/** Copies the input of a call for interceptors, which need a value and may read it after an `await`. */
+export function copyInput(kind: MethodKind, input: unknown): unknown {
+  return hasStreamInput(kind) && !isCollection(input) ? input : copyData(input, new Map(), 0);
+}
+
+/** A stream that throws `error` to its reader. */
+// biome-ignore lint/correctness/useYield: it fails before its first message
+export async function* failedStream(error: unknown): AsyncGenerator<never, void, undefined> {
+  throw RpcError.from(error);
+}
+
+/** Class instances are not copied, because a copy would lack their private fields. */
+function copyData(value: unknown, copies: Map<object, unknown>, depth: number): unknown {
+  if (typeof value !== 'object' || value === null || depth > LIMITS.messageDepthMax) return value;
+  if (copies.has(value)) return copies.get(value);
+  const remember = <Copy>(copy: Copy): Copy => {
+    copies.set(value, copy);
+    return copy;
+  };
+  const copyOf = (item: unknown): unknown => copyData(item, copies, depth + 1);
+  if (isBytes(value)) return remember(Uint8Array.prototype.slice.call(value));
+  if (isDate(value)) return remember(structuredClone(value));
+  const prototype: object | null = Object.getPrototypeOf(value);
+  if (Array.isArray(value)) {
+    const copy = remember(value.slice());
+    for (let index = 0; index < copy.length; index++) copy[index] = copyOf(copy[index]);
+    return copy;
+  }
+  if (prototype === Set.prototype) {
+    const copy = remember(new Set());
+    for (const item of value as Set<unknown>) copy.add(copyOf(item));
+    return copy;
+  }
+  if (prototype === Map.prototype) {
+    const copy = remember(new Map());
+    for (const [key, item] of value as Map<unknown, unknown>) copy.set(copyOf(key), copyOf(item));
+    return copy;
+  }
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return value;
+  const copy: Record<string, unknown> = remember(Object.setPrototypeOf({ ...value }, prototype));
+  for (const key of Object.keys(copy)) setOwn(copy, key, copyOf(copy[key]));
+  return copy;
+}
+
+function hasStreamInput(kind: MethodKind): boolean {
+  return kind === 'clientStream' || kind === 'bidiStream';
+}
+
+function isCollection(input: unknown): input is Iterable<unknown> {
+  return Array.isArray(input) || input instanceof Set;
+}
