@@ -259,8 +259,8 @@ export class Director implements AsyncDisposable {
 
   /**
    * Hands leadership to another director, refuses new calls and watches, ends the existing watches, waits at most
-   * `timeoutMs` for calls in progress, and closes. Workers and clients continue with another director, or wait until
-   * this one returns.
+   * `timeoutMs` for in-flight calls, releases the locks and leaderships of `metadata`, and closes. Workers and clients
+   * continue with another director, or wait until this one returns.
    *
    * @returns whether all calls had finished
    */
@@ -274,6 +274,7 @@ export class Director implements AsyncDisposable {
     this.ending.abort();
     this.etcd?.drain();
     const idle = await this.server.drain({ timeoutMs: Math.max(0, endMs - clock.nowMs()) });
+    await this.cluster?.userMetadata.heldLeases.surrender();
     if (idle) await this.server.linger(LINGER_MS, endMs);
     await this.close();
     return idle;
@@ -426,8 +427,8 @@ export class Director implements AsyncDisposable {
   }
 }
 
-/** Time for the last replies to arrive. */
 const WAIT_OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.duration });
+/** Time for the last replies to arrive. */
 const LINGER_MS = 100;
 /** Workers that have lost their director look for one at growing intervals. This is about the longest. */
 const RETURN_MS = 8_000;

@@ -102,7 +102,7 @@ export class MetadataElection {
 export class MetadataLeadership implements AsyncDisposable {
   /** Larger than that of every earlier leader; see `MetadataLock.fencingToken`. */
   readonly fencingToken: number;
-  /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can be elected, but not by {@link resign}. */
+  /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can be elected, also by a drain, but not by {@link resign}. */
   readonly lost: AbortSignal;
   /**
    * The leader's key in the store. During the leadership its `createRevision` equals `fencingToken`: compare them in

@@ -25,7 +25,7 @@ export class MetadataLock implements AsyncDisposable {
    * know yet that it has lost the lock.
    */
   readonly fencingToken: number;
-  /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can have the lock, but not by {@link release}. */
+  /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can have the lock, also by a drain, but not by {@link release}. */
   readonly lost: AbortSignal;
   /**
    * The lock's key in the store. While the lock is held, its `createRevision` equals `fencingToken`: compare them in
