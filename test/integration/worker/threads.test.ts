@@ -60,9 +60,9 @@ describe('a handler in a thread', () => {
   });
 
   it('has its input and output validated, and can use an instance that the schema has made', async () => {
-    expect(await pool.jobs.parse('https://a.example/b' as never)).to.equal('b');
-    expect((await errorOf(pool.jobs.parse('b' as never))).reason).to.equal('INPUT_INVALID');
-    expect((await errorOf(pool.jobs.parse('https://a.example/' as never))).reason).to.equal('OUTPUT_INVALID');
+    expect(await pool.jobs.parse('https://a.example/b')).to.equal('b');
+    expect((await errorOf(pool.jobs.parse('b'))).reason).to.equal('INPUT_INVALID');
+    expect((await errorOf(pool.jobs.parse('https://a.example/'))).reason).to.equal('OUTPUT_INVALID');
   });
 
   it('fails with OUTPUT_INVALID for what cannot be sent', async () => {
