@@ -1,5 +1,7 @@
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { FlotillaError } from '../base/index.js';
+import type { TextFormat } from '../system/index.js';
 import { CERTIFICATE_MODE, readIfPresent, replaceFile } from './files.js';
 
 /** Path of the deny list in a certificate directory. */
@@ -16,11 +18,11 @@ export function denyFileOf(dir: string): string {
  */
 export function addToDenyList(dir: string, fingerprint: string, note = ''): boolean {
   const file = denyFileOf(dir);
-  const entry = normalize(fingerprint, 'fingerprint');
-  const text = readIfPresent(file) ?? DENY_LIST_HEADER;
+  const entry = parseFingerprint(fingerprint, 'fingerprint');
+  const text = readIfPresent(file, DENY_LIST_FORMAT) ?? DENY_LIST_HEADER;
   if (parseDenyList(text, file).includes(entry)) return false;
   const comment = note === '' ? '' : ` # ${note.replaceAll(/\s+/g, ' ')}`;
-  replaceFile(file, `${text}${text === '' || text.endsWith('\n') ? '' : '\n'}${entry}${comment}\n`, CERTIFICATE_MODE);
+  rewrite(file, `${text}${text === '' || text.endsWith('\n') ? '' : '\n'}${entry}${comment}\n`);
   return true;
 }
 
@@ -31,17 +33,17 @@ export function addToDenyList(dir: string, fingerprint: string, note = ''): bool
  */
 export function removeFromDenyList(dir: string, fingerprint: string): boolean {
   const file = denyFileOf(dir);
-  const entry = normalize(fingerprint, 'fingerprint');
-  const lines = (readIfPresent(file) ?? '').split('\n');
-  const kept = lines.filter((line) => !parseDenyList(line, file).includes(entry));
-  if (kept.length === lines.length) return false;
-  replaceFile(file, kept.join('\n'), CERTIFICATE_MODE);
+  const entry = parseFingerprint(fingerprint, 'fingerprint');
+  const text = readIfPresent(file, DENY_LIST_FORMAT) ?? '';
+  if (!parseDenyList(text, file).includes(entry)) return false;
+  const kept = text.split('\n').filter((line) => !parseDenyList(line, file).includes(entry));
+  rewrite(file, kept.join('\n'));
   return true;
 }
 
 /** The fingerprints in `DIR/denied.txt`. There are none when the file does not exist. */
 export function readDenyList(dir: string): string[] {
-  return parseDenyList(readIfPresent(denyFileOf(dir)) ?? '', denyFileOf(dir));
+  return parseDenyList(readIfPresent(denyFileOf(dir), DENY_LIST_FORMAT) ?? '', denyFileOf(dir));
 }
 
 /**
@@ -53,13 +55,20 @@ export function readDenyList(dir: string): string[] {
 export function parseDenyList(text: string, file = 'denied.txt'): string[] {
   const entries = text.split(/\r?\n/).map((line, index) => {
     const entry = line.replace(/#.*/, '').trim();
-    return entry === '' ? '' : normalize(entry, `${file}:${index + 1}`);
+    return entry === '' ? '' : parseFingerprint(entry, `${file}:${index + 1}`);
   });
   return [...new Set(entries.filter((entry) => entry !== ''))];
 }
 
-function normalize(text: string, where: string): string {
-  const digits = text.trim().replaceAll(':', '').toLowerCase();
+/** Writes UTF-8, with the line ends that the file has. */
+function rewrite(file: string, text: string): void {
+  const hasCrlf = existsSync(file) && readFileSync(file).includes('\r');
+  replaceFile(file, hasCrlf ? text.replaceAll('\n', '\r\n') : text, CERTIFICATE_MODE);
+}
+
+/** Accepts hexadecimal digits as OpenSSL and Windows print them. @throws FlotillaError `CERT_INVALID`, naming `where` */
+export function parseFingerprint(text: string, where: string): string {
+  const digits = text.toLowerCase().replaceAll(/^\s*sha-?256 fingerprint=|[\s:]/g, '');
   if (!/^[0-9a-f]{64}$/.test(digits)) {
     throw new FlotillaError(
       'CERT_INVALID',
@@ -68,6 +77,8 @@ function normalize(text: string, where: string): string {
   }
   return digits;
 }
+
+export const DENY_LIST_FORMAT: TextFormat = { comment: /#/ };
 
 export const DENY_LIST_HEADER =
   '# Certificates that no node accepts: one SHA-256 fingerprint per line. Running nodes read this file again.\n';

@@ -1,8 +1,8 @@
-import { createPrivateKey, generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:crypto';
+import { generateKeyPairSync, type KeyObject, type X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { FlotillaError, type NodeId, type NodeRole, nodeId } from '../base/index.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
-import { parseCertificate } from './read-certificate.js';
+import { parseCertificates, parseKey } from './pem.js';
 import { type CertificateTemplate, keyIdentifier, signCertificate } from './sign-certificate.js';
 import { nodeNames } from './subject-names.js';
 
@@ -90,7 +90,7 @@ export class DevelopmentCa {
     const keyPem = readRequired(keyFile, 'only its owner can issue certificates');
     const certPem = readRequired(certFile, 'run `flotilla certs init`');
     const key = parseKey(keyPem, keyFile);
-    const certificate = parseCertificate(certPem, certFile);
+    const [certificate] = parseCertificates(certPem, certFile);
     if (!certificate.ca) throw new FlotillaError('CERT_INVALID', `${certFile} is not the certificate of an authority`);
     if (!certificate.checkPrivateKey(key)) {
       throw new FlotillaError('CERT_INVALID', `${keyFile} is not the key of ${certFile}; restore the pair`);
@@ -112,7 +112,7 @@ export class DevelopmentCa {
     const notAfterMs = Date.now() + days * DAY_MS;
     const template = { subject, key, notBeforeMs, notAfterMs, names: [], authority: true };
     const certPem = await signCertificate(template, { subject, key });
-    return new DevelopmentCa(certPem, keyPem, key, parseCertificate(certPem, 'ca.crt'));
+    return new DevelopmentCa(certPem, keyPem, key, parseCertificates(certPem, 'ca.crt')[0]);
   }
 
   get notAfterMs(): number {
@@ -167,15 +167,6 @@ export function certifiableId(id: string): NodeId {
 
 export function caFiles(dir: string): { readonly certFile: string; readonly keyFile: string } {
   return { certFile: join(dir, 'ca.crt'), keyFile: join(dir, 'ca.key') };
-}
-
-/** @throws FlotillaError `CERT_INVALID` when `pem` is not a private key; the message names `file` */
-export function parseKey(pem: string, file: string): KeyObject {
-  try {
-    return createPrivateKey(pem);
-  } catch (error) {
-    throw new FlotillaError('CERT_INVALID', `${file} is not a PEM private key`, { cause: error });
-  }
 }
 
 export function newKeyPem(): string {

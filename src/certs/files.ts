@@ -3,10 +3,11 @@
  * name by a link, if the first writer shall win, or by a rename. Several processes may write at once.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, linkSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { FlotillaError } from '../base/index.js';
-import { syncNameOfSync } from '../system/index.js';
+import { isMissingFile, readTextSync, syncNameOfSync } from '../system/index.js';
+import { PEM_FORMAT } from './pem.js';
 
 /** File mode of private keys: only the owner may read them. */
 export const KEY_MODE = 0o600;
@@ -35,12 +36,12 @@ export function replaceFile(file: string, text: string, mode: number): void {
 }
 
 /** The text of a file, or `undefined` when it does not exist. */
-export function readIfPresent(file: string): string | undefined {
+export function readIfPresent(file: string, format = PEM_FORMAT): string | undefined {
   try {
-    return readFileSync(file, 'utf8');
+    return readTextSync(file, format);
   } catch (error) {
-    if (errorCode(error) === 'ENOENT') return undefined;
-    throw unusableError(file, 'read', error);
+    if (isMissingFile(error)) return undefined;
+    throw error;
   }
 }
 
@@ -60,7 +61,7 @@ export function makeDirectory(dir: string): void {
   }
 }
 
-export function unusableError(file: string, verb: 'read' | 'written' | 'created', error: unknown): FlotillaError {
+function unusableError(file: string, verb: 'written' | 'created', error: unknown): FlotillaError {
   return new FlotillaError('FILE_UNUSABLE', `${file} cannot be ${verb} (${errorCode(error) ?? String(error)})`, {
     cause: error,
   });

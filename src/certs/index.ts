@@ -1,4 +1,12 @@
-export { addToDenyList, readDenyList, removeFromDenyList } from './deny-list.js';
+export { type CredentialTexts, chainProblem, parseCredentials, usageProblem } from './credentials.js';
+export {
+  addToDenyList,
+  DENY_LIST_FORMAT,
+  parseDenyList,
+  parseFingerprint,
+  readDenyList,
+  removeFromDenyList,
+} from './deny-list.js';
 export { DevelopmentCa } from './development-ca.js';
 export {
   formatInitializedFile,
@@ -12,4 +20,5 @@ export {
   type NodeCertificateOptions,
   workerCertificateId,
 } from './node-certificate.js';
+export { PEM_FORMAT } from './pem.js';
 export { type CertificateInfo, readCertificate } from './read-certificate.js';

@@ -1,11 +1,13 @@
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { FlotillaError, type NodeRole } from '../base/index.js';
+import { FlotillaError, identityUri, type NodeRole } from '../base/index.js';
+import { chainProblem, parseCredentials } from './credentials.js';
 import { denyFileOf } from './deny-list.js';
-import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem, parseKey } from './development-ca.js';
+import { caFiles, certifiableId, DAY_MS, DevelopmentCa, newKeyPem } from './development-ca.js';
 import { CERTIFICATE_MODE, KEY_MODE, readIfPresent, readRequired, replaceFile, writeOnce } from './files.js';
-import { describeCertificate, parseCertificates, readCertificate } from './read-certificate.js';
+import { parseKey } from './pem.js';
+import { describeCertificate, readCertificate } from './read-certificate.js';
 
 /** The files that a node needs for TLS. They can be passed to the transport as `TlsOptions`. */
 export interface NodeCertificateFiles {
@@ -135,25 +137,23 @@ export function checkNodeCertificate(
   id: string,
   allow: { readonly expired: boolean },
 ): X509Certificate {
-  const chain = parseCertificates(readRequired(files.certFile, ISSUE_AGAIN), files.certFile);
-  const certificate = chain[0];
+  const names = { cert: files.certFile, key: files.keyFile, ca: files.caFile };
+  const read = (file: string): string => readRequired(file, ISSUE_AGAIN);
+  const credentials = parseCredentials({ cert: read(names.cert), key: read(names.key), ca: read(names.ca) }, names);
+  const [certificate] = credentials.chain;
   const info = describeCertificate(certificate);
   const { identity } = info;
-  if (identity?.role !== role || identity.id !== id) {
-    const found =
-      identity === undefined
-        ? 'is not the certificate of a Flotilla node'
-        : `is the certificate of ${identity.role} ${identity.id}, not of ${role} ${id}`;
+  if (identity === undefined) {
+    const uri = identityUri(role, certifiableId(id));
+    const advice = `it needs ${uri} as its only flotilla:// URI among the subject alternative names`;
+    throw invalidError(files.certFile, `is not the certificate of a Flotilla node: ${advice}`);
+  }
+  if (identity.role !== role || identity.id !== id) {
+    const found = `is the certificate of ${identity.role} ${identity.id}, not of ${role} ${id}`;
     throw invalidError(files.certFile, `${found}; use another id or directory`);
   }
-  if (!certificate.checkPrivateKey(readKey(files.keyFile))) {
-    throw invalidError(files.keyFile, `is not the key of ${files.certFile}; issue the pair again`);
-  }
-  const authorities = parseCertificates(readRequired(files.caFile, ISSUE_AGAIN), files.caFile);
-  const last = chain.at(-1) ?? certificate;
-  if (!authorities.some((authority) => last.checkIssued(authority) && last.verify(authority.publicKey))) {
-    throw invalidError(files.certFile, `was not signed by ${files.caFile}; issue it again`);
-  }
+  const problem = chainProblem(credentials);
+  if (problem !== undefined) throw new FlotillaError('CERT_INVALID', problem);
   if (!allow.expired && info.notAfterMs <= Date.now()) {
     throw expiredError(files.certFile, certificate);
   }

@@ -1,6 +1,7 @@
-import { X509Certificate } from 'node:crypto';
-import { FlotillaError, type NodeId, type NodeRole, organizationsIn, parseIdentityUri } from '../base/index.js';
+import type { X509Certificate } from 'node:crypto';
+import { type NodeId, type NodeRole, organizationsIn, parseIdentityUri } from '../base/index.js';
 import { readRequired } from './files.js';
+import { parseCertificates } from './pem.js';
 import { normalizeHosts } from './subject-names.js';
 
 /** The fields of a certificate that Flotilla uses. */
@@ -22,30 +23,15 @@ export interface CertificateInfo {
 }
 
 /**
- * Reads the first certificate of a PEM file.
+ * Reads the certificate of a node from a PEM file, wherever it is in the chain, or else the first certificate.
  *
  * @throws FlotillaError `CERT_MISSING`, `CERT_INVALID` or `FILE_UNUSABLE`
  */
 export function readCertificate(file: string): CertificateInfo {
   const pem = readRequired(file, 'run `flotilla certs init` or name another directory');
-  return describeCertificate(parseCertificate(pem, file));
-}
-
-/** @throws FlotillaError `CERT_INVALID`; the message names `file` */
-export function parseCertificate(pem: string, file: string): X509Certificate {
-  try {
-    return new X509Certificate(pem);
-  } catch (error) {
-    throw new FlotillaError('CERT_INVALID', `${file} is not a PEM certificate`, { cause: error });
-  }
-}
-
-/** All certificates in a PEM file, in order. */
-export function parseCertificates(pem: string, file: string): [X509Certificate, ...X509Certificate[]] {
-  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [];
-  const [first, ...rest] = blocks.map((block) => parseCertificate(block, file));
-  if (first === undefined) throw new FlotillaError('CERT_INVALID', `${file} has no PEM certificate`);
-  return [first, ...rest];
+  const certificates = parseCertificates(pem, file);
+  const ofNode = certificates.map(describeCertificate).find(({ identity }) => identity !== undefined);
+  return ofNode ?? describeCertificate(certificates[0]);
 }
 
 export function describeCertificate(certificate: X509Certificate): CertificateInfo {

@@ -6,7 +6,8 @@ import {
   type NodeView,
   startHttpEndpoint,
 } from '../observability/index.js';
-import type { TlsOptions } from '../transport/index.js';
+import { systemClock } from '../system/index.js';
+import { loadTlsMaterial, type TlsOptions } from '../transport/index.js';
 
 /**
  * Where a node answers `/livez`, `/readyz`, `/metrics` and `/status`: `HOST:PORT`, with port 0 for a free one. At an address that
@@ -24,8 +25,19 @@ export async function serveHttp(
 ): Promise<HttpEndpoint | undefined> {
   if (http === undefined) return undefined;
   const given: Exclude<HttpOption, string> = typeof http === 'string' ? { listen: http } : http;
-  const files = 'certFile' in tls ? tls : undefined;
+  let material: Awaited<ReturnType<typeof loadTlsMaterial>> | undefined;
+  const load = async () => {
+    material = await loadTlsMaterial(tls, systemClock, material);
+    return material;
+  };
   const isDenied = (fingerprint: string): boolean =>
     node.isDenied(fingerprint) || given.isDenied?.(fingerprint) === true;
-  return await startHttpEndpoint({ ...given, isDenied, node, pages, tls: files, logger });
+  return await startHttpEndpoint({
+    ...given,
+    isDenied,
+    node,
+    pages,
+    tls: 'certFile' in tls ? load : undefined,
+    logger,
+  });
 }

@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
@@ -31,10 +30,10 @@ export interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
   readonly node: NodeView;
   readonly pages?: HttpPages | undefined;
   /**
-   * The node's certificate files. At an address that is not loopback, and without a token, the endpoint speaks HTTPS with
+   * Reads the node's present certificates and key as PEM. At an address that is not loopback, and without a token, the endpoint speaks HTTPS with
    * them, and wants a client certificate of the same authority.
    */
-  readonly tls?: { readonly caFile: string; readonly certFile: string; readonly keyFile: string } | undefined;
+  readonly tls?: (() => Promise<{ readonly ca: string; readonly cert: string; readonly key: string }>) | undefined;
   readonly logger: Logger;
 }
 
@@ -56,7 +55,7 @@ export interface HttpEndpoint {
 export async function startHttpEndpoint(options: HttpEndpointOptions): Promise<HttpEndpoint> {
   const { host, port } = parseAddress(options.listen);
   const context = { ...options, host, long: new SharedAnswers<string>() };
-  const server = serverFor(options, host, (request, response) => answer(context, request, response));
+  const server = await serverFor(options, host, (request, response) => answer(context, request, response));
   makeRoom(server);
   paceServer(server);
   // To load what formats the metrics takes 100 ms, for which the node has time only now.
@@ -70,36 +69,35 @@ export async function startHttpEndpoint(options: HttpEndpointOptions): Promise<H
 }
 
 /** A plain server on loopback or with a token, and one with TLS otherwise. */
-function serverFor(
+async function serverFor(
   { listen: text, token, tls, logger }: HttpEndpointOptions,
   host: string,
   onRequest: (request: IncomingMessage, response: ServerResponse) => void,
-): Server {
+): Promise<Server> {
   if (token !== undefined || LOOPBACK.test(host)) return createServer(TIMEOUTS, onRequest);
   if (tls === undefined) {
     const message = `--http ${text} is open to other machines, so it needs a token or certificates`;
     throw new FlotillaError('OPTION_INVALID', message);
   }
-  const material = () => ({
-    ca: readFileSync(tls.caFile),
-    cert: readFileSync(tls.certFile),
-    key: readFileSync(tls.keyFile),
-  });
+  const material = async () => {
+    const { ca, cert, key } = await tls();
+    return { ca, cert, key };
+  };
   const verify = {
     requestCert: true,
     rejectUnauthorized: true,
     handshakeTimeout: 5_000,
     minVersion: 'TLSv1.3',
   } as const;
-  const server: TlsServer = createTlsServer({ ...TIMEOUTS, ...verify, ...material() }, onRequest);
-  const renew = (): void => {
+  const server: TlsServer = createTlsServer({ ...TIMEOUTS, ...verify, ...(await material()) }, onRequest);
+  const renew = async (): Promise<void> => {
     try {
-      server.setSecureContext({ ...material(), minVersion: 'TLSv1.3' });
+      server.setSecureContext({ ...(await material()), minVersion: 'TLSv1.3' });
     } catch (error) {
       logger.warn({ error }, 'the http endpoint cannot use the changed certificate files');
     }
   };
-  const renewal = setInterval(renew, RELOAD_MS);
+  const renewal = setInterval(() => void renew(), RELOAD_MS);
   renewal.unref();
   server.on('close', () => clearInterval(renewal));
   return server;

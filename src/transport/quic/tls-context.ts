@@ -8,10 +8,17 @@ import {
   messageOf,
   type PeerIdentity,
 } from '../../base/index.js';
-import { loadTlsMaterial, sameMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
+import {
+  loadDenyList,
+  loadTlsMaterial,
+  sameCredentials,
+  type TlsMaterial,
+  type TlsOptions,
+} from '../tls/key-material.js';
 import type { PeerTrust } from '../tls/peer-certificate.js';
 import type { NativeConfig, Quiche } from './native.js';
 import type { TransportOptions } from './options.js';
+import { proveByHandshake } from './self-handshake.js';
 
 /**
  * The key material of an endpoint and the configurations of quiche that are made of it. Both are renewed without a
@@ -28,7 +35,7 @@ export class TlsContext {
   private deniedByCluster: readonly string[] = [];
   private present: PeerTrust;
   /** One for each packet size, shared by client and server connections. A connection keeps the one that it began with. */
-  private configs: Map<number, NativeConfig>;
+  private configs = new Map<number, NativeConfig>();
   private ticketKey: Uint8Array;
   private lastFailure: string | undefined;
 
@@ -49,7 +56,6 @@ export class TlsContext {
     this.material = material;
     this.present = material;
     this.ticketKey = ticketKey;
-    this.configs = this.firstConfigs(material);
   }
 
   /** @throws FlotillaError `CERT_MISSING` or `CERT_INVALID` */
@@ -62,7 +68,9 @@ export class TlsContext {
     ticketKey: Uint8Array,
   ): Promise<TlsContext> {
     const material = await loadTlsMaterial(source, clock);
-    return new TlsContext(quiche, options, source, clock, logger, material, ticketKey);
+    const context = new TlsContext(quiche, options, source, clock, logger, material, ticketKey);
+    await context.adopt(material);
+    return context;
   }
 
   get identity(): PeerIdentity {
@@ -113,44 +121,58 @@ export class TlsContext {
   }
 
   /**
-   * Reads the files again. If they cannot be used, the old ones stay in use, and the error is logged once.
+   * Reads the files again. If they cannot be used, the old ones stay in use, and the error is logged once. A changed deny list
+   * applies even then.
    *
    * @returns whether anything has changed
    */
   async reload(): Promise<boolean> {
+    const before = this.material;
     try {
-      const material = await loadTlsMaterial(this.source, this.clock);
+      const denied = await loadDenyList(this.source);
+      if (!sameSet(denied, this.material.denied)) {
+        this.material = { ...this.material, denied };
+        this.updateTrust();
+      }
+      const material = await loadTlsMaterial(this.source, this.clock, this.material);
+      if (!sameCredentials(material, this.material)) await this.adopt(material);
       this.lastFailure = undefined;
-      if (sameMaterial(material, this.material)) return false;
-      this.configs = this.firstConfigs(material);
-      this.material = material;
-      this.updateTrust();
-      this.logger.info({ fingerprint: material.identity.fingerprint }, 'certificate files reloaded');
-      return true;
+      if (this.material !== before)
+        this.logger.info({ fingerprint: material.identity.fingerprint }, 'certificate files reloaded');
     } catch (error) {
       const message = messageOf(error);
       if (message !== this.lastFailure) {
         this.logger.error({ error: message }, 'changed certificate files cannot be used; the old ones stay');
       }
       this.lastFailure = message;
-      return false;
     }
+    return this.material !== before;
+  }
+
+  /** Uses the material for new connections, after a handshake with it has succeeded. @throws FlotillaError `CERT_INVALID` */
+  private async adopt(material: TlsMaterial): Promise<void> {
+    const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
+    const config = this.build(material, packetBytes);
+    const isClient = material.identity.role === 'client';
+    // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
+    const isStartingClient = isClient && material === this.material;
+    if (material.distrust !== undefined) {
+      this.logger.warn({ cause: material.distrust }, 'peers with the same authorities will reject this certificate');
+    } else if (!isStartingClient) {
+      // Nobody connects to a client, so its certificate need not be good for a server.
+      const client = isClient ? this.build(material, packetBytes, false) : config;
+      await proveByHandshake(this.quiche, material, { client, server: config });
+    }
+    // The ticket key may have changed meanwhile.
+    config.setTicketKey(this.effectiveTicketKey(material));
+    this.configs = new Map([[packetBytes, config]]);
+    this.material = material;
+    this.updateTrust();
   }
 
   private updateTrust(): void {
     const { authorities, denied } = this.material;
     this.present = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
-  }
-
-  /** Makes the first configuration immediately, to find out whether BoringSSL can use the certificates. */
-  private firstConfigs(material: TlsMaterial): Map<number, NativeConfig> {
-    const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
-    try {
-      return new Map([[packetBytes, this.build(material, packetBytes)]]);
-    } catch (cause) {
-      const detail = messageOf(cause);
-      throw new FlotillaError('CERT_INVALID', `BoringSSL cannot use the certificates: ${detail}`, { cause });
-    }
   }
 
   /**
@@ -161,16 +183,9 @@ export class TlsContext {
     return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
   }
 
-  private build(material: TlsMaterial, datagramBytes: number): NativeConfig {
+  private build(material: TlsMaterial, datagramBytes: number, verifiesPeer = true): NativeConfig {
     const { quiche, options: o } = this;
-    const config = quiche.Config.withBoringSslCtx(
-      true,
-      false,
-      Buffer.from(material.ca),
-      [Buffer.from(material.key)],
-      [Buffer.from(material.cert)],
-      null,
-    );
+    const config = newConfig(quiche, material, verifiesPeer);
     config.setApplicationProtos([ALPN]);
     config.setMaxIdleTimeout(o.idleTimeoutMs);
     config.setMaxRecvUdpPayloadSize(UDP_PAYLOAD_BYTES_MAX);
@@ -194,6 +209,20 @@ export class TlsContext {
   }
 }
 
+function newConfig(quiche: Quiche, { ca, cert, key, names }: TlsMaterial, verifiesPeer: boolean): NativeConfig {
+  try {
+    const [keys, chains] = [[Buffer.from(key)], [Buffer.from(cert)]];
+    return quiche.Config.withBoringSslCtx(verifiesPeer, false, Buffer.from(ca), keys, chains, SIGNATURE_ALGORITHMS);
+  } catch (cause) {
+    const files = `${names.cert}, ${names.key} and ${names.ca}`;
+    throw new FlotillaError('CERT_INVALID', `BoringSSL cannot use ${files}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
+  return a.size === b.size && [...a].every((entry) => b.has(entry));
+}
+
 /** The largest datagram for the path to `host`. Over IPv6 loopback, the MTU of the interface (65,536) limits it. */
 export function datagramBytesFor(host: string, option: 'auto' | number): number {
   if (option !== 'auto') return option;
@@ -202,6 +231,16 @@ export function datagramBytesFor(host: string, option: 'auto' | number): number 
 }
 
 const ALPN = 'flotilla/1';
+/** Those of TLS 1.3 that BoringSSL has. By default it accepts neither Ed25519 nor P-521. */
+const SIGNATURE_ALGORITHMS = [
+  'ecdsa_secp256r1_sha256',
+  'ecdsa_secp384r1_sha384',
+  'ecdsa_secp521r1_sha512',
+  'ed25519',
+  'rsa_pss_rsae_sha256',
+  'rsa_pss_rsae_sha384',
+  'rsa_pss_rsae_sha512',
+].join(':');
 const RELOAD_INTERVAL_MS = 5_000;
 const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
 const UDP_PAYLOAD_BYTES_MAX = 65_527;

@@ -1,13 +1,23 @@
-import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFile } from 'node:fs/promises';
-import { type Clock, FlotillaError, type PeerIdentity } from '../../base/index.js';
+import { createHash, type X509Certificate } from 'node:crypto';
+import { type Clock, certifies, FlotillaError, messageOf, type PeerIdentity } from '../../base/index.js';
+import {
+  type CredentialTexts,
+  chainProblem,
+  DENY_LIST_FORMAT,
+  PEM_FORMAT,
+  parseCredentials,
+  parseDenyList,
+  parseFingerprint,
+  usageProblem,
+} from '../../certs/index.js';
+import { isMissingFile, readText } from '../../system/index.js';
 import { readCertificate, validityTrouble } from './peer-certificate.js';
 
 /** Key material in PEM files. Changed files are read again, so that certificates can be renewed without a restart. */
 export interface TlsFiles {
   /** The authorities whose certificates are accepted. */
   readonly caFile: string;
-  /** The node's certificate, followed by intermediates if there are any. */
+  /** The node's certificate, and intermediates if there are any. */
   readonly certFile: string;
   readonly keyFile: string;
   /**
@@ -31,7 +41,7 @@ export type TlsOptions = (TlsFiles | TlsPem) & {
   readonly reloadIntervalMs?: number;
 };
 
-/** Key material that has been checked. */
+/** Key material that has been checked. The PEM is normalised, and the chain in `cert` is in order. */
 export interface TlsMaterial {
   readonly ca: string;
   readonly cert: string;
@@ -41,136 +51,99 @@ export interface TlsMaterial {
   readonly authorities: readonly X509Certificate[];
   /** A digest of the set of authorities. It is equal for nodes that trust the same ones. */
   readonly authoritiesDigest: string;
+  /** The PEM as it was given. */
+  readonly source: CredentialTexts;
+  /** The files or options that it came from, for messages. */
+  readonly names: CredentialTexts;
+  /** Why the node's own authorities do not accept its certificate; `undefined` if they do. */
+  readonly distrust: string | undefined;
 }
 
 /**
  * Reads and checks certificate, key, authorities and deny list.
  *
+ * Directors have to accept each other, so the certificate of a director must lead to one of its own authorities. That of a worker or
+ * client may come from an authority that only its peers trust, but a renewal must keep the trust and the identity of `previous`.
+ *
  * @throws FlotillaError `CERT_MISSING` or `CERT_INVALID`, naming the file
  */
-export async function loadTlsMaterial(options: TlsOptions, clock: Clock): Promise<TlsMaterial> {
-  if ('ca' in options) {
-    return check(options.ca, options.cert, options.key, new Set((options.deny ?? []).map(parseFingerprint)), clock, {
-      ca: 'tls.ca',
-      cert: 'tls.cert',
-      key: 'tls.key',
-    });
+export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previous?: TlsMaterial): Promise<TlsMaterial> {
+  const names = 'ca' in options ? OPTION_NAMES : { ca: options.caFile, cert: options.certFile, key: options.keyFile };
+  const [pem, denied] = await Promise.all(['ca' in options ? options : readFiles(names), loadDenyList(options)]);
+  // JavaScript programs may pass buffers, as they do to `node:tls`.
+  const source = { ca: String(pem.ca), cert: String(pem.cert), key: String(pem.key) };
+  // Parsing blocks the event loop for milliseconds, and most reloads find no change.
+  if (previous !== undefined && sameCredentials(source, previous.source)) return { ...previous, denied };
+  const credentials = parseCredentials(source, names);
+  const { chain, authorities } = credentials;
+  const facts = readCertificate(chain[0]);
+  if (typeof facts === 'string') throw invalid(`${names.cert} cannot be used: ${facts}`);
+  const { identity } = facts;
+  const trouble = validityTrouble(facts, NONE, clock.wallMs());
+  if (trouble !== undefined) {
+    throw invalid(`${names.cert} ${trouble}: issue it again with \`flotilla certs init --renew\``);
   }
-  const { caFile, certFile, keyFile, denyFile } = options;
-  const [ca, cert, key, deny] = await Promise.all([
-    readPem(caFile),
-    readPem(certFile),
-    readPem(keyFile),
-    denyFile === undefined ? '' : readDenyFile(denyFile),
-  ]);
-  const denied = new Set(parseDenyLines(deny, denyFile ?? ''));
-  return check(ca, cert, key, denied, clock, { ca: caFile, cert: certFile, key: keyFile });
+  const own = previous?.identity ?? identity;
+  if (identity.role !== own.role || !(certifies(identity, own.id) || certifies(own, identity.id))) {
+    throw invalid(`${names.cert} is the certificate of ${identity.role} ${identity.id}, not of ${own.role} ${own.id}`);
+  }
+  const problem = usageProblem(credentials, identity.role);
+  if (problem !== undefined) throw invalid(problem);
+  const distrust = chainProblem(credentials, clock.wallMs());
+  const needsTrust = identity.role === 'director' || (previous !== undefined && previous.distrust === undefined);
+  if (distrust !== undefined && needsTrust) throw invalid(distrust);
+  const fingerprints = authorities.map(({ fingerprint256 }) => fingerprint256);
+  return {
+    ca: authorities.join(''),
+    cert: chain.join(''),
+    key: credentials.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
+    denied,
+    identity,
+    authorities,
+    authoritiesDigest: createHash('sha256').update(fingerprints.sort().join()).digest('hex'),
+    source,
+    names,
+    distrust,
+  };
 }
 
-/** Whether both lead to the same configuration. */
-export function sameMaterial(a: TlsMaterial, b: TlsMaterial): boolean {
-  return a.ca === b.ca && a.cert === b.cert && a.key === b.key && sameSet(a.denied, b.denied);
+/**
+ * A missing file means an empty list. A file or line that cannot be read is an error, because it may deny a certificate.
+ *
+ * @throws FlotillaError `CERT_INVALID`
+ */
+export async function loadDenyList(options: TlsOptions): Promise<ReadonlySet<string>> {
+  if ('ca' in options) return new Set(options.deny?.map((entry) => parseFingerprint(entry, 'tls.deny')));
+  const { denyFile } = options;
+  if (denyFile === undefined) return NONE;
+  const text = await readText(denyFile, DENY_LIST_FORMAT).catch((error: unknown) =>
+    isMissingFile(error) ? '' : Promise.reject(invalid(messageOf(error), error)),
+  );
+  return new Set(parseDenyList(text, denyFile));
 }
 
-/** A missing file means an empty list. A file that cannot be read is an error, because it may refuse a certificate. */
-async function readDenyFile(file: string): Promise<string> {
-  try {
-    return await readFile(file, 'utf8');
-  } catch (cause) {
-    const { code } = cause as NodeJS.ErrnoException;
-    if (code === 'ENOENT') return '';
-    throw new FlotillaError('CERT_INVALID', `${file} cannot be read (${code ?? 'unknown error'})`, { cause });
-  }
+/** Whether both have the same certificates and key. */
+export function sameCredentials(a: CredentialTexts, b: CredentialTexts): boolean {
+  return a.ca === b.ca && a.cert === b.cert && a.key === b.key;
+}
+
+async function readFiles(files: CredentialTexts): Promise<CredentialTexts> {
+  const [ca, cert, key] = await Promise.all([readPem(files.ca), readPem(files.cert), readPem(files.key)]);
+  return { ca, cert, key };
 }
 
 async function readPem(file: string): Promise<string> {
   try {
-    return await readFile(file, 'utf8');
+    return await readText(file, PEM_FORMAT);
   } catch (cause) {
-    const code = (cause as NodeJS.ErrnoException).code ?? 'unknown error';
-    const missing = code === 'ENOENT';
-    throw new FlotillaError(
-      missing ? 'CERT_MISSING' : 'CERT_INVALID',
-      missing ? `${file} does not exist: run \`flotilla certs init\`` : `${file} cannot be read (${code})`,
-      { cause },
-    );
+    if (!isMissingFile(cause)) throw invalid(messageOf(cause), cause);
+    throw new FlotillaError('CERT_MISSING', `${file} does not exist: run \`flotilla certs init\``, { cause });
   }
 }
 
-interface Names {
-  readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
+function invalid(message: string, cause?: unknown): FlotillaError {
+  return new FlotillaError('CERT_INVALID', message, { cause });
 }
 
-function check(
-  ca: string,
-  cert: string,
-  key: string,
-  denied: ReadonlySet<string>,
-  clock: Clock,
-  names: Names,
-): TlsMaterial {
-  const authorities = splitPem(ca, names.ca).map((pem) =>
-    attempt(names.ca, 'is not a PEM certificate', () => new X509Certificate(pem)),
-  );
-  const fingerprints = new Set(authorities.map(({ fingerprint256 }) => fingerprint256));
-  const authoritiesDigest = createHash('sha256')
-    .update([...fingerprints].sort().join())
-    .digest('hex');
-  const [leafPem = ''] = splitPem(cert, names.cert);
-  const leaf = attempt(names.cert, 'is not a PEM certificate', () => new X509Certificate(leafPem));
-  const privateKey = attempt(names.key, 'is not a PEM private key without a password', () => createPrivateKey(key));
-  if (!leaf.checkPrivateKey(privateKey)) {
-    throw new FlotillaError('CERT_INVALID', `${names.key} is not the key of ${names.cert}`);
-  }
-  const facts = readCertificate(leafPem);
-  if (typeof facts === 'string') throw new FlotillaError('CERT_INVALID', `${names.cert} cannot be used: ${facts}`);
-  const trouble = validityTrouble(facts, NONE, clock.wallMs());
-  if (trouble !== undefined) {
-    throw new FlotillaError(
-      'CERT_INVALID',
-      `${names.cert} ${trouble}: issue it again with \`flotilla certs init --renew\``,
-    );
-  }
-  return { ca, cert, key, denied, identity: facts.identity, authorities, authoritiesDigest };
-}
-
+const OPTION_NAMES: CredentialTexts = { ca: 'tls.ca', cert: 'tls.cert', key: 'tls.key' };
 const NONE: ReadonlySet<string> = new Set();
-
-function splitPem(pem: string, name: string): string[] {
-  const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
-  if (blocks === null) throw new FlotillaError('CERT_INVALID', `${name} holds no PEM certificate`);
-  return blocks;
-}
-
-function attempt<T>(name: string, trouble: string, read: () => T): T {
-  try {
-    return read();
-  } catch (cause) {
-    throw new FlotillaError('CERT_INVALID', `${name} ${trouble}`, { cause });
-  }
-}
-
-function parseDenyLines(text: string, file: string): string[] {
-  return text
-    .split(/\r?\n/)
-    .map((line) => line.replace(/#.*$/, '').trim())
-    .filter((line) => line !== '')
-    .map((line) => parseFingerprint(line, file));
-}
-
-/** A line that cannot be read is an error. Skipping it could admit a peer that should be refused. */
-function parseFingerprint(text: string, where: unknown = 'tls.deny'): string {
-  const digits = text.trim().replaceAll(':', '').toLowerCase();
-  if (/^[0-9a-f]{64}$/.test(digits)) return digits;
-  const place = typeof where === 'string' && where !== '' ? where : 'tls.deny';
-  throw new FlotillaError(
-    'CERT_INVALID',
-    `${place}: ${JSON.stringify(text.slice(0, 100))} is not a SHA-256 fingerprint`,
-  );
-}
-
-function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
-  return a.size === b.size && [...a].every((entry) => b.has(entry));
-}

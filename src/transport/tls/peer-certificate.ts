@@ -124,10 +124,10 @@ export function validityTrouble(
 }
 
 /** Reads a certificate in DER or PEM. Returns a description of the problem if that is not possible. */
-export function readCertificate(certificate: Uint8Array | string): CertificateFacts | string {
+export function readCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFacts | string {
   let parsed: X509Certificate;
   try {
-    parsed = new X509Certificate(certificate);
+    parsed = certificate instanceof X509Certificate ? certificate : new X509Certificate(certificate);
   } catch (error) {
     return `it cannot be read: ${messageOf(error)}`;
   }

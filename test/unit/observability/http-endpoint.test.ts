@@ -9,6 +9,8 @@ import { ensureNodeCertificate, initCertificates, readCertificate } from '../../
 import { silentLogger } from '../../../src/index.js';
 import { type HttpEndpoint, startHttpEndpoint } from '../../../src/observability/http-endpoint.js';
 import { countersOf, single } from '../../../src/observability/metric.js';
+import { systemClock } from '../../../src/system/index.js';
+import { loadTlsMaterial } from '../../../src/transport/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import { rejects } from '../../support/rejects.js';
 
@@ -130,7 +132,8 @@ describe('the HTTP endpoint', () => {
   it('beyond this machine, without a token, wants a client certificate that is not denied', async () => {
     const dir = temporaryDirectory();
     await initCertificates({ dir, directors: 1, workers: 0 });
-    const tls = await ensureNodeCertificate({ dir, role: 'director', id: 'd1' });
+    const files = await ensureNodeCertificate({ dir, role: 'director', id: 'd1' });
+    const tls = () => loadTlsMaterial(files, systemClock);
     const denied = readCertificate(join(dir, 'client.crt')).fingerprint;
     const node = { status: () => 0, metrics: () => [], notReady: () => undefined };
     const common = { listen: '0.0.0.0:0', node, logger: silentLogger };

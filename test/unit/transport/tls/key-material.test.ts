@@ -30,7 +30,7 @@ describe('loadTlsMaterial', () => {
     mkdirSync(denyFile);
     const { files } = await testTls({ role: 'worker', id: 'w1' });
     await rejects(loadTlsMaterial({ ...files, denyFile }, systemClock), /denied\.txt cannot be read/, 'CERT_INVALID');
-    await rejects(withDenyFile(`${a}\n${a}0\n`), /denied\.txt: .* is not a SHA-256 fingerprint/, 'CERT_INVALID');
+    await rejects(withDenyFile(`${a}\n${a}0\n`), /denied\.txt:2: .* is not a SHA-256 fingerprint/, 'CERT_INVALID');
   });
 
   it('says how to renew an expired certificate', async () => {

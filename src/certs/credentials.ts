@@ -1,0 +1,123 @@
+import type { KeyObject, X509Certificate } from 'node:crypto';
+import { FlotillaError, type NodeRole, serverNameOf } from '../base/index.js';
+import { parseCertificates, parseKey } from './pem.js';
+
+/** The certificate of a node, its key, and the authorities that the node trusts. */
+export interface Credentials {
+  /** The certificate for the key, followed by its issuers in order, and then by the other certificates of its file. */
+  readonly chain: readonly [X509Certificate, ...X509Certificate[]];
+  readonly key: KeyObject;
+  readonly authorities: readonly X509Certificate[];
+  readonly names: CredentialTexts;
+}
+
+/** One text for each part: its PEM, or its name in messages. */
+export interface CredentialTexts {
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+}
+
+/**
+ * Parses credentials. The certificates may come in any order. Intermediates that only the authorities have are added to the chain,
+ * because a peer may have only the root.
+ *
+ * @throws FlotillaError `CERT_INVALID`, naming the file
+ */
+export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): Credentials {
+  const authorities = distinct(parseCertificates(pem.ca, names.ca));
+  const given = distinct(parseCertificates(pem.cert, names.cert));
+  const key = parseKey(pem.key, names.key);
+  const leaf = given.find((certificate) => certificate.checkPrivateKey(key));
+  if (leaf === undefined) {
+    throw new FlotillaError('CERT_INVALID', `${names.key} is not the key of ${names.cert}; issue the pair again`);
+  }
+  const intermediates = [...given, ...authorities].filter((certificate) => !isRoot(certificate));
+  const path = [leaf];
+  for (const certificate of path) {
+    const issuer = intermediates.find((other) => !path.includes(other) && certificate.checkIssued(other));
+    if (issuer !== undefined) path.push(issuer);
+  }
+  return { chain: [leaf, ...distinct([...path, ...given]).slice(1)], key, authorities, names };
+}
+
+/** Returns why no peer can connect to or accept a node of this role with these credentials, or `undefined`. */
+export function usageProblem({ chain, key, authorities, names }: Credentials, role: NodeRole): string | undefined {
+  const [leaf] = chain;
+  const kind = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? 'unknown';
+  if (!KEY_KINDS.includes(kind)) {
+    return `${names.key} is a key of type ${kind}; use ECDSA P-256, P-384 or P-521, Ed25519 or RSA`;
+  }
+  // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
+  const lacking = (role === 'client' ? (['clientAuth'] as const) : (['serverAuth', 'clientAuth'] as const)).filter(
+    (usage) => leaf.keyUsage?.includes(EXTENDED_KEY_USAGES[usage]) === false,
+  );
+  if (lacking.length > 0) {
+    return `${names.cert} lacks the extended key usage ${lacking.join(' and ')}, which a ${role} needs; issue it again`;
+  }
+  if (role !== 'client' && leaf.checkHost(serverNameOf(role)) === undefined) {
+    return `${names.cert} lacks the DNS name ${serverNameOf(role)}, which peers verify; issue it again with that name`;
+  }
+  const [authority] = authorities;
+  return authority === undefined || authorities.some(isRoot) ? undefined : missingRoot(authority, names);
+}
+
+/**
+ * Returns why the chain does not lead to a root among the authorities, or `undefined` if it does.
+ *
+ * @param wallMs the time at which the issuers have to be valid; without it their validity is not checked
+ */
+export function chainProblem({ chain, authorities, names }: Credentials, wallMs?: number): string | undefined {
+  const follow = (certificate: X509Certificate, candidates: readonly X509Certificate[]): string | undefined => {
+    if (isRoot(certificate) && authorities.includes(certificate)) return undefined;
+    // A certificate may have several issuers while an authority is being replaced.
+    const problems: string[] = [];
+    for (const issuer of candidates.filter(
+      (other) => certificate.checkIssued(other) && certificate.verify(other.publicKey),
+    )) {
+      const flaw = issuerFlaw(issuer, wallMs);
+      const others = candidates.filter((other) => other !== issuer);
+      const file = authorities.includes(issuer) ? names.ca : names.cert;
+      const problem = flaw === undefined ? follow(issuer, others) : `${file} has ${quoted(issuer.subject)}, ${flaw}`;
+      if (problem === undefined) return undefined;
+      problems.push(problem);
+    }
+    if (problems.length > 0) return problems[0];
+    if (authorities.includes(certificate)) return missingRoot(certificate, names);
+    const issuer = quoted(certificate.issuer);
+    return (
+      `${names.cert} was not signed by ${names.ca}: the chain ends at the issuer ${issuer}; append a missing intermediate ` +
+      `to ${names.cert}, add a missing root to ${names.ca}, or issue the certificate again`
+    );
+  };
+  return follow(chain[0], distinct([...authorities, ...chain.slice(1)]));
+}
+
+function issuerFlaw(issuer: X509Certificate, wallMs: number | undefined): string | undefined {
+  if (!issuer.ca) return 'which is not an authority (CA:TRUE)';
+  if (wallMs === undefined) return undefined;
+  const [from, to] = [new Date(issuer.validFrom), new Date(issuer.validTo)];
+  if (wallMs > to.getTime()) return `an authority that expired at ${to.toISOString()}`;
+  return wallMs < from.getTime() ? `an authority that is not valid before ${from.toISOString()}` : undefined;
+}
+
+/** BoringSSL accepts only chains that end in a self-signed certificate. */
+function missingRoot({ subject, issuer }: X509Certificate, names: CredentialTexts): string {
+  return `${names.ca} has the intermediate ${quoted(subject)} but not its issuer ${quoted(issuer)}; append the root certificate to it`;
+}
+
+function isRoot({ subject, issuer }: X509Certificate): boolean {
+  return subject === issuer;
+}
+
+function distinct(certificates: readonly X509Certificate[]): X509Certificate[] {
+  return certificates.filter(({ raw }, at) => certificates.findIndex((other) => other.raw.equals(raw)) === at);
+}
+
+function quoted(name: string | undefined): string {
+  return JSON.stringify((name ?? '').replaceAll('\n', ', '));
+}
+
+const KEY_KINDS = ['prime256v1', 'secp384r1', 'secp521r1', 'ed25519', 'rsa'];
+/** RFC 5280, section 4.2.1.12. */
+const EXTENDED_KEY_USAGES = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' } as const;

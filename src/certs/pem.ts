@@ -1,0 +1,70 @@
+/**
+ * Parses PEM (RFC 7468) as it arrives from editors, YAML and environment variables: with any text around the blocks, any indentation,
+ * and line ends that are missing or written as `\n`.
+ */
+import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { FlotillaError } from '../base/index.js';
+import type { TextFormat } from '../system/index.js';
+
+/** All certificates in a PEM text, in order. @throws FlotillaError `CERT_INVALID`; the message names `file` */
+export function parseCertificates(pem: string, file: string): [X509Certificate, ...X509Certificate[]] {
+  const blocks = blocksOf(pem, file);
+  const [first, ...rest] = blocks
+    .filter(({ label }) => label === 'CERTIFICATE')
+    .map((block) => parse(block, 'certificate', (text) => new X509Certificate(text)));
+  if (first === undefined) throw invalid(`${file} is not a PEM certificate${onlyOthers(blocks)}`);
+  return [first, ...rest];
+}
+
+/** The first private key in a PEM text. @throws FlotillaError `CERT_INVALID`; the message names `file` */
+export function parseKey(pem: string, file: string): KeyObject {
+  const blocks = blocksOf(pem, file);
+  const block = blocks.find(({ label }) => label.endsWith('PRIVATE KEY') && !label.startsWith('OPENSSH'));
+  if (block === undefined) throw invalid(`${file} is not a PEM private key${onlyOthers(blocks)}`);
+  if (block.label.startsWith('ENCRYPTED') || block.body?.includes('Proc-Type:') === true) {
+    throw invalid(`${file} is encrypted; remove the passphrase with \`openssl pkey\``);
+  }
+  return parse(block, 'private key', createPrivateKey);
+}
+
+/** Text outside the blocks is ignored, and the blocks are checked when they are parsed. */
+export const PEM_FORMAT: TextFormat = {
+  comment: /^/,
+  advice: 'it has to be PEM, to which `openssl` converts DER and PKCS #12',
+};
+
+interface Block {
+  readonly label: string;
+  /** `undefined` if the block has no end. */
+  readonly body: string | undefined;
+  /** File and line. */
+  readonly where: () => string;
+}
+
+function blocksOf(pem: string, file: string): Block[] {
+  return [...pem.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----(?:((?:[^-]+-)*?[^-]*)-----END \1-----)?/g)].map(
+    ({ 1: label = '', 2: body, index }) => ({
+      label,
+      body,
+      where: () => `${file}:${pem.slice(0, index).split('\n').length}`,
+    }),
+  );
+}
+
+function parse<T>({ label, body, where }: Block, what: string, read: (pem: string) => T): T {
+  if (body === undefined) throw invalid(`${where()}: the ${what} has no END line; the file may be cut off`);
+  const base64 = body.replaceAll(/\\[rn]|\s/g, '').replaceAll(/.{1,64}/g, '$&\n');
+  try {
+    return read(`-----BEGIN ${label}-----\n${base64}-----END ${label}-----\n`);
+  } catch (cause) {
+    throw invalid(`${where()}: the ${what} is damaged; copy the file again`, cause);
+  }
+}
+
+function onlyOthers(blocks: readonly Block[]): string {
+  return blocks.length === 0 ? '' : `: it has only ${[...new Set(blocks.map(({ label }) => label))].join(', ')}`;
+}
+
+function invalid(message: string, cause?: unknown): FlotillaError {
+  return new FlotillaError('CERT_INVALID', message, { cause });
+}

@@ -1,0 +1,76 @@
+/** Certificates as the authorities of users issue them: with intermediates, other keys and other extensions. */
+import 'reflect-metadata';
+import { createPublicKey, generateKeyPairSync, type KeyObject, webcrypto } from 'node:crypto';
+import * as x509 from '@peculiar/x509';
+import type { NodeRole } from '../../src/base/index.js';
+
+export interface Authority {
+  readonly name: string;
+  readonly key: KeyObject;
+  readonly pem: string;
+}
+
+/** A root, or with `by` an intermediate. */
+export async function authority(
+  name: string,
+  by?: Authority,
+  { pathLength, notAfter }: { readonly pathLength?: number; readonly notAfter?: Date } = {},
+): Promise<Authority> {
+  const key = newKey();
+  const extensions = [new x509.BasicConstraintsExtension(true, pathLength, true)];
+  return { name, key, pem: await sign(name, key, by ?? { name, key }, extensions, notAfter) };
+}
+
+/** What is not given is as certs/README.md describes it. */
+export interface NodeTemplate {
+  readonly role: NodeRole;
+  readonly id: string;
+  readonly by: Authority;
+  readonly key?: KeyObject;
+  readonly uri?: string;
+  readonly dnsName?: string;
+  readonly usages?: readonly ('serverAuth' | 'clientAuth')[];
+  /** Adds a critical extension with this object identifier. */
+  readonly criticalOid?: string;
+}
+
+export async function issue(template: NodeTemplate): Promise<{ readonly cert: string; readonly key: string }> {
+  const { role, id, by, key = newKey(), usages = ['serverAuth', 'clientAuth'], criticalOid } = template;
+  const cert = await sign(id, key, by, [
+    new x509.SubjectAlternativeNameExtension([
+      { type: 'url', value: template.uri ?? `flotilla://${role}/${id}` },
+      { type: 'dns', value: template.dnsName ?? `${role}.flotilla.internal` },
+    ]),
+    new x509.ExtendedKeyUsageExtension(usages.map((usage) => x509.ExtendedKeyUsage[usage])),
+    ...(criticalOid === undefined ? [] : [new x509.Extension(criticalOid, true, new Uint8Array([5, 0]))]),
+  ]);
+  return { cert, key: key.export({ type: 'pkcs8', format: 'pem' }).toString() };
+}
+
+async function sign(
+  name: string,
+  key: KeyObject,
+  by: Pick<Authority, 'name' | 'key'>,
+  extensions: x509.Extension[],
+  notAfter = new Date(Date.now() + 90 * DAY_MS),
+): Promise<string> {
+  const pkcs8 = by.key.export({ type: 'pkcs8', format: 'der' });
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const certificate = await x509.X509CertificateGenerator.create({
+    subject: `CN=${name}`,
+    issuer: `CN=${by.name}`,
+    notBefore: new Date(Date.now() - DAY_MS),
+    notAfter,
+    publicKey: new x509.PublicKey(createPublicKey(key).export({ type: 'spki', format: 'der' })),
+    signingKey: await webcrypto.subtle.importKey('pkcs8', pkcs8, algorithm, false, ['sign']),
+    signingAlgorithm: algorithm,
+    extensions,
+  });
+  return `${certificate.toString('pem')}\n`;
+}
+
+function newKey(): KeyObject {
+  return generateKeyPairSync('ec', { namedCurve: 'P-256' }).privateKey;
+}
+
+const DAY_MS = 86_400_000;
