@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { parse, TomlError } from 'smol-toml';
 import { FlotillaError, isRecord } from '../base/index.js';
+import { readTextSync } from '../system/index.js';
 import { camelCase, snakeCase } from './camel-case.js';
 import { findProblems } from './check-options.js';
 import { isPreset } from './merge-options.js';
@@ -17,19 +17,15 @@ export interface ConfigFile {
  * Reads options from a TOML file. It has a table for each group (`[transport]`, `[network.bulk]`), with keys in
  * snake_case (`idle_timeout_ms`). `preset = "lan"` may stand at the top.
  *
- * @throws FlotillaError `FILE_UNUSABLE` when the file cannot be read, `OPTION_INVALID` with file and line for any
+ * @throws FlotillaError `FILE_UNUSABLE` when the file cannot be read or is neither UTF-8 nor UTF-16, `OPTION_INVALID` with file and line for any
  *   mistake in it
  */
 export function loadConfigFile(path: string): ConfigFile {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (error) {
-    const why = error instanceof Error && 'code' in error ? String(error.code) : String(error);
-    throw new FlotillaError('FILE_UNUSABLE', `${path} cannot be read (${why})`, { cause: error });
-  }
-  return parseConfig(text, path);
+  return parseConfig(readTextSync(path, { comment: BEFORE_COMMENT }), path);
 }
+
+/** The start of a line with a `#` outside of strings. */
+const BEFORE_COMMENT = /^(?:[^#"']|"(?:[^"\\]|\\.)*"|'[^']*')*#/;
 
 /** Reads options from the text of a TOML file. `path` is the file name for error messages. */
 export function parseConfig(text: string, path: string): ConfigFile {

@@ -1,13 +1,13 @@
-import { createInterface } from 'node:readline';
-import { buffer } from 'node:stream/consumers';
 import { messageOf } from '../../base/index.js';
+import { readLines } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 
 /** Parses the JSON argument of a command. The argument `-` stands for standard input. */
 export async function readJson(text: string): Promise<unknown> {
-  return text === '-'
-    ? parseJson((await buffer(process.stdin)).toString('utf8'), 'standard input')
-    : parseJson(text, 'argument JSON');
+  if (text !== '-') return parseJson(text, ARGUMENT);
+  const lines: string[] = [];
+  for await (const line of readLines(process.stdin, STANDARD_INPUT)) lines.push(line);
+  return parseJson(lines.join('\n'), STANDARD_INPUT);
 }
 
 /**
@@ -15,22 +15,90 @@ export async function readJson(text: string): Promise<unknown> {
  * are yielded as they arrive.
  */
 export async function* readJsonLines(text: string): AsyncGenerator<unknown, void, undefined> {
-  const lines =
-    text === '-' ? createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY }) : text.split('\n');
-  for await (const line of lines) if (line.trim() !== '') yield parseJson(line, 'input line');
-}
-
-/** @throws UsageError that shows how to quote */
-export function parseJson(text: string, what: string): unknown {
-  try {
-    // Windows tools often begin UTF-8 with a byte order mark.
-    return JSON.parse(text.replace(/^\uFEFF/, ''));
-  } catch (error) {
-    const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}...` : text;
-    throw new UsageError(
-      `${what} '${shown}' is not JSON (${messageOf(error)}); write it in single quotes, such as '{"text":"a b"}'`,
-    );
+  const name = text === '-' ? STANDARD_INPUT : ARGUMENT;
+  let number = 0;
+  for await (const line of text === '-' ? readLines(process.stdin, name) : text.split('\n')) {
+    number += 1;
+    if (line.trim() !== '') yield parseJson(line, name, number);
   }
 }
 
+/**
+ * Parses JSON, and rejects what `JSON.parse` would silently change: a repeated field, a number that does not fit, half a character.
+ *
+ * @param name of the file, the stream or the argument
+ * @param firstLine the number of the line there at which `text` begins
+ * @throws UsageError with the line and the cause
+ */
+export function parseJson(text: string, name: string, firstLine = 1): unknown {
+  // An argument has a byte order mark when the shell has read it from a file.
+  const json = text.replace(/^\uFEFF/, '');
+  const at = (index: number): string =>
+    name === ARGUMENT ? name : `${name}:${firstLine + json.slice(0, index).split('\n').length - 1}:`;
+  let value: unknown;
+  try {
+    value = JSON.parse(json);
+  } catch (error) {
+    const index = errorIndex(json, messageOf(error));
+    const [line = ''] = json.slice(json.lastIndexOf('\n', index - 1) + 1).split('\n', 1);
+    const shown = line.length > SHOWN_MAX ? `${line.slice(0, SHOWN_MAX)}...` : line;
+    const advice = name === ARGUMENT ? `; write it in single quotes, such as '{"text":"a b"}'` : '';
+    throw new UsageError(`${at(index)} '${shown}' is not JSON (${messageOf(error)})${advice}`);
+  }
+  const objects: Set<string>[] = [];
+  for (const { 0: token, 1: string, 2: colon, index } of json.matchAll(TOKENS)) {
+    if (token === '{') objects.push(new Set());
+    else if (token === '}') objects.pop();
+    else {
+      const fields = colon === undefined ? undefined : objects.at(-1);
+      const problem = string === undefined ? numberProblem(token) : stringProblem(string, fields);
+      if (problem !== undefined) throw new UsageError(`${at(index)} ${problem}`);
+    }
+  }
+  return value;
+}
+
+/** @param fields those of its object so far, if the string is the name of a field */
+function stringProblem(token: string, fields: Set<string> | undefined): string | undefined {
+  const text: string = token.includes('\\') ? JSON.parse(token) : token.slice(1, -1);
+  if (/\p{Surrogate}/u.test(text)) return 'has a string with half a surrogate pair, which UTF-8 cannot represent';
+  if (fields?.has(text) === true) return `has the field ${token} twice in one object; remove one`;
+  fields?.add(text);
+  return undefined;
+}
+
+function numberProblem(token: string): string | undefined {
+  const number = Number(token);
+  const isExact = (): boolean =>
+    !/^-?\d{16,}$/.test(token) || String(number) === token || BigInt(number) === BigInt(token);
+  if (Number.isFinite(number) && isExact()) return undefined;
+  return `has the number ${token}, which would become ${number}; write it as a string`;
+}
+
+/** V8 gives no position for an unexpected token. It is the last character of the shortest prefix that has this error. */
+function errorIndex(json: string, message: string): number {
+  if (!message.startsWith(UNEXPECTED)) return Number(/at position (\d+)/.exec(message)?.[1] ?? json.trimEnd().length);
+  let [good, bad] = [0, json.length];
+  while (bad - good > 1) {
+    const middle = (good + bad) >>> 1;
+    if (hasUnexpectedToken(json.slice(0, middle))) bad = middle;
+    else good = middle;
+  }
+  return good;
+}
+
+function hasUnexpectedToken(json: string): boolean {
+  try {
+    JSON.parse(json);
+    return false;
+  } catch (error) {
+    return messageOf(error).startsWith(UNEXPECTED);
+  }
+}
+
+export const STANDARD_INPUT = 'standard input';
+const ARGUMENT = 'argument JSON';
+const UNEXPECTED = 'Unexpected token';
+/** In valid JSON: a string with the colon that may follow it, a number, or a brace. */
+const TOKENS = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g;
 const SHOWN_MAX = 80;

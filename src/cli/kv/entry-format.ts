@@ -1,10 +1,30 @@
 import { escapeText } from '../../base/index.js';
 import type { MetadataEntry, MetadataEvent } from '../../metadata/index.js';
+import { UsageError } from '../failure.js';
 
 /** A value for `--json`: text when it is valid UTF-8, otherwise base64. */
 export function valueJson(value: Uint8Array): { readonly value: string } | { readonly base64: string } {
   const text = utf8Of(value);
   return text === undefined ? { base64: Buffer.from(value).toString('base64') } : { value: text };
+}
+
+/**
+ * Decodes standard or URL-safe base64, with or without padding and line breaks. `Buffer.from` alone skips what it does not understand.
+ *
+ * @throws UsageError that begins with `where`
+ */
+export function bytesOfBase64(text: string, where: string): Buffer {
+  const digits = text.replaceAll(/\s/g, '').replace(/={1,2}$/, '');
+  const stray = /[^\w+/-]/u.exec(digits)?.[0];
+  if (stray !== undefined) {
+    const advice = text.startsWith('data:') ? '; remove the start of the data URL, up to and including the comma' : '';
+    throw new UsageError(`${where} is not valid base64: it contains ${JSON.stringify(stray)}${advice}`);
+  }
+  const isPadded = text.includes('=');
+  if (digits.length % 4 === 1 || (isPadded && digits.length % 4 === 0)) {
+    throw new UsageError(`${where} is not valid base64: its length is wrong, so it may be cut off`);
+  }
+  return Buffer.from(digits, 'base64');
 }
 
 export function entryJson(entry: MetadataEntry, keysOnly = false): Readonly<Record<string, unknown>> {

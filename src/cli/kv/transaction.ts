@@ -10,7 +10,7 @@ import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, UsageError } from '../failure.js';
 import { readJson } from '../input/read-input.js';
 import { print, printJson } from '../output/print.js';
-import { entryJson, entryLine } from './entry-format.js';
+import { bytesOfBase64, entryJson, entryLine } from './entry-format.js';
 import type { KvFlags } from './options.js';
 
 /** Runs `kv txn`, which prints whether the conditions held, and the results of the operations. */
@@ -129,7 +129,7 @@ function storedValue(value: unknown, where: string): string | Uint8Array | { jso
   if (has(value, 'json')) return { json: fieldsOf(value, where, ['json']).json };
   if (has(value, 'base64')) {
     const { base64 } = fieldsOf(value, where, ['base64']);
-    if (typeof base64 === 'string' && BASE64.test(base64)) return Buffer.from(base64, 'base64');
+    if (typeof base64 === 'string') return bytesOfBase64(base64, `${where}.base64`);
   }
   throw wrong(where, 'must be text, { "json": ... } or { "base64": "..." }');
 }
@@ -189,4 +189,3 @@ function wrong(where: string, what: string): UsageError {
 const TARGETS = ['exists', 'value', 'version', 'createRevision', 'modRevision', 'lease'] as const;
 const OPERATORS = ['=', '!=', '<', '>'] as const;
 type Operator = (typeof OPERATORS)[number];
-const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;

@@ -2,7 +2,28 @@ import { expect } from 'chai';
 import { parseJson } from '../../../../src/cli/input/read-input.js';
 
 describe('JSON input', () => {
+  const parse = (text: string) => () => parseJson(text, 'txn.json');
+
   it('may begin with a byte order mark, which Windows tools write', () => {
     expect(parseJson('\uFEFF{"text":"\uFEFFa"}', 'standard input')).to.deep.equal({ text: '\uFEFFa' });
+  });
+
+  it('is rejected with the line of a syntax error, and without advice about the shell', () => {
+    expect(parse('{\n"do": [\n1,\n]\n}')).to.throw(/^txn\.json:4: '\]' is not JSON(?![\s\S]*quotes)/);
+    expect(parse('{\n"a": 1\n"b": 2\n}')).to.throw(/^txn\.json:3: /);
+    expect(parse('{\n"a": [\n\n')).to.throw(/^txn\.json:2: /);
+  });
+
+  it('is rejected where parsing would lose something', () => {
+    expect(parse('{"do":[{"a":1}],\n"d\\u006f":[]}')).to.throw(/^txn\.json:2: has the field .* twice/);
+    expect(parse('[12345678901234567891]')).to.throw('12345678901234567891, which would become 12345678901234567000');
+    expect(parse('[1e999]')).to.throw('would become Infinity');
+    expect(parse('["\\ud83d"]')).to.throw('half a surrogate pair');
+  });
+
+  it('may have the same field in different objects, and anything in strings', () => {
+    const value = { a: { a: 1 }, b: [{ a: 2 ** 60 }, { a: 0.1 }], c: '{"c":1,"c":12345678901234567891}\\', d: 'c' };
+    expect(parse(JSON.stringify(value))()).to.deep.equal(value);
+    expect(parse('"\\ud83d\\udea2"')()).to.equal('🚢');
   });
 });

@@ -94,7 +94,7 @@ describe('a transaction on the command line', () => {
       [{ if: [{ key: 'a', version: 1, is: '<=' }] }, 'if[0].is must be one of = != < >'],
       [{ do: [{}] }, 'do[0] needs one of put, delete, get'],
       [{ do: [{ put: 'a' }] }, 'do[0].value must be text'],
-      [{ do: [{ put: 'a', value: { base64: '?' } }] }, 'do[0].value must be text'],
+      [{ do: [{ put: 'a', value: { base64: '?' } }] }, 'do[0].value.base64 is not valid base64'],
       [{ do: [{ put: 'a', value: 'b', ttl: 5 }] }, 'do[0] has the unknown field "ttl"'],
       [{ do: [{ put: 'a', value: 'b' }, { delete: { to: 'b' } }] }, 'do[1].delete must be a key'],
       [{ else: [{ get: { prefix: 'a', to: 'b' } }] }, 'else[0].get must be a key'],

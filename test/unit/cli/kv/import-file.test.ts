@@ -1,0 +1,66 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { LIMITS } from '../../../../src/base/index.js';
+import { readImportFile } from '../../../../src/cli/kv/import-file.js';
+import { runImport } from '../../../../src/cli/kv/transfer-keys.js';
+import { temporaryDirectory } from '../../../support/certs.js';
+
+describe('the file of kv import', () => {
+  function fileWith(content: string | Buffer): string {
+    const file = join(temporaryDirectory(), 'keys.jsonl');
+    writeFileSync(file, content);
+    return file;
+  }
+
+  async function read(content: string | Buffer): Promise<Record<string, string>> {
+    const { pairs } = await readImportFile(fileWith(content));
+    return Object.fromEntries([...pairs].map(({ key, value }) => [key, value.toString('hex')]));
+  }
+
+  const failureOf = (work: Promise<unknown>): Promise<string> => work.then(String, (error: Error) => error.message);
+
+  it('may be written by PowerShell', async () => {
+    expect(await read(Buffer.from('\uFEFF{"key":"ü","value":"ü"}\r\n\r\n', 'utf16le'))).to.deep.equal({ ü: 'c3bc' });
+  });
+
+  it('may have base64 that is URL-safe, unpadded or wrapped', async () => {
+    for (const base64 of ['+/+/aA==', '-_-_aA', '+/+/\r\naA==\n']) {
+      expect(await read(JSON.stringify({ key: 'k', base64 })), base64).to.deep.equal({ k: 'fbffbf68' });
+    }
+  });
+
+  it('gives a repeated key its last value, with a note', async () => {
+    const file = fileWith(['x'.repeat(100_000), 'last'].map((value) => JSON.stringify({ key: 'k', value })).join('\n'));
+    const { pairs, repeats } = await readImportFile(file);
+    expect([...pairs]).to.deep.equal([{ key: 'k', value: Buffer.from('last') }]);
+    expect(repeats).to.equal(`${file}:2 repeats the key "k"; the last value is used`);
+  });
+
+  it('is rejected with file, line and cause', async () => {
+    const cases: [string, RegExp][] = [
+      ['{"key":"k","value":"Zürich"}', /not valid UTF-8/],
+      ['{"key":"k","base64":"data:text/plain;base64,aGk="}', /not valid base64.*data URL/],
+      ['{"key":"k","base64":"aGk=aGk="}', /not valid base64: it contains "="/],
+      ['{"key":"k","base64":"aGkha"}', /not valid base64.*cut off/],
+      ['{"key":"k","value":"a","base64":"aGk="}', /both "value" and "base64"/],
+      ['{"key":"k","value":7}', /"value" is missing or not a string/],
+      ['{"Key":"k","value":"a"}', /"key" is missing/],
+      ['{"key":"","value":"a"}', /key is empty/],
+      ['{"key":"k","value":"a', /is not JSON/],
+      ['[{"key":"k","value":"a"}]', /one whole JSON object/],
+      [JSON.stringify({ key: 'k'.repeat(LIMITS.kvKeyBytesMax + 1), value: '' }), /key has \d+ bytes/],
+      [JSON.stringify({ key: 'k', value: '\n'.repeat(LIMITS.kvValueBytesMax + 1) }), /value has 1048577 bytes/],
+    ];
+    for (const [line, cause] of cases) {
+      const message = await failureOf(read(Buffer.from(`{"key":"a","value":"b"}\n\n${line}\n`, 'latin1')));
+      expect(message).to.include('keys.jsonl:3: ').and.to.match(cause);
+    }
+  });
+
+  it('is checked to its end before the command connects', async () => {
+    const lines = Array.from({ length: 1_000 }, (_, at) => `{"key":"k${at}","value":""}\n`);
+    // Without flags, an attempt to connect would fail in another way.
+    expect(await failureOf(runImport(fileWith(`${lines.join('')}oops`), {} as never))).to.include('keys.jsonl:1001: ');
+  });
+});
