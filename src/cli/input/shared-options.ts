@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { readDenyList } from '../../certs/index.js';
 import { loadConfigFile, mergeOptions, type Options } from '../../config/index.js';
-import { levelOfEnvironment } from '../../system/index.js';
+import { levelOfEnvironment, readTextSync } from '../../system/index.js';
 import { UsageError } from '../failure.js';
 import { LOG_LEVELS } from '../serving/logging.js';
 import { addressList, duration, identifier, oneOf, wholeNumber } from './flags.js';
@@ -139,9 +138,9 @@ export const HTTP_TOKEN =
 export function readToken(file: string): string {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8').trim();
+    text = readTextSync(file).trim();
   } catch (error) {
-    throw new UsageError(`option '--http-token' names ${file}, which cannot be read: ${(error as Error).message}`);
+    throw new UsageError(`option '--http-token': ${(error as Error).message}`);
   }
   if (/^[\x21-\x7e]{16,}$/.test(text)) return text;
   throw new UsageError(`the token in ${file} has to be 16 or more letters, digits and signs without spaces`);
