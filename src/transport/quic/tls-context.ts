@@ -198,8 +198,7 @@ export class TlsContext {
     config.setMaxStreamWindow(o.streamWindowBytes);
     config.setInitialMaxStreamsBidi(o.streamsMax);
     config.setInitialMaxStreamsUni(o.streamsMax);
-    // quiche keeps this many paths and never frees one. Each NAT rebinding needs another.
-    config.setActiveConnectionIdLimit(PATHS_MAX);
+    config.setActiveConnectionIdLimit(2);
     config.setDisableActiveMigration(true);
     config.enableDgram(true, 64, 64);
     config.setCcAlgorithm(CONGESTION_CONTROL[o.congestionControl]);
@@ -246,5 +245,3 @@ const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
 const UDP_PAYLOAD_BYTES_MAX = 65_527;
 /** The MTU of 65,536 less the headers of IPv6 (40) and UDP (8). */
 const IPV6_LOOPBACK_BYTES = 65_488;
-/** Maximum number of addresses that the peer of a connection can have, one after the other. */
-export const PATHS_MAX = 32;
