@@ -198,6 +198,8 @@ class Search {
   private readonly leaderless: SocketAddress[] = [];
   /** Why the director that was asked first gave no good answer. */
   private error: RpcError | undefined;
+  /** A rejected certificate at another address, which may be the real cause. */
+  private rejection: RpcError | undefined;
 
   constructor(options: SearchOptions, first: SocketAddress, isLost: boolean) {
     this.options = options;
@@ -224,6 +226,7 @@ class Search {
     const failed = (error: RpcError): void => {
       timer.cancel();
       if (address === this.first) this.error = error;
+      else if (error.reason === 'UNAUTHENTICATED') this.rejection ??= error;
       if (error.reason === 'NO_LEADER') this.leaderless.push(address);
       askNext();
       this.oneEnded();
@@ -286,8 +289,10 @@ class Search {
   private oneEnded(): void {
     this.waiting -= 1;
     if (this.waiting > 0) return;
-    if (this.isLost && this.error !== undefined) this.found.reject(this.error);
-    else this.found.resolve(this.first);
+    const { error, rejection } = this;
+    if (!this.isLost || error === undefined) this.found.resolve(this.first);
+    else if (rejection === undefined || error.reason === rejection.reason) this.found.reject(error);
+    else this.found.reject(RpcError.of(error.reason, `${error.message}; ${rejection.message}`, { cause: error }));
   }
 }
 

@@ -185,6 +185,17 @@ describe('the question where directors are', () => {
     expect([found[0], found[2]]).to.deep.equal(['directors:1', '10.0.0.2:1']);
   });
 
+  it('reports a rejected certificate although the first director is silent', async () => {
+    const ask = async ({ address }: ChannelTarget) => {
+      throw address.host === 'a' ? RpcError.of('DEADLINE', 'no answer') : RpcError.of('UNAUTHENTICATED', 'unknown_ca');
+    };
+    const locator = locatorOf(['a:1', 'b:1'], { channels: { ask } as unknown as ChannelPool });
+    const { signal } = new AbortController();
+    await locator.find(0, signal);
+    const error = await locator.find(1, signal).catch((thrown: unknown) => thrown);
+    expect(error).to.include({ reason: 'DEADLINE', message: 'no answer; unknown_ca' });
+  });
+
   it('does not wait for a resolver that is silent', async () => {
     const resolve = () => new Promise<string[]>(() => undefined);
     const locator = locatorOf(['directors:1'], { resolve, gossipedDirectors: () => ['a:1'] });
