@@ -11,6 +11,7 @@ import {
   parseAddress,
   type SocketAddress,
 } from '../base/index.js';
+import type { ChannelTarget } from '../rpc/index.js';
 import { hasIpv6 } from '../system/index.js';
 
 /** What the checks need of a node. Simulated nodes have no resolver, and are not checked. */
@@ -57,6 +58,11 @@ export async function warnOfAdvertised(node: AddressedNode, advertised: SocketAd
       logger.warn(fields, 'wrong address family: set listen to [::], or advertise an address of the family of listen');
     } else if (isLoopback(bound) && !isLoopback(host)) {
       logger.warn(fields, 'listens only on loopback, which other machines cannot reach: set listen to 0.0.0.0 or [::]');
+    } else if (!isLoopback(bound) && !isWildcard(bound) && ips.every(isLoopback)) {
+      logger.warn(
+        fields,
+        'the advertised address is loopback here, where it does not listen: set listen to 0.0.0.0 or [::]',
+      );
     }
   } catch (error) {
     logger.warn({ ...fields, error: messageOf(error) }, 'the name of this node does not resolve: check advertise');
@@ -71,9 +77,9 @@ export function warnOfListen({ endpoint, logger }: AddressedNode, listen: Socket
 }
 
 /** Returns a function that is given the IP addresses of each peer, and warns of the first peer that the socket cannot reach. */
-export function peerCheck({ endpoint, logger }: AddressedNode): (ips: readonly string[]) => void {
+export function peerCheck({ endpoint, logger }: AddressedNode): (peer: ChannelTarget, ips: readonly string[]) => void {
   let hasWarned = false;
-  return (ips) => {
+  return ({ role, address }, ips) => {
     const bound = endpoint.address.host;
     const isOtherFamily = !ips.some((ip) => canReach(bound, ip));
     if (hasWarned || !(isOtherFamily || (isLoopback(bound) && !ips.some(isLoopback)))) return;
@@ -81,6 +87,6 @@ export function peerCheck({ endpoint, logger }: AddressedNode): (ips: readonly s
     const message = isOtherFamily
       ? 'wrong address family for a peer: set listen to [::] for both families'
       : 'listens only on loopback, but a peer has another address: set listen to 0.0.0.0 or [::]';
-    logger.warn({ listen: formatAddress(endpoint.address), peer: ips.join(', ') }, message);
+    logger.warn({ listen: formatAddress(endpoint.address), peer: formatAddress(address), peerRole: role }, message);
   };
 }

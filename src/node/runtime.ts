@@ -174,15 +174,15 @@ export function channelOpener(
   const { attemptsMax, backoff, budget } = settings.retry;
   const check = peerCheck(runtime);
   const lookUp = runtime.resolve;
-  const resolve =
-    lookUp &&
-    (async (name: string): Promise<readonly string[]> => {
-      const ips = await lookUp(name);
-      check(ips);
-      return ips;
-    });
   return (target) => {
-    if (resolve !== undefined && isIp(target.address.host)) check([target.address.host]);
+    if (lookUp !== undefined && isIp(target.address.host)) check(target, [target.address.host]);
+    const resolve =
+      lookUp &&
+      (async (name: string): Promise<readonly string[]> => {
+        const ips = await lookUp(name);
+        check(target, ips);
+        return ips;
+      });
     const retry = { attemptsMax, backoff, budget: new RetryBudget(budget) };
     return new RpcChannel({ target, resolve, retry, ...common });
   };
