@@ -30,6 +30,7 @@ import { AckDelay, type LateAcks } from './ack-delay.js';
 import * as reasons from './close-reason.js';
 import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
 import { Handshake, type HandshakeContext } from './handshake.js';
+import { PacerPadding } from './pacer-padding.js';
 import { ConnectionTimer, ConnectionUpkeep } from './timers.js';
 
 /**
@@ -60,6 +61,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   private readonly sender: DatagramSender;
   private readonly timer: ConnectionTimer;
   private readonly upkeep: ConnectionUpkeep;
+  private readonly padding = new PacerPadding();
   /** The addresses of received datagrams, as quiche wants them. */
   private readonly path: { from: SocketAddress; to: SocketAddress };
   private quiche: NativeConnection | undefined;
@@ -334,7 +336,9 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more' {
-    return this.usable && this.streams.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
+    if (!this.usable) return 'done';
+    this.padding.fill(native);
+    return this.streams.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
   }
 
   writePacket(native: NativeConnection, buffer: Buffer): number {
@@ -373,6 +377,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       return;
     }
     if (upkeep.keyUse >= KEY_USE_TO_REPLACE || streams.lacksStreams(native, nowMs)) this.onWornOut();
+    if (this.padding.check(native, streams.writer.sentBytes)) this.requestTurn();
     const isSwept = streams.sweep(native);
     if ((this.initiator && upkeep.keepAlive(native, nowMs)) || isSwept) this.requestTurn();
   }

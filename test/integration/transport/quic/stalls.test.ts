@@ -159,6 +159,22 @@ describe('flow control of a QUIC connection', () => {
     expect([slowReader.size, slow.client.counters.connectionsStalled]).to.deep.equal([512 * KiB + 1, 0]);
   });
 
+  it('sends the rest of its initial congestion window as padding after an early loss', async () => {
+    const { connection, proxy, far } = await pair();
+    const path = () => nativeOf(connection).pathStats()[0] ?? expect.fail('no path');
+    const initialBytes = 10 * path().pmtu;
+    const near = openStream(connection);
+    proxy.setPath({ lossRate: 0.5 }, 'toTarget');
+    await until('a smaller window', () => {
+      write(near, 'x', true);
+      return path().cwnd < initialBytes;
+    });
+    proxy.setPath({ lossRate: 0 });
+    write(near, 'x');
+    await until('the padding', () => path().sentBytes > 0.9 * initialBytes && far.streams[1] !== undefined);
+    expect(far.streams[1]?.text()).to.match(/^x+$/);
+  });
+
   for (const side of ['near', 'far'] as const) {
     it(`has the client replace it, and closes it, before the keys of the ${side} side reach their limit`, async () => {
       const both = await pair();
