@@ -37,6 +37,7 @@ export { CONSENSUS_REASONS } from './errors/consensus-reasons.js';
 export { REASONS, type Reason, RPC_REASONS, type RpcReason, type SetupReason } from './errors/error-table.js';
 export {
   atCaller,
+  type FailedAttempt,
   FlotillaError,
   isRefusal,
   messageOf,
@@ -73,6 +74,15 @@ export { type Logger, silentLogger } from './logger.js';
 export { OPTION, OptionReader, type OptionRule, oneOf } from './option-reader.js';
 export { Quota } from './quota.js';
 export { Prng, type Random, sample } from './random.js';
+export {
+  Attempts,
+  type BackoffOptions,
+  backoffMs,
+  isTransient,
+  type RetryExceptions,
+  type RetryPolicy,
+  retryTransient,
+} from './retry-policy.js';
 export type { Clock, LoopDelay, LoopMeter, Timer } from './time/clock.js';
 export { type Deadline, DeadlineHeap } from './time/deadline-heap.js';
 export { DeadlineTimer } from './time/deadline-timer.js';

@@ -6,11 +6,10 @@ import {
   type MembershipRequest,
   reachAll,
 } from '../admin/index.js';
-import { type Clock, type Logger, parseAddress, RpcError } from '../base/index.js';
+import { type Clock, type Logger, parseAddress, RpcError, retryTransient } from '../base/index.js';
 import { type CallContext, type Implementation, implement } from '../rpc/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import { METADATA_GROUP } from './groups/director-groups.js';
-import { retryTransient } from './members/retry-transient.js';
 
 export interface DirectorHandlersDependencies {
   /** Returns the answer to an introduction, or `undefined` when the director has none yet. */

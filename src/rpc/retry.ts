@@ -1,3 +1,5 @@
+export { type BackoffOptions, backoffMs } from '../base/index.js';
+
 export interface RetryBudgetOptions {
   /**
    * The number of tokens at the start, which is also the greatest number. It limits the retries after many failures at
@@ -43,30 +45,4 @@ export class RetryBudget {
     this.available -= 1;
     return true;
   }
-}
-
-export interface BackoffOptions {
-  /** The longest first pause. With a smaller value, retries come sooner and add more load to a peer that recovers. */
-  readonly baseMs: number;
-  /** The longest pause. */
-  readonly maxMs: number;
-  /**
-   * The factor by which the limit of the pause grows with every attempt. Default 2.
-   *
-   * @deprecated Tune `baseMs` and `maxMs` instead.
-   */
-  readonly factor?: number | undefined;
-}
-
-/**
- * The pause before the next attempt. Its limit starts at `baseMs` and grows by `factor` with every attempt, up to `maxMs`. The
- * pause is chosen at random between half the limit and the limit, so that nodes that failed together do not retry
- * together.
- *
- * @param attempt 0 for the pause after the first failure
- * @param random uniform in [0, 1)
- */
-export function backoffMs(options: BackoffOptions, attempt: number, random: number): number {
-  const bound = Math.min(options.maxMs, options.baseMs * (options.factor ?? 2) ** attempt);
-  return bound / 2 + (bound / 2) * random;
 }

@@ -27,6 +27,16 @@ export interface RpcErrorOptions {
   /** How long the server asks the caller to wait before a retry. */
   readonly retryAfterMs?: number;
   readonly cause?: unknown;
+  readonly attempts?: readonly FailedAttempt[] | undefined;
+}
+
+/** One failed attempt of a call. */
+export interface FailedAttempt {
+  /** The id of the worker; `undefined` when none was available, or the call goes to one fixed node. */
+  readonly node: string | undefined;
+  readonly reason: RpcReason;
+  readonly message: string;
+  readonly maybeExecuted: boolean;
 }
 
 /**
@@ -43,6 +53,8 @@ export class RpcError extends Error {
   readonly retryable: boolean;
   readonly maybeExecuted: boolean;
   readonly retryAfterMs: number | undefined;
+  /** The failed attempts in order, at most 10, if the call had more than one. */
+  declare readonly attempts?: readonly FailedAttempt[];
 
   constructor(code: RpcCode, message: string, options: RpcErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
@@ -53,6 +65,7 @@ export class RpcError extends Error {
     this.retryable = options.retryable ?? row.retryable;
     this.maybeExecuted = options.maybeExecuted ?? row.maybeExecuted;
     this.retryAfterMs = options.retryAfterMs;
+    if (options.attempts !== undefined) this.attempts = options.attempts;
   }
 
   /** Creates an error whose code and flags come from the row of the reason in the error table. */
@@ -66,9 +79,10 @@ export class RpcError extends Error {
   }
 
   /** Returns a new error with the same fields, but for those in `changes`. */
-  copy(changes: RpcErrorOptions = {}): RpcError {
-    const { reason, details, retryable, maybeExecuted, retryAfterMs, cause } = this;
-    return new RpcError(this.code, this.message, {
+  copy(changes: RpcErrorOptions = {}, message = this.message): RpcError {
+    const { reason, details, retryable, maybeExecuted, retryAfterMs, cause, attempts } = this;
+    return new RpcError(this.code, message, {
+      attempts,
       reason,
       details,
       retryable,

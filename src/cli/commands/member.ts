@@ -11,7 +11,7 @@ import {
   type MembershipChange,
   type Survey,
 } from '../../admin/index.js';
-import { formatDuration, REASONS, RpcError } from '../../base/index.js';
+import { formatDuration, isTransient, RpcError } from '../../base/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { duration, identifier, reachableAddress, wholeNumber } from '../input/flags.js';
@@ -146,8 +146,8 @@ function leaderOf(survey: Survey): string | undefined {
  * Whether another director, or the same one a little later, may accept the request. `GROUP_WAITING` names the directors to
  * restart or to ask, which is for the operator to do.
  */
-function isWorthRepeating({ reason }: RpcError): boolean {
-  return REASONS[reason].passing === 'yes' && reason !== 'GROUP_WAITING';
+function isWorthRepeating(error: RpcError): boolean {
+  return isTransient(error, { GROUP_WAITING: false });
 }
 
 /**

@@ -1,6 +1,6 @@
-import { FlotillaError, REASONS, RpcError } from '../../base/index.js';
+import { Attempts, FlotillaError, REASONS, RpcError } from '../../base/index.js';
 import { nearest } from '../../config/index.js';
-import { backoffMs, type ClusterCallOptions, type MethodRef } from '../../rpc/index.js';
+import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import { filterAdvice } from '../balancing/filter-advice.js';
 import type { Route } from '../balancing/router.js';
 import type { WorkerLink } from '../workers/link.js';
@@ -30,17 +30,15 @@ export class CallRetries {
   private begun = false;
   /** Whether a worker has refused the call as 0-RTT data. Later attempts wait for the handshake. */
   private waitsForHandshake = false;
-  private retries = 0;
-  /** The number of extra attempts so far, without those that cost no worker anything. */
-  private extras = 0;
+  private readonly attempts: Attempts;
   /** Until then, no worker of `failedAt` gets an extra attempt. */
   private sparedUntilMs = 0;
   /** The workers where the call has failed. The list is cleared when every worker is allowed again. */
   private failedAt: WorkerLink[] | undefined = undefined;
-  /**
-   * Whether an attempt may have been executed. The error of the call has to say so, whichever attempt it comes from.
-   */
-  private maybeExecuted = false;
+  /** The processes of workers that were lost while they may have been running the call. */
+  private lostAt: readonly string[] = [];
+  /** The errors that {@link failedBesideOthers} has recorded. One of them may come again, as that of the last attempt. */
+  private recorded: readonly RpcError[] = [];
 
   constructor(
     env: CallEnvironment,
@@ -59,6 +57,7 @@ export class CallRetries {
     const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
     const ownDeadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : startedAtMs + timeoutMs;
     this.deadlineMs = Math.min(ownDeadlineMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
+    this.attempts = new Attempts(env, this.deadlineMs);
   }
 
   /** Picks a worker for the call, and waits for one if the caller asked for that. */
@@ -81,7 +80,7 @@ export class CallRetries {
     if (link === undefined && route.links.length === 0) this.reportIfUnserved();
     if (link !== undefined && !(waits && link.channel.state === 'unavailable')) handler.attempt(link);
     else if (waits) this.wait(undefined);
-    else if (this.retries === 0) this.giveUp(noWorker(route, env.router.known));
+    else if (!this.attempts.hasRetried) this.giveUp(noWorker(route, env.router.known));
     else this.retry(noWorker(route, env.router.known), undefined, true);
   }
 
@@ -106,36 +105,61 @@ export class CallRetries {
       return;
     }
     const error = env.closed || link === undefined ? failure : connectionLost(failure, link.record.id);
-    if (error.maybeExecuted) this.maybeExecuted = true;
-    if (link !== undefined) this.failedAt = [...(this.failedAt ?? []), link];
-    const isFree = costNothing(error);
-    if (!inputReusable || !mayRetry(error, this.isIdempotent()) || !this.hasAttemptsLeft(isFree)) {
-      this.giveUp(error);
+    if (!this.recorded.includes(failure)) this.record(error, link);
+    const isRepeatable = inputReusable && this.isIdempotent();
+    if (isRepeatable && error.reason === 'CONNECTION_LOST' && !this.mayRiskAnother([])) {
+      const why = `${this.lostAt.length} workers were lost while they had this call, so it is not sent to another one`;
+      this.giveUp(error.copy({ retryable: false }, `${error.message}; ${why}`));
       return;
     }
-    if (!isFree && !env.budget.withdraw()) {
-      env.counters.retriesDenied += 1;
+    // With `waitForReady`, attempts that cost no worker anything are not limited.
+    const free = this.options?.waitForReady === true ? 'unlimited' : 'free';
+    const verdict = inputReusable
+      ? this.attempts.retry(error, isRepeatable, costNothing(error) ? free : 'token')
+      : 'no';
+    if (verdict === 'overBudget') env.counters.retriesDenied += 1;
+    if (verdict !== 'yes') {
       this.giveUp(error);
       return;
     }
     env.counters.retries += 1;
-    this.retries += 1;
     this.attemptAgain(error);
   }
 
   /** An attempt has failed while others are running, so nothing is decided yet. */
   failedBesideOthers(failure: RpcError, link: WorkerLink): void {
-    const { env } = this;
+    const { clock, random } = this.env;
     const error = connectionLost(failure, link.record.id);
-    if (error.maybeExecuted) this.maybeExecuted = true;
+    this.record(error, link);
+    this.recorded = [...this.recorded, failure];
+    const nowMs = clock.nowMs();
+    const pauseMs = this.attempts.pauseMs(error, nowMs, random.float()) ?? Number.POSITIVE_INFINITY;
+    this.sparedUntilMs = Math.max(this.sparedUntilMs, nowMs + pauseMs);
+  }
+
+  private record(error: RpcError, link: WorkerLink | undefined): void {
+    this.attempts.failed(error, link?.record.id);
+    if (link === undefined) return;
     this.failedAt = [...(this.failedAt ?? []), link];
-    const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(env.backoff, this.retries, env.random.float()));
-    this.sparedUntilMs = Math.max(this.sparedUntilMs, env.clock.nowMs() + pauseMs);
+    const process = processOf(link);
+    const isLost = error.reason === 'CONNECTION_LOST' && error.maybeExecuted;
+    if (isLost && !this.lostAt.includes(process)) this.lostAt = [...this.lostAt, process];
+  }
+
+  /**
+   * Whether one more worker may get the call. The call itself may be what crashes or hangs its workers, so it can cost at most
+   * half of those that serve it. Two are always allowed, or no call could leave a worker that has died for another reason.
+   *
+   * @param running the workers that have the call now
+   */
+  private mayRiskAnother(running: readonly WorkerLink[]): boolean {
+    const atRisk = new Set([...this.lostAt, ...running.map(processOf)]).size;
+    return atRisk < 2 || 2 * (atRisk + 1) <= this.env.router.route(this.method.name, this.filter).links.length;
   }
 
   /** An extra attempt has failed. */
   extraFailed(error: RpcError, link: WorkerLink): void {
-    if (costNothing(error)) this.extras -= 1;
+    if (costNothing(error)) this.attempts.countExtra(-1);
     this.failedBesideOthers(error, link);
   }
 
@@ -148,15 +172,15 @@ export class CallRetries {
    */
   pickExtraWorker(running: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
     const { env, options, failedAt } = this;
-    if (!this.isIdempotent() || (this.extras > 0 && !this.hasAttemptsLeft(false)) || env.budget.tokens < 1)
-      return undefined;
+    if (!this.isIdempotent() || !this.attempts.hasLeft || env.budget.tokens < 1) return undefined;
+    if (!this.mayRiskAnother(running)) return undefined;
     const nowMs = env.clock.nowMs();
     const route = env.router.route(this.method.name, this.filter);
     let extra = env.router.pickAlive(route, options, [...running, ...(failedAt ?? [])], nowMs);
     if (failedAt !== undefined && nowMs >= this.sparedUntilMs)
       extra ??= env.router.pickAlive(route, options, running, nowMs);
     if (extra === undefined || !env.budget.withdraw()) return undefined;
-    this.extras += 1;
+    this.attempts.countExtra(1);
     env.counters[why] += 1;
     return extra;
   }
@@ -182,8 +206,8 @@ export class CallRetries {
       }
     }
     this.failedAt = undefined;
-    const pauseMs = Math.max(error.retryAfterMs ?? 0, backoffMs(env.backoff, this.retries - 1, env.random.float()));
-    if (env.clock.nowMs() + pauseMs >= this.deadlineMs) this.giveUp(error);
+    const pauseMs = this.attempts.pauseMs(error, env.clock.nowMs(), env.random.float());
+    if (pauseMs === undefined) this.giveUp(error);
     else this.wait(pauseMs);
   }
 
@@ -199,28 +223,13 @@ export class CallRetries {
     });
   }
 
-  /**
-   * All extra attempts but the first count too: a call that makes its worker hang must not go on to all the others. With
-   * `waitForReady`, attempts that cost no worker anything are not limited.
-   */
-  private hasAttemptsLeft(isFree: boolean): boolean {
-    return (
-      this.retries + Math.max(1, this.extras) < this.env.attemptsMax || (isFree && this.options?.waitForReady === true)
-    );
-  }
-
   private isIdempotent(): boolean {
     return this.options?.idempotent ?? this.method.definition.idempotent ?? false;
   }
 
   private giveUp(error: RpcError): void {
-    this.handler.giveUp(this.maybeExecuted ? error.asMaybeExecuted() : error);
+    this.handler.giveUp(this.attempts.outcome(error));
   }
-}
-
-/** Whether a retry is safe: the call certainly was not executed, or executing it twice does no harm. */
-function mayRetry(error: RpcError, isIdempotent: boolean): boolean {
-  return error.retryable && (isIdempotent || !error.maybeExecuted);
 }
 
 /**
@@ -229,6 +238,10 @@ function mayRetry(error: RpcError, isIdempotent: boolean): boolean {
  */
 export function costNothing({ reason }: RpcError): boolean {
   return REASONS[reason].arrived === 'no' || reason === 'DRAINING';
+}
+
+function processOf({ record }: WorkerLink): string {
+  return `${record.id}/${record.instance}`;
 }
 
 /** Returns `CONNECTION_LOST` for a call whose channel was closed under it although the client is open. */

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import type { BackupStatus } from '../../admin/index.js';
-import { type Clock, FlotillaError, type Logger, messageOf, type NodeId } from '../../base/index.js';
+import { type Clock, FlotillaError, type Logger, messageOf, type NodeId, retryTransient } from '../../base/index.js';
 import type { BackupSettings } from '../../config/index.js';
 import {
   type Comparison,
@@ -15,7 +15,6 @@ import {
   WatchedRecords,
 } from '../../metadata/index.js';
 import { jsonPut, readJson } from '../json-records.js';
-import { retryTransient } from '../members/retry-transient.js';
 import { RecurringTask } from '../recurring-task.js';
 import type { Backup } from './backup.js';
 import { BackupFolder, type StoredBackup } from './backup-folder.js';

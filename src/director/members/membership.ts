@@ -4,10 +4,9 @@ import {
   type MembershipReply,
   type MembershipRequest,
 } from '../../admin/index.js';
-import { type Clock, type Logger, type NodeId, RpcError } from '../../base/index.js';
+import { type Clock, type Logger, type NodeId, RpcError, retryTransient } from '../../base/index.js';
 import type { GroupId, MemberChange, MemberId, RaftGroup } from '../../raft/index.js';
 import { type DirectorGroups, METADATA_GROUP } from '../groups/director-groups.js';
-import { retryTransient } from './retry-transient.js';
 
 export interface MembershipDependencies {
   /** This director. */

@@ -222,6 +222,10 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     return new ReplyStream(this, stream, this.options.messageBytesMax);
   }
 
+  onWornOut(): void {
+    this.owner.onWornOut(this);
+  }
+
   onClosed(_connection: Connection, reason: CloseReason): void {
     this.state = 'closed';
     this.deadlines.stop();

@@ -1,6 +1,5 @@
-import type { Clock, Random, RpcError, Settle, Timer } from '../../base/index.js';
+import { Attempts, type Clock, type Random, type RpcError, type Settle, type Timer } from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
-import { backoffMs } from '../retry.js';
 import { watchSignals } from './call.js';
 import type { RetryOptions } from './options.js';
 
@@ -40,9 +39,8 @@ export class RetriedCall implements Settle {
   private readonly host: RetryHost;
   private readonly request: RetriedCallRequest;
   private options: CallOptions | undefined;
-  private attempts = 0;
-  /** Whether an earlier attempt may have been executed. */
-  private maybeExecuted = false;
+  /** Exists from the first failure on. */
+  private attempts: Attempts | undefined;
   private waitedForHandshake = false;
   private timer: Timer | undefined;
   private signal: AbortSignal | undefined;
@@ -55,7 +53,6 @@ export class RetriedCall implements Settle {
 
   start(): void {
     const { method, input, deadlineMs } = this.request;
-    this.attempts++;
     this.host.attempt(method, input, this.options, deadlineMs, this);
   }
 
@@ -69,14 +66,14 @@ export class RetriedCall implements Settle {
       // The server does not regard the method as idempotent, so the call waits for the handshake.
       this.waitedForHandshake = true;
       this.options = { ...this.options, idempotent: false };
-      this.attempts--;
       this.start();
       return;
     }
-    this.maybeExecuted ||= error.maybeExecuted;
-    const pauseMs = this.pauseMs(error);
+    this.attempts ??= new Attempts(this.host.retry, this.request.deadlineMs);
+    this.attempts.failed(error);
+    const pauseMs = this.pauseMs(this.attempts, error);
     if (pauseMs === undefined) {
-      this.request.settle.reject(this.maybeExecuted ? error.asMaybeExecuted() : error);
+      this.request.settle.reject(this.attempts.outcome(error));
       this.host.onEnd();
       return;
     }
@@ -96,17 +93,12 @@ export class RetriedCall implements Settle {
   };
 
   /** The pause before the next attempt; `undefined` when the call is not repeated. */
-  private pauseMs(error: RpcError): number | undefined {
-    const { clock, random, retry } = this.host;
-    const { method, options, deadlineMs } = this.request;
+  private pauseMs(attempts: Attempts, error: RpcError): number | undefined {
+    const { clock, random } = this.host;
+    const { method, options } = this.request;
     const idempotent = options?.idempotent ?? method.definition.idempotent ?? false;
-    if (!error.retryable || (error.maybeExecuted && !idempotent)) return undefined;
-    if (this.attempts >= retry.attemptsMax) return undefined;
     // Without `waitForReady`, the caller wants to learn of an outage at once.
-    if (error.reason === 'NOT_CONNECTED') return undefined;
-    const backoff = backoffMs(retry.backoff, this.attempts - 1, random.float());
-    const pauseMs = Math.max(error.retryAfterMs ?? 0, backoff);
-    if (clock.nowMs() + pauseMs >= deadlineMs || !retry.budget.withdraw()) return undefined;
-    return pauseMs;
+    if (error.reason === 'NOT_CONNECTED' || attempts.retry(error, idempotent) !== 'yes') return undefined;
+    return attempts.pauseMs(error, clock.nowMs(), random.float());
   }
 }

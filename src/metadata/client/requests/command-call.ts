@@ -1,6 +1,14 @@
-import { type ByteWriter, type Clock, type Random, RpcError, rejectAtCaller, type Timer } from '../../../base/index.js';
+import {
+  Attempts,
+  type ByteWriter,
+  type Clock,
+  type Random,
+  RpcError,
+  rejectAtCaller,
+  type Timer,
+} from '../../../base/index.js';
 import type { WritePriority } from '../../../raft/index.js';
-import { backoffMs, withNeededRights } from '../../../rpc/index.js';
+import { withNeededRights } from '../../../rpc/index.js';
 import type { MetadataBackend, SharedPut } from '../../backend.js';
 import type { KvCommand, KvRequest } from '../../protocol/command.js';
 import { encodeRequest, writeRequest } from '../../protocol/command-codec.js';
@@ -8,7 +16,7 @@ import type { KvReply } from '../../protocol/reply.js';
 import { decodeReply, readPutReply } from '../../protocol/reply-codec.js';
 import { requiredRights } from '../../protocol/required-rights.js';
 import type { AskedConsistency } from '../../read-policy.js';
-import { ANSWERS, isTransient, type ReplyTo } from './command-reply.js';
+import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { ClientSession, SessionManager, SessionUser } from './session-manager.js';
 
 /** What all calls of one `Metadata` share. */
@@ -81,9 +89,8 @@ export class CommandCall implements SharedPut, SessionUser {
   private sequence = 0;
   private bytes: Uint8Array | undefined;
   private wasSent = false;
-  private attempts = 0;
-  /** An attempt may have been executed. */
-  private uncertain = false;
+  /** Exists from the first failure on. */
+  private attempts: Attempts | undefined;
   private lastError: RpcError | undefined;
   private timer: Timer | undefined;
   private onAbort: (() => void) | undefined;
@@ -179,16 +186,18 @@ export class CommandCall implements SharedPut, SessionUser {
   reject(error: RpcError): void {
     if (this.ended) return;
     this.lastError = error;
-    this.uncertain ||= error.maybeExecuted;
-    if (!this.mayRetry(error)) {
-      this.fail(error);
-      return;
-    }
-    const backoff = backoffMs(BACKOFF, this.attempts, this.host.random.float());
-    this.attempts += 1;
-    const delayMs = Math.max(backoff, error.retryAfterMs ?? 0);
-    if (this.leftMs() <= delayMs) this.fail(error);
-    else this.arm(delayMs, () => this.attempt());
+    const { clock, random } = this.host;
+    this.attempts ??= new Attempts(COMMAND_RETRIES, this.deadlineMs);
+    this.attempts.failed(error);
+    const isRetried = this.attempts.retry(error, this.request.retry !== 'ifNotExecuted') === 'yes';
+    const pauseMs = isRetried ? this.attempts.pauseMs(error, clock.nowMs(), random.float()) : undefined;
+    if (pauseMs === undefined) this.fail(error);
+    else this.arm(pauseMs, () => this.attempt());
+  }
+
+  /** Whether an attempt may have been executed. */
+  private get uncertain(): boolean {
+    return this.attempts?.maybeExecuted === true;
   }
 
   private joinSession(): void {
@@ -241,10 +250,6 @@ export class CommandCall implements SharedPut, SessionUser {
 
   private leftMs(): number {
     return this.deadlineMs - this.host.clock.nowMs();
-  }
-
-  private mayRetry(error: RpcError): boolean {
-    return isTransient(error) && (this.request.retry !== 'ifNotExecuted' || !this.uncertain);
   }
 
   private onSessionExpired(session: ClientSession, message: string): void {
@@ -301,4 +306,3 @@ const PUT = { type: 'put', previous: undefined } as const;
 const STAMP_BYTES = 64;
 /** Timeout of one attempt, after which another director may be asked. */
 const ATTEMPT_MS = 5_000;
-const BACKOFF = { baseMs: 10, maxMs: 500 };

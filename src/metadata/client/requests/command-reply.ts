@@ -1,4 +1,4 @@
-import { REASONS, type RpcError } from '../../../base/index.js';
+import type { RetryPolicy } from '../../../base/index.js';
 import type { KvCommand } from '../../protocol/command.js';
 import type { KvAnswer, KvReply } from '../../protocol/reply.js';
 
@@ -26,11 +26,5 @@ export type ReplyTo<Command extends KvCommand> = KvReply & {
 /** Runs a command that may be repeated any number of times. */
 export type RunCommand = <Command extends KvCommand>(command: Command, timeoutMs: number) => Promise<ReplyTo<Command>>;
 
-/**
- * Whether a later attempt at the same command may succeed without anybody's help. It is false for a full disk, for
- * example, because somebody has to free space first, and no command waits for that.
- */
-export function isTransient({ reason, retryable }: RpcError): boolean {
-  // `DEADLINE` ends an attempt, but the command may have time left.
-  return REASONS[reason].passing !== 'no' && (retryable || reason === 'DEADLINE');
-}
+/** `DEADLINE` ends one attempt of a command, which may have time left. */
+export const COMMAND_RETRIES: RetryPolicy = { backoff: { baseMs: 10, maxMs: 500 }, exceptions: { DEADLINE: true } };

@@ -1,6 +1,15 @@
-import { assert, type Clock, FixedQueue, LIMITS, type Logger, RpcError, type Timer } from '../../../base/index.js';
+import {
+  assert,
+  type Clock,
+  FixedQueue,
+  isTransient,
+  LIMITS,
+  type Logger,
+  RpcError,
+  type Timer,
+} from '../../../base/index.js';
 import type { SessionStamp } from '../../protocol/command.js';
-import { isTransient, type RunCommand } from './command-reply.js';
+import { COMMAND_RETRIES, type RunCommand } from './command-reply.js';
 
 export interface SessionManagerDependencies {
   readonly clock: Clock;
@@ -92,7 +101,7 @@ export class SessionManager {
       const error = RpcError.from(thrown);
       this.dropEnded();
       // Commands that have time left go on waiting. The others have ended by themselves.
-      if (!isTransient(error)) this.refuseAll(error);
+      if (!isTransient(error, COMMAND_RETRIES.exceptions)) this.refuseAll(error);
     }
   }
 

@@ -1,4 +1,4 @@
-import { type NodeId, RpcError } from '../../../base/index.js';
+import { isTransient, type NodeId, type RetryExceptions, RpcError } from '../../../base/index.js';
 import type { CommandSettle, LeadershipView, ProposeOptions } from '../../replicated-group.js';
 import type { GroupCounters } from '../counters.js';
 import type { LeadershipTracker } from '../leadership-tracker.js';
@@ -110,7 +110,7 @@ export class CommandRouter {
 
   /** Throws unless the command may be sent again. */
   private assertRepeatable(error: unknown, deadlineMs: number): void {
-    if (!(error instanceof RpcError) || error.maybeExecuted || !isPassing(error)) throw error;
+    if (!(error instanceof RpcError) || error.maybeExecuted || !isTransient(error, AT_LEADER)) throw error;
     if (this.parts.clock.nowMs() >= deadlineMs)
       throw RpcError.of('NO_LEADER', `no leader accepted the command in time: ${error.message}`);
   }
@@ -131,12 +131,17 @@ export class CommandRouter {
 }
 
 /**
- * Whether the next attempt may succeed. `GROUP_UNKNOWN` comes from a former leader that was restarted without the group
- * in its options; another member will lead.
+ * `GROUP_UNKNOWN` comes from a former leader that was restarted without the group in its options; another member will lead. Overload
+ * and a lost entry are reported to the caller, who decides whether the command is still wanted.
  */
-function isPassing({ code, reason }: RpcError): boolean {
-  return code === 'UNAVAILABLE' || reason === 'GROUP_UNKNOWN';
-}
+const AT_LEADER: RetryExceptions = {
+  GROUP_UNKNOWN: true,
+  OVERLOADED: false,
+  CALLS_EXHAUSTED: false,
+  STREAM_LIMIT: false,
+  PROPOSALS_FULL: false,
+  PROPOSAL_LOST: false,
+};
 
 /** A command that was sent to the leader on another node. */
 interface Forwarded {

@@ -177,7 +177,9 @@ describe('a call of a cluster client', () => {
     };
     const result = errorOf(cluster.client.unary(GET, {}));
     await cluster.clock.advance(5_000);
-    expect((await result).message).to.equal('attempt 3');
+    const error = await result;
+    expect(error.message).to.equal(`attempt 3 (3 attempts: ${Array(3).fill('CONNECTION_LOST at w1').join(', ')})`);
+    expect(error.attempts?.map(({ message }) => message)).to.deep.equal(['attempt 1', 'attempt 2', 'attempt 3']);
     expect(attempts).to.equal(3);
   });
 
@@ -193,7 +195,7 @@ describe('a call of a cluster client', () => {
 
   it('pays for its retries from the budget, except when the failed attempt was not sent', async () => {
     const settings = { retry: { budget: { tokensMax: 1, tokensPerSuccess: 0 } } };
-    const cluster = new FakeCluster({ workers: 3, settings });
+    const cluster = new FakeCluster({ workers: 6, settings });
     for (const channel of cluster.channels.values()) {
       channel.auto = (call) => call.settle.reject(RpcError.of('CONNECTION_LOST', 'gone'));
     }

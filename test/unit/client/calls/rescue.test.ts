@@ -24,8 +24,8 @@ function calling(workers: number, settings: Options = {}) {
 }
 
 describe('an idempotent call at a silent worker', () => {
-  it('goes to a third worker when the second one is silent too', async () => {
-    const { cluster, result, first, besides, silence } = calling(3);
+  it('goes to a third worker when the second one is silent too, and half of the pool remains', async () => {
+    const { cluster, result, first, besides, silence } = calling(6);
     await silence(first);
     const second = besides(first);
     await silence(second);
@@ -35,7 +35,7 @@ describe('an idempotent call at a silent worker', () => {
   });
 
   it('does so also after the first worker has lost it', async () => {
-    const { result, first, besides, silence } = calling(3);
+    const { result, first, besides, silence } = calling(6);
     await silence(first);
     const second = besides(first);
     first.lose();
@@ -51,9 +51,15 @@ describe('an idempotent call at a silent worker', () => {
     expect(holders()).to.have.lengthOf(2);
   });
 
-  for (const attemptsMax of [1, 2, 3]) {
-    it(`silences ${attemptsMax + 1} workers with ${attemptsMax} as retry.attemptsMax, if the call is the cause`, async () => {
-      const { cluster, result, holders, silence } = calling(8, { retry: { attemptsMax } });
+  for (const [workers, attemptsMax, silenced] of [
+    [8, 1, 1],
+    [8, 2, 2],
+    [8, 3, 3],
+    [8, 10, 4],
+    [3, 10, 2],
+  ] as const) {
+    it(`silences ${silenced} of ${workers} workers with ${attemptsMax} as retry.attemptsMax, if the call is the cause`, async () => {
+      const { cluster, result, holders, silence } = calling(workers, { retry: { attemptsMax } });
       let error: RpcError | undefined;
       void errorOf(result).then((ended) => {
         error = ended;
@@ -63,7 +69,8 @@ describe('an idempotent call at a silent worker', () => {
         await cluster.clock.advance(100);
       }
       expect(error).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
-      expect(cluster.everyChannel.filter(({ silent }) => silent)).to.have.lengthOf(attemptsMax + 1);
+      expect(cluster.everyChannel.filter(({ silent }) => silent)).to.have.lengthOf(silenced);
+      expect(error?.attempts?.length).to.equal(silenced === 1 ? undefined : silenced);
     });
   }
 
@@ -154,11 +161,43 @@ describe('an idempotent call at a silent worker', () => {
   }
 
   it('waits for the second worker when the connection to the first one is given up', async () => {
-    const { cluster, result, first, besides } = calling(2, { retry: { attemptsMax: 1 } });
+    const { cluster, result, first, besides } = calling(2, { retry: { attemptsMax: 2 } });
     cluster.table.setLiveness(nodeId(String(first.target.id)), 'failed');
     const second = besides(first);
     await first.close();
     second.answer('second');
     expect(await result).to.equal('second');
+  });
+});
+
+describe('an idempotent call that crashes every worker it reaches', () => {
+  it('ends after two of three workers, and names them', async () => {
+    const { cluster, result, first, holders } = calling(3);
+    first.lose();
+    const second = cluster.holder();
+    second.lose();
+    const error = await errorOf(result);
+    expect(holders()).to.deep.equal([]);
+    expect(error).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true, retryable: false });
+    expect(error.message).to.include('2 workers were lost while they had this call');
+    expect(error.attempts?.map(({ node }) => node)).to.deep.equal([first.target.id, second.target.id]);
+  });
+
+  it('does not count workers that it never reached', async () => {
+    const { cluster, result, first } = calling(3);
+    first.fail('CONNECT_FAILED');
+    cluster.holder().lose();
+    cluster.holder().answer('third');
+    expect(await result).to.equal('third');
+  });
+});
+
+describe('a call with 1 as retry.attemptsMax', () => {
+  it('is not hedged', async () => {
+    const cluster = new FakeCluster({ workers: 3, settings: { retry: { attemptsMax: 1 } } });
+    const result = cluster.client.unary(GET, {}, { hedgeAfterMs: 10 });
+    await cluster.clock.advance(1_000);
+    cluster.holder().answer('only');
+    expect(await result).to.equal('only');
   });
 });
