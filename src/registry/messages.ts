@@ -34,6 +34,7 @@ const methodSchema = v.object({
   name: v.pipe(v.string(), v.minLength(1), v.maxLength(255)),
   kind: v.picklist(['unary', 'serverStream', 'clientStream', 'bidiStream']),
   idempotent: v.boolean(),
+  concurrency: v.exactOptional(v.pipe(countSchema, v.minValue(1))),
 });
 
 const keyEntries = { id: nodeIdSchema, instance: instanceSchema };
@@ -77,6 +78,21 @@ const reportEntries = {
   ),
   /** Workers that get no calls from this client for a while. */
   ejected: v.pipe(v.array(nodeIdSchema), v.maxLength(64), v.readonly()),
+  /** The sender's calls that wait for a slot or have one, now. A director sends the sums of its clients to the other directors. */
+  queues: v.optional(
+    v.pipe(
+      v.array(
+        v.object({
+          method: v.pipe(v.string(), v.minLength(1), v.maxLength(255)),
+          waiting: countSchema,
+          oldestWaitMs: durationSchema,
+          busySlots: countSchema,
+        }),
+      ),
+      v.maxLength(256),
+      v.readonly(),
+    ),
+  ),
 };
 export const clientReportSchema = v.config(v.object(reportEntries), { abortEarly: true });
 
@@ -130,6 +146,11 @@ const watchStartEntries = {
 
 const workersSchema = v.pipe(v.array(workerSchema), v.readonly());
 
+const busyWorkerSchema = v.object({
+  id: nodeIdSchema,
+  methods: v.pipe(v.array(countSchema), v.maxLength(METHODS_MAX), v.readonly()),
+});
+
 const watchMessageSchema = v.variant('type', [
   /** The whole registry at `revision`, in one or more messages. All but the last have `more`. */
   v.object({ type: v.literal('snapshot'), ...watchStartEntries, workers: workersSchema, more: v.boolean() }),
@@ -146,6 +167,11 @@ const watchMessageSchema = v.variant('type', [
     type: v.literal('liveness'),
     suspected: v.pipe(v.array(nodeIdSchema), v.maxLength(DOUBTED_MAX), v.readonly()),
     failed: v.pipe(v.array(nodeIdSchema), v.maxLength(DOUBTED_MAX), v.readonly()),
+    /**
+     * The workers whose event loop a handler blocks, each with the methods that have a running handler there, as indexes into its
+     * record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
+     */
+    busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(DOUBTED_MAX), v.readonly())),
   }),
 ]);
 
