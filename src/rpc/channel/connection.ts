@@ -17,6 +17,7 @@ import type {
   Connection,
   ConnectionHandler,
   ConnectTarget,
+  DatagramSize,
   Stream,
   StreamHandler,
   TrafficClass,
@@ -104,6 +105,10 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
 
   get bulkPort(): number | undefined {
     return this.ack?.bulkPort;
+  }
+
+  get datagramSize(): DatagramSize | undefined {
+    return this.connection?.datagramSize;
   }
 
   /** Until the server has told its limit, it refuses what is too long itself. */
