@@ -104,6 +104,7 @@ export type {
   UntypedHandler,
 } from './rpc/index.js';
 export {
+  type FailedAttempt,
   FlotillaError,
   type Reason,
   REASONS,
