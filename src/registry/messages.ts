@@ -148,7 +148,7 @@ const workersSchema = v.pipe(v.array(workerSchema), v.readonly());
 
 const busyWorkerSchema = v.object({
   id: nodeIdSchema,
-  methods: v.pipe(v.array(countSchema), v.maxLength(METHODS_MAX), v.readonly()),
+  methods: v.pipe(v.array(countSchema), v.maxLength(LIMITS.workerMethodsMax), v.readonly()),
 });
 
 const watchMessageSchema = v.variant('type', [
