@@ -39,7 +39,7 @@ export class DatagramLink {
       toleranceMs: node.clockToleranceMs,
     });
     this.channel = node.endpoint.datagrams((bytes, from) => this.receive(bytes, from), {
-      bytesMax: node.options.datagramBytesMax,
+      bytesMax: Math.max(node.options.datagramBytesMax, ACCEPTED_BYTES_MIN),
       prefixBytes: SEAL_PREFIX_BYTES,
     });
   }
@@ -78,6 +78,8 @@ export class DatagramLink {
 }
 
 const SESSION_BYTES = 16;
+/** Releases up to 0.2.0 send datagrams of this size by default. */
+const ACCEPTED_BYTES_MIN = 1_350;
 /** Decrypting this many datagrams of the default size takes about two percent of a processor. */
 const FAILURES_PER_SECOND_MAX = 1_000;
 

@@ -24,7 +24,7 @@ const LAN = {
   reclaimAfterMs: 0,
   leaveTimeoutMs: 5_000,
   stallToleranceMs: 500,
-  datagramBytesMax: 1_350,
+  datagramBytesMax: 1_200,
   partitionShare: 0.3,
   partitionMembersMin: 3,
   partitionWindowMs: 60_000,
@@ -279,7 +279,7 @@ export const gossipSchema = v.strictObject({
     size(
       { min: 1_200, max: 65_507 },
       {
-        what: 'Size of the largest gossip datagram that is sent and accepted, after encryption. All nodes must have the same value.',
+        what: 'Maximum size of a gossip datagram, after encryption. The default fits every path that carries QUIC. Above 1350, all nodes must have the same value.',
         defaultText: profileText('datagramBytesMax'),
         larger: "above the path's MTU, datagrams are fragmented and lost more often",
         smaller: 'fewer updates fit into a datagram',
