@@ -4,11 +4,16 @@ import type { Metadata } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import {
+  CALL_OPTIONS,
   type Caller,
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
-  chainClient,
+  captureInput,
+  captureMessage,
+  capturingChain,
+  copyInput,
+  type MethodKind,
   type MethodRef,
   type Methods,
   methodRef,
@@ -55,7 +60,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   private readonly env: CallEnvironment;
   private readonly director: FollowedDirector;
   private openedMetadata: Metadata | undefined;
-  private readonly invoke: ClientInvoke<ClusterCallOptions> | undefined;
+  private readonly invoke: ClientInvoke<ClusterCallOptions>;
   private readonly services = new WeakMap<Service, unknown>();
 
   private constructor(deps: ClusterClientDependencies) {
@@ -64,9 +69,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.registry = deps.registry;
     this.director = new FollowedDirector(deps.watcher, deps.env);
     this.admin = new ClusterAdmin(this.director);
-    if (deps.interceptors.length > 0) {
-      this.invoke = chainClient<ClusterCallOptions>(deps.interceptors, (request) => this.dispatch(request));
-    }
+    this.invoke = capturingChain<ClusterCallOptions>(deps.interceptors, (request) => this.dispatch(request));
   }
 
   /**
@@ -128,8 +131,12 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown> {
     const ref = this.env.router.advertised(method) ?? { name: method, definition: UNADVERTISED };
     if (ref.definition.kind !== 'unary') return Promise.reject(kindMismatch(ref));
-    if (this.invoke === undefined) return this.call(ref, input, options, filter ?? options?.filter);
-    return this.unary(ref, input, filter === undefined ? options : { ...options, filter });
+    if (filter === undefined) return this.unary(ref, input, options);
+    try {
+      return this.unary(ref, input, withFilter(options, filter));
+    } catch (error) {
+      return Promise.reject(error);
+    }
   }
 
   /**
@@ -137,7 +144,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    * one result per worker, sorted by worker id; the list is empty when no worker matches. A worker's failure is part of
    * its result and does not reject the promise.
    *
-   * @throws RpcError `METHOD_UNKNOWN`, `KIND_MISMATCH`, `CLOSED`; FlotillaError `FILTER_INVALID`
+   * @throws RpcError `METHOD_UNKNOWN`, `KIND_MISMATCH`, `CLOSED`, `INPUT_INVALID` (options); FlotillaError `FILTER_INVALID`
    */
   async callAllWorkers(
     method: string,
@@ -146,6 +153,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
     if (this.env.closed || this.env.draining) throw RpcError.of('CLOSED', 'the client was closed');
+    const checked = withFilter(options, filter);
     const { router } = this.env;
     const ref = router.advertised(method);
     if (ref === undefined) {
@@ -155,10 +163,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     }
     if (ref.definition.kind !== 'unary') throw kindMismatch(ref);
     const links = router
-      .route(method, filter ?? options?.filter)
+      .route(method, checked.filter)
       .links.filter((link) => link.record.state === 'active')
       .sort((a, b) => (a.record.id < b.record.id ? -1 : 1));
-    return await broadcast(this.env, links, { method: ref, input, options: options ?? {} }, this.deps.interceptors);
+    return await broadcast(this.env, links, { method: ref, input, options: checked }, this.deps.interceptors);
   }
 
   /** Returns the workers that are known now, like `registry.workers(filter)`. */
@@ -187,20 +195,26 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
-    if (this.invoke === undefined) return this.call(method, input, options, options?.filter);
-    return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
+    if (this.deps.interceptors.length > 0)
+      return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
+    try {
+      const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
+      return this.call(method, captureMessage(input), checked);
+    } catch (error) {
+      return Promise.reject(RpcError.from(error));
+    }
   }
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown> {
-    return this.intercept({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
+    return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
   }
 
   clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown> {
-    return this.intercept({ method, input: inputs, options: options ?? {} }) as Promise<unknown>;
+    return this.invoke({ method, input: inputs, options: options ?? {} }) as Promise<unknown>;
   }
 
   bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncIterable<unknown> {
-    return this.intercept({ method, input: inputs, options: options ?? {} }) as AsyncIterable<unknown>;
+    return this.invoke({ method, input: inputs, options: options ?? {} }) as AsyncIterable<unknown>;
   }
 
   /**
@@ -248,19 +262,19 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     this.env.links.start();
   }
 
-  private call(
-    method: MethodRef,
-    input: unknown,
-    options: ClusterCallOptions | undefined,
-    filter: string | undefined,
-  ): Promise<unknown> {
-    const promise = new Promise(captureResolve);
-    new ClusterCall(this.env, method, input, options, filter, capturedResolve).start();
-    return promise;
+  /**
+   * Returns what stands for the present state of an input in a call that is made later.
+   *
+   * @internal
+   */
+  capture(kind: MethodKind, input: unknown): unknown {
+    return this.deps.interceptors.length > 0 ? copyInput(kind, input) : captureInput(kind, input);
   }
 
-  private intercept(request: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
-    return this.invoke === undefined ? this.dispatch(request) : this.invoke(request);
+  private call(method: MethodRef, input: unknown, options: ClusterCallOptions | undefined): Promise<unknown> {
+    const promise = new Promise(captureResolve);
+    new ClusterCall(this.env, method, input, options, options?.filter, capturedResolve).start();
+    return promise;
   }
 
   /** Starts a call of any kind. With interceptors, this is what the last of them calls. */
@@ -271,7 +285,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }: ClientRequest<ClusterCallOptions>): Promise<unknown> | AsyncIterable<unknown> {
     switch (method.definition.kind) {
       case 'unary':
-        return this.call(method, input, options, options.filter);
+        return this.call(method, input, options);
       case 'serverStream':
         return clusterServerStream(this.env, method, input, options);
       case 'clientStream':
@@ -282,8 +296,16 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   private async askDirector(method: MethodRef, options: ClusterCallOptions | undefined): Promise<unknown> {
-    return await this.director.repeatable(method, {}, { timeoutMs: ASK_TIMEOUT_MS, ...options });
+    const checked = CALL_OPTIONS.read(options);
+    return await this.director.repeatable(method, {}, { ...checked, timeoutMs: checked.timeoutMs ?? ASK_TIMEOUT_MS });
   }
+}
+
+/** @throws RpcError `INPUT_INVALID` */
+function withFilter(options: ClusterCallOptions | undefined, filter: string | undefined): ClusterCallOptions {
+  const checked = CALL_OPTIONS.read(options);
+  if (filter === undefined || filter === null) return checked;
+  return Object.assign(checked, { filter: CALL_OPTIONS.argument('filter', filter) });
 }
 
 function kindMismatch({ name, definition }: MethodRef): RpcError {

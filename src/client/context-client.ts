@@ -1,8 +1,11 @@
 import type { Metadata } from '../metadata/index.js';
 import {
+  CALL_OPTIONS,
   type CallContext,
   type Caller,
   type ClusterCallOptions,
+  failedStream,
+  type MethodKind,
   type MethodRef,
   type Methods,
   type Service,
@@ -56,7 +59,9 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 
   /** Calls a unary method by its full name, as `ClusterClient.callWorker`. */
   async callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown> {
-    return await (await this.node.ready()).callWorker(method, input, filter, this.within(options));
+    return await this.whenReady('unary', input, options, (client, held, within) =>
+      client.callWorker(method, held, filter, within),
+    );
   }
 
   /** Calls a unary method at every worker that serves it and matches, as `ClusterClient.callAllWorkers`. */
@@ -66,28 +71,70 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     filter?: string,
     options?: ClusterCallOptions,
   ): Promise<WorkerResult[]> {
-    return await (await this.node.ready()).callAllWorkers(method, input, filter, this.within(options));
+    return await this.whenReady('unary', input, options, (client, held, within) =>
+      client.callAllWorkers(method, held, filter, within),
+    );
   }
 
   async unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
-    const { node } = this;
-    const client = node.isReady ? node.client : await node.ready();
-    return await client.unary(method, input, this.within(options));
+    if (this.node.isReady) return await this.node.client.unary(method, input, this.within(options));
+    return await this.whenReady('unary', input, options, (client, held, within) => client.unary(method, held, within));
   }
 
   async clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown> {
-    return await (await this.node.ready()).clientStream(method, inputs, this.within(options));
+    return await this.whenReady('clientStream', inputs, options, (client, held, within) =>
+      client.clientStream(method, held as Inputs, within),
+    );
   }
 
-  async *serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncGenerator<unknown> {
-    yield* (await this.node.ready()).serverStream(method, input, this.within(options));
+  serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncGenerator<unknown> {
+    return this.replies('serverStream', input, options, (client, held, within) =>
+      client.serverStream(method, held, within),
+    );
   }
 
-  async *bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncGenerator<unknown> {
-    yield* (await this.node.ready()).bidiStream(method, inputs, this.within(options));
+  bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncGenerator<unknown> {
+    return this.replies('bidiStream', inputs, options, (client, held, within) =>
+      client.bidiStream(method, held as Inputs, within),
+    );
   }
 
+  /** Makes a call as soon as the client has its list of workers, with the input and options as they are now. */
+  private async whenReady<Result>(
+    kind: MethodKind,
+    input: unknown,
+    options: ClusterCallOptions | undefined,
+    call: Call<Promise<Result>>,
+  ): Promise<Result> {
+    const { node } = this;
+    const within = this.within(options);
+    if (node.isReady) return await call(node.client, input, within);
+    const held = node.client.capture(kind, input);
+    return await call(await node.ready(), held, within);
+  }
+
+  /** Like {@link whenReady}, for a call that begins when its first reply is read. */
+  private replies(
+    kind: MethodKind,
+    input: unknown,
+    options: ClusterCallOptions | undefined,
+    call: Call<AsyncIterable<unknown>>,
+  ): AsyncGenerator<unknown> {
+    const { node } = this;
+    async function* read(held: unknown, within: ClusterCallOptions): AsyncGenerator<unknown> {
+      yield* call(await node.ready(), held, within);
+    }
+    try {
+      return read(node.client.capture(kind, input), this.within(options));
+    } catch (error) {
+      return failedStream(error);
+    }
+  }
+
+  /** @throws RpcError `INPUT_INVALID` */
   private within(options: ClusterCallOptions | undefined): ClusterCallOptions {
-    return { ...options, context: this.context };
+    return Object.assign(CALL_OPTIONS.read(options), { context: this.context });
   }
 }
+
+type Call<Result> = (client: ClusterClient, input: unknown, options: ClusterCallOptions) => Result;

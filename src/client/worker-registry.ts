@@ -1,4 +1,4 @@
-import { type Random, RpcError } from '../base/index.js';
+import { OPTION, OptionReader, offAbort, onAbort, type Random, RpcError } from '../base/index.js';
 import {
   type RegistryWatcher,
   type WorkerChange,
@@ -107,13 +107,14 @@ export class WorkerRegistry implements AsyncDisposable {
     const { table, watcher, watches = { count: 0 } } = this.deps;
     const unread: WorkerChange[] = table.list().map((worker) => ({ type: 'added', worker }));
     let wake: () => void = () => undefined;
-    const signals = [watcher.closed, ...(options.signal === undefined ? [] : [options.signal])];
-    const onAbort = (): void => wake();
+    const given = OPTIONS.read(options).signal;
+    const signals = given === undefined ? [watcher.closed] : [watcher.closed, given];
+    const wakeUp = (): void => wake();
     const stop = table.onChange((change) => {
       unread.push(change);
       wake();
     });
-    for (const signal of signals) signal.addEventListener('abort', onAbort);
+    for (const signal of signals) onAbort(signal, wakeUp);
     watches.count += 1;
     try {
       while (!signals.some((signal) => signal.aborted)) {
@@ -128,7 +129,7 @@ export class WorkerRegistry implements AsyncDisposable {
     } finally {
       watches.count -= 1;
       stop();
-      for (const signal of signals) signal.removeEventListener('abort', onAbort);
+      for (const signal of signals) offAbort(signal, wakeUp);
     }
   }
 
@@ -143,13 +144,15 @@ export class WorkerRegistry implements AsyncDisposable {
 
   private select(filter: string | undefined, options: SelectOptions | undefined): SelectableWorker {
     const { router } = this.deps;
-    const selected = router.pick(router.route('', filter), options);
+    const selected = router.pick(router.route('', filter), OPTIONS.read(options));
     if (selected !== undefined) return selected;
     const matching = filter === undefined ? '' : ` that matches ${JSON.stringify(filter)}`;
     const known = this.deps.table.size;
     throw RpcError.of('NO_WORKER', `no worker${matching} accepts calls at the moment (${known} known in all)`);
   }
 }
+
+const OPTIONS = new OptionReader('INPUT_INVALID', { hashKey: OPTION.key, signal: OPTION.signal });
 
 /** Creates the router of a registry that is used without a client. It only counts calls made with `withWorker`. */
 export function createListRouter(table: WorkerTable, strategy: Strategy, random: Random): Router<SelectableWorker> {

@@ -7,6 +7,7 @@ export {
   forbidden,
   withNeededRights,
 } from './access-policy.js';
+export { CALL_OPTIONS } from './call-options.js';
 export {
   type Caller,
   type CallOptions,
@@ -22,6 +23,7 @@ export {
   type ServiceClient,
   serviceClient,
 } from './caller.js';
+export { captureInput, capturingChain, copyInput, failedStream } from './capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';
@@ -74,4 +76,5 @@ export {
   SlotService,
 } from './slot-service.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
-export { decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
+export { captureMessage, decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
+export { isBytes } from './wire/sendable.js';

@@ -1,5 +1,11 @@
 import { type NodeId, RpcError } from '../../base/index.js';
-import { type ClientInterceptor, type ClientRequest, type ClusterCallOptions, chainClient } from '../../rpc/index.js';
+import {
+  type ClientInterceptor,
+  type ClientRequest,
+  type ClusterCallOptions,
+  captureMessage,
+  capturingChain,
+} from '../../rpc/index.js';
 import type { WorkerLink } from '../workers/link.js';
 import { recordFailure, recordSuccess } from './cluster-call.js';
 import type { CallEnvironment } from './environment.js';
@@ -16,17 +22,27 @@ export function broadcast(
   request: ClientRequest<ClusterCallOptions>,
   interceptors: readonly ClientInterceptor<ClusterCallOptions>[],
 ): Promise<WorkerResult[]> {
+  const shared = interceptors.length > 0 ? request : encodedOnce(request);
   return Promise.all(
     links.map(async (link): Promise<WorkerResult> => {
       const worker = link.record.id;
-      const invoke = chainClient<ClusterCallOptions>(interceptors, (passed) => callOne(env, link, passed));
+      const invoke = capturingChain<ClusterCallOptions>(interceptors, (passed) => callOne(env, link, passed));
       try {
-        return { worker, ok: true, value: await invoke(request) };
+        return { worker, ok: true, value: await invoke(shared) };
       } catch (error) {
         return { worker, ok: false, error: RpcError.from(error) };
       }
     }),
   );
+}
+
+function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<ClusterCallOptions> {
+  try {
+    return { ...request, input: captureMessage(request.input) };
+  } catch {
+    // The call to each worker fails with the same error, which belongs in its result.
+    return request;
+  }
 }
 
 function callOne(

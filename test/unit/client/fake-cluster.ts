@@ -14,8 +14,15 @@ import {
   type ClusterCallOptions,
   type MethodRef,
 } from '../../../src/rpc/index.js';
+import { CapturedMessage } from '../../../src/rpc/wire/captured-message.js';
+import { decodeMessage } from '../../../src/rpc/wire/message.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import { seededRandom } from './workers/candidate.js';
+
+/** What the worker would get. A client passes on its inputs encoded. */
+function received(input: unknown): unknown {
+  return input instanceof CapturedMessage ? decodeMessage(input.bytes, input.start, input.end) : input;
+}
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
@@ -56,7 +63,7 @@ export class FakeChannel implements NodeChannel {
   }
 
   begin(method: MethodRef, input: unknown, options: CallOptions | undefined, settle: Settle): void {
-    const call = { method, input, options, settle };
+    const call = { method, input: received(input), options, settle };
     if (this.state === 'closed') settle.reject(RpcError.of('CLOSED', 'closed'));
     else if (this.state === 'unavailable') settle.reject(RpcError.of('NOT_CONNECTED', 'away'));
     else if (method.name === 'flotilla.registry.ready') settle.resolve({});
@@ -72,7 +79,7 @@ export class FakeChannel implements NodeChannel {
   }
 
   serverStream(_method: MethodRef, input: unknown, options?: CallOptions): AsyncIterable<unknown> {
-    return this.stream([input], options);
+    return this.stream([received(input)], options);
   }
 
   async clientStream(_method: MethodRef, inputs: Inputs, options?: CallOptions): Promise<unknown> {
