@@ -5,7 +5,15 @@ import {
   type DeniedCertificate,
   type KeyLimitUse,
 } from '../access/index.js';
-import { type Caller, type CallOptions, type MethodRef, methodRef } from '../rpc/index.js';
+import { OPTION, OptionReader } from '../base/index.js';
+import {
+  type Caller,
+  type CallOptions,
+  captureMessage,
+  failedStream,
+  type MethodRef,
+  methodRef,
+} from '../rpc/index.js';
 import {
   DirectorService,
   decodeMembershipReply,
@@ -79,7 +87,7 @@ export class ClusterAdmin {
    * @throws RpcError `MEMBERSHIP_BUSY` while a replacement is in progress
    */
   async rotateGossipKeys(options: RequestOptions = {}): Promise<{ readonly version: number }> {
-    const { timeoutMs = TIMEOUT_MS, signal } = options;
+    const { timeoutMs = TIMEOUT_MS, signal } = OPTIONS.read(options);
     // This is not repeatable: a second request would be refused because of the first one.
     const reply = await this.director.unary(ROTATE, {}, { priority: 'control', timeoutMs, signal });
     return { version: Number((reply as { readonly version?: unknown } | undefined)?.version) };
@@ -180,16 +188,21 @@ export class ClusterAdmin {
 
   /** The bytes of a backup of the users' metadata; see `flotilla restore`. */
   backup(options?: Pick<CallOptions, 'signal' | 'timeoutMs'>): AsyncIterable<Uint8Array> {
-    return this.director.serverStream(BACKUP, {}, options) as AsyncIterable<Uint8Array>;
+    try {
+      return this.director.serverStream(BACKUP, {}, OPTIONS.read(options)) as AsyncIterable<Uint8Array>;
+    } catch (error) {
+      return failedStream(error);
+    }
   }
 
   private async ask(method: MethodRef, request: unknown, options: RequestOptions = {}): Promise<unknown> {
-    const { timeoutMs = TIMEOUT_MS, signal } = options;
-    return await this.director.repeatable(method, request, { priority: 'control', timeoutMs, signal });
+    const { timeoutMs = TIMEOUT_MS, signal } = OPTIONS.read(options);
+    return await this.director.repeatable(method, captureMessage(request), { priority: 'control', timeoutMs, signal });
   }
 
   private async change(request: MembershipRequest, options: AdminOptions = {}): Promise<MembershipChange> {
-    return decodeMembershipReply(await this.ask(CHANGE, { ...request, group: options.group }, options)).groups;
+    return decodeMembershipReply(await this.ask(CHANGE, { ...request, group: OPTIONS.read(options).group }, options))
+      .groups;
   }
 }
 
@@ -202,6 +215,11 @@ export interface DirectorCaller extends Pick<Caller, 'unary' | 'serverStream'> {
   repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown>;
 }
 
+const OPTIONS = new OptionReader('INPUT_INVALID', {
+  timeoutMs: OPTION.duration,
+  signal: OPTION.signal,
+  group: OPTION.count,
+});
 const TUNING = methodRef(DirectorService, 'tuning');
 const TUNE = methodRef(DirectorService, 'tune');
 const RULES = methodRef(AccessService, 'rules');

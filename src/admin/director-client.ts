@@ -1,4 +1,14 @@
-import { type Clock, formatAddress, parseAddress, RpcError, type SocketAddress, type Timer } from '../base/index.js';
+import {
+  type Clock,
+  formatAddress,
+  linkSignals,
+  OPTION,
+  OptionReader,
+  parseAddress,
+  RpcError,
+  type SocketAddress,
+  type Timer,
+} from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { decodeNodeActivity, decodeNodeStats, type NodeActivity, NodeService, type NodeStats } from '../node/index.js';
 import {
@@ -89,11 +99,12 @@ export class DirectorClient implements AsyncDisposable {
    * Asks every director about itself: those given, and those that they name. There is one answer for each director, in
    * the order of their ids; those that did not answer in time come last.
    */
-  async statuses({ graceMs, timeoutMs, signal }: StatusesOptions): Promise<DirectorAnswer[]> {
+  async statuses(options: StatusesOptions): Promise<DirectorAnswer[]> {
+    const { graceMs, timeoutMs, signal } = STATUSES_OPTIONS.read(options);
     const answers = new Map<string, DirectorAnswer>();
     const asked = new Set<string>();
     const grace = new AbortController();
-    const ending = signal === undefined ? grace.signal : AbortSignal.any([signal, grace.signal]);
+    const { signal: ending, unlink } = linkSignals(signal, grace.signal);
     let timer: Timer | undefined;
     const ask = async (address: string): Promise<void> => {
       if (asked.has(address)) return;
@@ -108,7 +119,7 @@ export class DirectorClient implements AsyncDisposable {
       if (known === undefined || (answer.ok && answer.status.address === address)) answers.set(key, answer);
       if (answer.ok) await Promise.all(addressesIn(answer.status).map(ask));
     };
-    await Promise.all(this.deps.directors.map((director) => ask(formatAddress(director))));
+    await Promise.all(this.deps.directors.map((director) => ask(formatAddress(director)))).finally(unlink);
     timer?.cancel();
     return [...answers].sort(byAnswerAndName).map(([, answer]) => answer);
   }
@@ -293,3 +304,9 @@ const MEMBERS = methodRef(ClusterService, 'members');
 const PING = methodRef(NodeService, 'ping');
 const PAUSE_MS = 1_000;
 const PING_OPTIONS = { timeoutMs: 1_000, priority: 'control' } as const;
+
+const STATUSES_OPTIONS = new OptionReader('INPUT_INVALID', {
+  timeoutMs: OPTION.duration,
+  signal: OPTION.signal,
+  graceMs: OPTION.duration,
+});

@@ -8,17 +8,17 @@ export interface LinkedSignal {
  * Links signals like `AbortSignal.any`, but `unlink` removes everything from the sources. `AbortSignal.any` would leave some
  * memory at each source for as long as the source exists, and ours exist longer than many watches.
  */
-export function linkSignals(...sources: readonly AbortSignal[]): LinkedSignal {
+export function linkSignals(...sources: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();
   const unlink = (): void => {
     for (const source of sources) offAbort(source, abort);
   };
   const abort = (): void => {
     unlink();
-    controller.abort(sources.find((source) => source.aborted)?.reason);
+    controller.abort(sources.find((source) => source?.aborted)?.reason);
   };
   for (const source of sources) onAbort(source, abort);
-  if (sources.some((source) => source.aborted)) abort();
+  if (sources.some((source) => source?.aborted)) abort();
   return { signal: controller.signal, unlink };
 }
 

@@ -1,4 +1,5 @@
 import { RpcError } from '../../base/index.js';
+import { isBytes } from '../../rpc/index.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyValue } from '../protocol/key-value.js';
 
@@ -44,10 +45,10 @@ export function entryOf(item: KeyValue | undefined): MetadataEntry | undefined {
   return item === undefined ? undefined : new MetadataEntry(item);
 }
 
-/** @throws RpcError `KV_INVALID` */
+/** Returns new bytes, which later changes of `value` do not affect. @throws RpcError `KV_INVALID` */
 export function bytesOfValue(value: MetadataValue): Uint8Array {
   if (typeof value === 'string') return Buffer.from(value);
-  if (value instanceof Uint8Array) return value;
+  if (isBytes(value)) return Buffer.from(value);
   const json = typeof value === 'object' && value !== null && 'json' in value ? stringify(value.json) : undefined;
   if (json === undefined) throw RpcError.of('KV_INVALID', 'a value has to be a string, bytes or { json: ... }');
   return Buffer.from(json);

@@ -1,5 +1,5 @@
-import type { Clock, Logger, Random } from '../../base/index.js';
-import type { CallContext } from '../../rpc/index.js';
+import { type Clock, type Logger, linkSignals, type Random } from '../../base/index.js';
+import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
 import type { KvCommand, PutOp, RangeOp } from '../protocol/command.js';
 import type { KeyRange } from '../protocol/key-value.js';
@@ -18,6 +18,7 @@ import type {
 import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entry.js';
 import { checkedKey, type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { MetadataLease } from './lease.js';
+import { LOCK_OPTIONS, limitOf, READ_OPTIONS, WRITE_OPTIONS } from './options.js';
 import { MetadataElection } from './recipes/election.js';
 import { HeldLeases } from './recipes/held-leases.js';
 import { acquire, type LockOptions, MetadataLock, tryAcquire } from './recipes/lock.js';
@@ -52,6 +53,8 @@ export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
  * A write is executed once, however often it has to be sent: when a leader or a connection is lost, it is repeated
  * under the client's session until its timeout. If it is not known in the end whether a write was executed, its error
  * has `maybeExecuted`. Reads are linearizable unless they ask for less.
+ *
+ * Values and options are read when the call is made. An invalid or misspelt option fails with `KV_INVALID`.
  *
  * Keys have at most 4 KiB, values 1 MiB. Keys that begin with U+0000 are reserved for the cluster. The store is meant
  * for configuration, coordination and small records, because every director keeps all of it in memory.
@@ -95,17 +98,18 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Reads the entry of a key; `undefined` when the key does not exist. */
   async get(key: string, options: ReadOptions = {}): Promise<MetadataEntry | undefined> {
-    const { answer } = await this.read(keyRangeOf(key), Object.assign({}, options, { limit: 1 }), false);
+    const { answer } = await this.read(keyRangeOf(key), Object.assign(READ_OPTIONS.read(options), { limit: 1 }), false);
     return entryOf(answer.items[0]);
   }
 
-  /** Sets a key. The bytes of `value` must not change before the call has settled, because they may be sent later. */
+  /** Sets a key. */
   put(key: string, value: MetadataValue, options: PutOptions = {}): Promise<PutResult> {
     try {
-      const { returnPrevious = false } = options;
-      const lease = leaseIdOf(options.lease);
+      const checked = WRITE_OPTIONS.read(options);
+      const { returnPrevious = false } = checked;
+      const lease = leaseIdOf(checked.lease);
       const command = { type: 'put', key: keyOf(key), value: bytesOfValue(value), lease, returnPrevious } as const;
-      return runCommand(this.host, writeRequestOf(command, this.bounded(options)), putResultOf);
+      return runCommand(this.host, this.writeRequestOf(command, checked), putResultOf);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -113,7 +117,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Deletes a key, or all selected keys (at most 10,000 at once). */
   async delete(keys: KeySelector, options: DeleteOptions = {}): Promise<DeleteResult> {
-    const { returnPrevious = false } = options;
+    const { returnPrevious = false } = WRITE_OPTIONS.read(options);
     const command = { type: 'delete', range: keyRangeOf(keys), returnPrevious } as const;
     const { answer, revision } = await this.write(command, options);
     return { revision, deleted: answer.deleted, previous: answer.previous.map((item) => new MetadataEntry(item)) };
@@ -121,16 +125,17 @@ export class Metadata implements MetadataApi, AsyncDisposable {
 
   /** Reads the selected entries in key order, as many as fit into one reply. {@link entries} reads any number. */
   async range(keys: KeySelector, options: RangeKeysOptions = {}): Promise<RangeResult> {
-    const { answer, revision } = await this.read(keyRangeOf(keys), options, false);
+    const { answer, revision } = await this.read(keyRangeOf(keys), READ_OPTIONS.read(options), false);
     return { items: answer.items.map((item) => new MetadataEntry(item)), more: answer.more, revision };
   }
 
   /** Counts the selected keys. */
   async count(keys: KeySelector, options: ReadOptions = {}): Promise<number> {
     let range = keyRangeOf(keys);
-    let revision = 0;
+    const checked = READ_OPTIONS.read(options);
+    let { revision = 0 } = checked;
     for (let count = 0; ; ) {
-      const { answer, revision: latest } = await this.read(range, { ...options, revision }, true);
+      const { answer, revision: latest } = await this.read(range, { ...checked, revision }, true);
       count += answer.count;
       const [last] = answer.items;
       if (last === undefined) return count;
@@ -143,16 +148,27 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * Reads all selected entries in key order, page by page. All pages show the same state: that after `revision`, or the
    * latest one at the time of the first page.
    */
-  async *entries(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<MetadataEntry, void, undefined> {
-    for await (const { items } of this.pages(keys, options)) yield* items;
+  entries(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<MetadataEntry, void, undefined> {
+    return entriesOf(this.pages(keys, options));
   }
 
   /** The pages that {@link entries} reads. There is at least one, and all have the same `revision`. */
-  async *pages(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<RangeResult, void, undefined> {
-    const { limit = Number.POSITIVE_INFINITY } = options;
-    let range = keyRangeOf(keys);
-    let left = limit;
-    let { revision } = options;
+  pages(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<RangeResult, void, undefined> {
+    try {
+      return this.readPages(keyRangeOf(keys), READ_OPTIONS.read(options));
+    } catch (error) {
+      return failedStream(error);
+    }
+  }
+
+  private async *readPages(
+    selected: KeyRange,
+    options: RangeKeysOptions,
+  ): AsyncGenerator<RangeResult, void, undefined> {
+    let range = selected;
+    // 0 means no limit and the latest revision, as in `range`.
+    let left = options.limit || Number.POSITIVE_INFINITY;
+    let revision = options.revision || undefined;
     for (;;) {
       // The first page decides which revision is read; the others read the same one.
       const newness = revision === undefined ? {} : { revision };
@@ -191,9 +207,10 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    */
   async lease(ttlMs: number, options: WriteOptions = {}): Promise<MetadataLease> {
     const sentAtMs = this.deps.clock.nowMs();
-    const { answer } = await this.write({ type: 'grantLease', ttlMs, nowMs: 0 }, options);
+    const checkedMs = LOCK_OPTIONS.argument('ttlMs', ttlMs);
+    const { answer } = await this.write({ type: 'grantLease', ttlMs: checkedMs, nowMs: 0 }, options);
     const run: RunCommand = (command, timeoutMs) => this.runIdempotent(command, timeoutMs);
-    return new MetadataLease({ clock: this.deps.clock, run }, answer.lease, ttlMs, sentAtMs);
+    return new MetadataLease({ clock: this.deps.clock, run }, answer.lease, checkedMs, sentAtMs);
   }
 
   /**
@@ -205,7 +222,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * ```
    */
   watch(keys: KeySelector, options: WatchKeysOptions = {}): MetadataWatch {
-    return new MetadataWatch(this.deps, keyRangeOf(keys), { ...options, signal: this.signalWith(options.signal) });
+    return new MetadataWatch(this.deps, keyRangeOf(keys), options, this.call?.signal);
   }
 
   /**
@@ -213,7 +230,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * compact old history without being asked.
    */
   async compact(revision: number, options: MetadataCallOptions = {}): Promise<void> {
-    await this.write({ type: 'compact', revision }, options);
+    await this.write({ type: 'compact', revision: READ_OPTIONS.argument('revision', revision) }, options);
   }
 
   /**
@@ -228,17 +245,13 @@ export class Metadata implements MetadataApi, AsyncDisposable {
    * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST` when the lease ended while waiting
    */
   async lock(name: string, options: LockOptions = {}): Promise<MetadataLock> {
-    const place = await acquire(
-      this.queue(LOCKS, name),
-      { ...options, signal: this.signalWith(options.signal) },
-      this.deps.clock,
-    );
+    const place = await this.queueUp(options, (checked) => acquire(this.queue(LOCKS, name), checked, this.deps.clock));
     return new MetadataLock(name, place);
   }
 
   /** Acquires a lock if it is free; otherwise returns `undefined`. */
   async tryLock(name: string, options: Omit<LockOptions, 'timeoutMs'> = {}): Promise<MetadataLock | undefined> {
-    const place = await tryAcquire(this.queue(LOCKS, name), { ...options, signal: this.signalWith(options.signal) });
+    const place = await this.queueUp(options, (checked) => tryAcquire(this.queue(LOCKS, name), checked));
     return place === undefined ? undefined : new MetadataLock(name, place);
   }
 
@@ -264,40 +277,54 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     await this.deps.backend.close();
   }
 
-  /** The options of a request within the limits of the outer call. */
-  private bounded<Options extends MetadataCallOptions>(options: Options): Options {
-    const { call } = this;
-    if (call === undefined) return options;
-    const leftMs = Math.max(call.remainingMs() ?? Number.POSITIVE_INFINITY, Number.EPSILON);
-    const timeoutMs = Math.min(options.timeoutMs ?? TIMEOUT_MS, leftMs);
-    return Object.assign({}, options, { timeoutMs, signal: this.signalWith(options.signal) });
+  /** The timeout of a request, within that of the outer call. */
+  private timeoutOf({ timeoutMs = TIMEOUT_MS }: MetadataCallOptions): number {
+    return Math.min(timeoutMs, Math.max(this.call?.remainingMs() ?? Number.POSITIVE_INFINITY, Number.EPSILON));
   }
 
-  private signalWith(signal: AbortSignal | undefined): AbortSignal | undefined {
-    if (this.call === undefined) return signal;
-    return signal === undefined ? this.call.signal : AbortSignal.any([signal, this.call.signal]);
+  private signalOf({ signal }: MetadataCallOptions): AbortSignal | undefined {
+    const outer = this.call?.signal;
+    return signal === undefined || outer === undefined ? (signal ?? outer) : AbortSignal.any([signal, outer]);
+  }
+
+  /** Runs `join` with a signal that the end of the outer call aborts too. */
+  private async queueUp<Place>(options: LockOptions, join: (options: LockOptions) => Promise<Place>): Promise<Place> {
+    const checked = LOCK_OPTIONS.read(options);
+    const { signal, unlink } = linkSignals(checked.signal, this.call?.signal);
+    try {
+      return await join({ ...checked, signal });
+    } finally {
+      unlink();
+    }
   }
 
   private queue(kind: string, name: string): LockQueue {
     return new LockQueue(this, prefixOf(kind, name));
   }
 
-  private async read(range: KeyRange, given: RangeKeysOptions, countOnly: boolean): Promise<ReplyTo<RangeOp>> {
-    const options = this.bounded(given);
-    const {
-      limit = 0,
-      revision = 0,
-      keysOnly = false,
-      consistency = 'default',
-      timeoutMs = TIMEOUT_MS,
-      signal,
-    } = options;
+  private async read(range: KeyRange, options: RangeKeysOptions, countOnly: boolean): Promise<ReplyTo<RangeOp>> {
+    const { revision = 0, keysOnly = false, consistency = 'default' } = options;
+    const limit = limitOf(options.limit);
+    const [timeoutMs, signal] = [this.timeoutOf(options), this.signalOf(options)];
     const command: RangeOp = { type: 'range', range, limit, revision, keysOnly, countOnly };
     return runCommand(this.host, { command, retry: 'idempotent', consistency, priority: 'normal', timeoutMs, signal });
   }
 
   private write<Command extends KvCommand>(command: Command, options: WriteOptions): Promise<ReplyTo<Command>> {
-    return runCommand(this.host, writeRequestOf(command, this.bounded(options)));
+    return runCommand(this.host, this.writeRequestOf(command, WRITE_OPTIONS.read(options)));
+  }
+
+  private writeRequestOf<Command extends KvCommand>(command: Command, options: WriteOptions): CommandRequest<Command> {
+    const { exactlyOnce = true, priority = 'normal' } = options;
+    const retry = exactlyOnce ? 'inSession' : 'ifNotExecuted';
+    return {
+      command,
+      retry,
+      consistency: undefined,
+      priority,
+      timeoutMs: this.timeoutOf(options),
+      signal: this.signalOf(options),
+    };
   }
 
   /** For leases, which would be lost if their renewals waited behind other writes. */
@@ -307,12 +334,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 }
 
-function writeRequestOf<Command extends KvCommand>(
-  command: Command,
-  { timeoutMs = TIMEOUT_MS, signal, exactlyOnce = true, priority = 'normal' }: WriteOptions,
-): CommandRequest<Command> {
-  const retry = exactlyOnce ? 'inSession' : 'ifNotExecuted';
-  return { command, retry, consistency: undefined, priority, timeoutMs, signal };
+async function* entriesOf(pages: AsyncIterable<RangeResult>): AsyncGenerator<MetadataEntry, void, undefined> {
+  for await (const { items } of pages) yield* items;
 }
 
 function putResultOf({ answer, revision }: ReplyTo<PutOp>): PutResult {

@@ -3,6 +3,7 @@ import type { Comparison, Operator, TxnCommand, TxnOp } from '../protocol/comman
 import type { TxnOpReply, TxnReply } from '../protocol/reply.js';
 import { bytesOfValue, entryOf, MetadataEntry, type MetadataValue } from './entry.js';
 import { type KeySelector, keyOf, keyRangeOf } from './keys.js';
+import { limitOf, OPERATION_OPTIONS } from './options.js';
 
 /**
  * A condition on one key; `is` is `=` by default. For a key that does not exist every number counts as 0, and no
@@ -58,6 +59,11 @@ export interface TransactionResult {
 
 /** @throws RpcError `KV_INVALID` */
 export function txnCommandOf(transaction: Transaction): TxnCommand {
+  for (const [name, meant] of FOREIGN_NAMES) {
+    if (transaction[meant] === undefined && Array.isArray((transaction as Record<string, unknown>)[name])) {
+      throw RpcError.of('KV_INVALID', `a transaction has no "${name}"; did you mean "${meant}"?`);
+    }
+  }
   return {
     type: 'txn',
     compare: (transaction.if ?? []).map(comparisonOf),
@@ -92,7 +98,8 @@ function comparisonOf(condition: TxnCondition): Comparison {
   throw RpcError.of('KV_INVALID', `the condition on ${JSON.stringify(key)} needs one of ${targets}`);
 }
 
-function opOf(operation: TxnOperation): TxnOp {
+function opOf(given: TxnOperation): TxnOp {
+  const operation = OPERATION_OPTIONS.read(given);
   if ('put' in operation) {
     const { put, value, lease, returnPrevious = false } = operation;
     return { type: 'put', key: keyOf(put), value: bytesOfValue(value), lease: leaseIdOf(lease), returnPrevious };
@@ -101,8 +108,8 @@ function opOf(operation: TxnOperation): TxnOp {
     return { type: 'delete', range: keyRangeOf(operation.delete), returnPrevious: operation.returnPrevious ?? false };
   }
   if (!('get' in operation)) throw RpcError.of('KV_INVALID', 'an operation needs one of put, delete, get');
-  const { get, limit = 0, keysOnly = false, countOnly = false } = operation;
-  return { type: 'range', range: keyRangeOf(get), limit, revision: 0, keysOnly, countOnly };
+  const { get, limit, keysOnly = false, countOnly = false } = operation;
+  return { type: 'range', range: keyRangeOf(get), limit: limitOf(limit), revision: 0, keysOnly, countOnly };
 }
 
 function resultOf(reply: TxnOpReply | TxnReply): TxnOperationResult {
@@ -123,5 +130,14 @@ function resultOf(reply: TxnOpReply | TxnReply): TxnOperationResult {
     }
   }
 }
+
+/** What etcd and its clients call the parts of a transaction. Ignoring one would skip conditions or writes. */
+const FOREIGN_NAMES = [
+  ['compare', 'if'],
+  ['when', 'if'],
+  ['then', 'do'],
+  ['success', 'do'],
+  ['failure', 'else'],
+] as const;
 
 const OPERATORS: ReadonlySet<string> = new Set<Operator>(['=', '!=', '<', '>']);

@@ -1,4 +1,4 @@
-import { type Clock, pause, type Random, RpcError } from '../../base/index.js';
+import { type Clock, linkSignals, pause, type Random, RpcError } from '../../base/index.js';
 import { backoffMs, withNeededRights } from '../../rpc/index.js';
 import type { MetadataBackend, MetadataWatchRequest } from '../backend.js';
 import { textOfKey } from '../protocol/key-text.js';
@@ -6,6 +6,7 @@ import type { KeyRange } from '../protocol/key-value.js';
 import { rangeRight } from '../protocol/required-rights.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { entryOf, type MetadataEntry } from './entry.js';
+import { WATCH_OPTIONS } from './options.js';
 import { isRefusedForRoom, WATCH_REFUSED_MS_MAX, watchLimitError } from './watch-limit.js';
 
 export interface WatchKeysOptions {
@@ -69,16 +70,17 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private isPatient: boolean;
   private refusedSinceMs: number | undefined;
 
-  constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions) {
+  /** @param outer the signal of the call within which the watch is used */
+  constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions, outer?: AbortSignal) {
     this.host = host;
-    const { fromRevision, withPrevious = false, signal } = options;
+    const { fromRevision, withPrevious = false, waitForRoom = false, signal } = WATCH_OPTIONS.read(options);
     if (fromRevision !== undefined && (!Number.isSafeInteger(fromRevision) || fromRevision < 1)) {
       throw RpcError.of('KV_INVALID', `fromRevision is a whole number from 1, not ${fromRevision}`);
     }
     this.request = { range, fromRevision, withPrevious };
     this.nextRevision = fromRevision;
-    this.isPatient = options.waitForRoom === true;
-    this.signal = signal === undefined ? this.ended.signal : AbortSignal.any([signal, this.ended.signal]);
+    this.isPatient = waitForRoom;
+    this.signal = linkSignals(signal, outer, this.ended.signal).signal;
     this.source = this.run();
   }
 
@@ -123,7 +125,11 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   }
 
   private async begin(): Promise<number> {
-    const { done } = await this.source.next();
+    const { done } = await this.source.next().catch((error: unknown) => {
+      // Nobody has to close a watch that has failed, and its signals must not keep it.
+      this.ended.abort();
+      throw error;
+    });
     if (done === true) throw RpcError.of('CANCELLED_BY_CALLER', 'the watch was closed', { maybeExecuted: false });
     return this.revision;
   }
