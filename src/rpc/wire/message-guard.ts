@@ -102,7 +102,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
     // In a map an even number of values left means that this one is a key.
     if (place === IN_OBJECT && (left & 1) === 0 && keys[token] === 0) {
       const isMarkedString = next === IN_STRING || (token === 0xd4 && bytes[at] === MARK.STRING);
-      if (!isMarkedString) return 'key';
+      if (!isMarkedString) return at < end ? 'key' : 'truncated';
     }
     if (place === IN_STRING && keys[token] === 0) return 'extension';
 

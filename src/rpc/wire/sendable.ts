@@ -26,7 +26,8 @@ export function isPlain(value: unknown, depth = 0): boolean {
 function isPlainObject(value: object, depth: number): boolean {
   // msgpackr chooses by this property, even if it is a key of the data.
   const type = value.constructor;
-  if (type === Object) {
+  // Iterators inherit it.
+  if (type === Object && Object.getPrototypeOf(value) === Object.prototype) {
     let count = 0;
     for (const key in value) {
       if (key === '__proto__' || !isPlainString(key) || ++count > MAP_16_KEYS_MAX) return false;

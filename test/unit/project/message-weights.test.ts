@@ -10,7 +10,9 @@ const ROWS: Readonly<Record<string, { readonly hex: string; readonly parts: numb
   'map, besides its keys and values': { hex: '81a0c0', parts: 2 },
   'timestamp, `undefined`': { hex: 'd40000', parts: 0 },
   binary: { hex: 'c400', parts: 0 },
-  'mark with its array, besides its values, which count twice': { hex: 'd4730091c0', parts: 2 },
+  'marked set, map or string, besides its values, which count twice': { hex: 'd4730091c0', parts: 2 },
+  'marked object, besides its keys and values': { hex: 'd46f0092a0c0', parts: 2 },
+  'marked integer': { hex: 'd46e00d30000000000000001', parts: 0 },
 };
 
 const page = readProjectFile('book/src/reference/wire-protocol.md');

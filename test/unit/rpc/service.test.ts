@@ -1,3 +1,4 @@
+import type { StandardSchemaV1 } from '@standard-schema/spec';
 import { expect } from 'chai';
 import * as v from 'valibot';
 import { LIMITS } from '../../../src/base/index.js';
@@ -9,8 +10,10 @@ import {
   type Handlers,
   type InputOf,
   implement,
+  type MethodDefinition,
   type MethodRef,
   type OutputOf,
+  type ServiceClient,
   serverStream,
   serviceClient,
   unary,
@@ -79,6 +82,62 @@ describe('a service definition', () => {
     // @ts-expect-error a handler is missing
     const partial: Handlers<Definitions> = { count: handlers.count };
     expect([wrong, partial]).to.have.length(2);
+  });
+
+  it('types the sender by the input of a schema and the receiver by its output (checked by the compiler)', () => {
+    const day = v.object({
+      at: v.pipe(
+        v.string(),
+        v.transform((text) => new Date(text)),
+      ),
+    });
+    const paged = v.object({ limit: v.optional(v.number(), 10) });
+    const widened = v.pipe(
+      v.object({ ids: v.pipe(v.array(v.number()), v.readonly()) }),
+      v.transform((given) => ({ ...given, count: 1 })),
+    );
+    const guard: StandardSchemaV1<unknown, number> = v.number();
+    const Dates = defineService('dates', {
+      next: unary({ input: day, output: day }),
+      all: bidiStream({ input: day, output: paged }),
+      page: unary({ input: paged }),
+      widen: unary({ input: widened }),
+      guarded: unary({ input: guard }),
+      explicit: unary<{ limit: number }, null>({ input: paged }),
+    });
+    const typed: Handlers<typeof Dates.methods> = {
+      next: ({ at }) => ({ at: at.toISOString() }),
+      async *all(days) {
+        for await (const { at } of days) yield at.getTime() > 0 ? { limit: 1 } : {};
+      },
+      page: ({ limit }) => limit.toFixed(),
+      widen: ({ count }) => count,
+      guarded: (count) => count.toFixed(),
+      explicit: () => null,
+    };
+    // @ts-expect-error the schema of the output takes a string
+    const wrong: Handlers<typeof Dates.methods> = { ...typed, next: ({ at }) => ({ at }) };
+    const neverCalled = (
+      client: ServiceClient<typeof Dates.methods, object>,
+      parsed: InputOf<typeof Dates.methods.widen>,
+    ) => {
+      client.next({ at: '2026-01-01' }) satisfies Promise<{ at: Date }>;
+      client.all([{ at: '2026-01-01' }]) satisfies AsyncIterable<{ limit: number }>;
+      void [client.page({}), client.page({ limit: 1 }), client.explicit({ limit: 1 }), client.guarded(1)];
+      // A parsed value that is valid input again.
+      void [client.widen(parsed), client.widen({ ids: [1], count: 1 }), client.widen({ ids: [1] })];
+      // @ts-expect-error the schema takes a string
+      void client.next({ at: new Date() });
+      // @ts-expect-error a schema without an input type is checked by its output type
+      void client.guarded('1');
+    };
+    const generic = <In, Out>(input: StandardSchemaV1<In>, output: StandardSchemaV1<Out>, value: In, result: Out) => {
+      const Any = defineService('any', { ask: unary({ input, output }) });
+      implement(Any, { ask: () => result });
+      return serviceClient(Any, {} as Caller).ask(value);
+    };
+    Dates.methods.next satisfies MethodDefinition<'unary', { at: Date }, { at: Date }>;
+    expect([wrong, neverCalled, generic]).to.have.length(3);
   });
 
   it('refuses names that are no identifiers or too long', () => {

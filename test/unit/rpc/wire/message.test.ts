@@ -14,7 +14,7 @@ const values = fc.letrec<{ value: unknown }>((tie) => ({
     fc.constantFrom(null, undefined, true, false, -0, 2 ** 31, 2 ** 32, -(2 ** 31) - 1, Number.MAX_SAFE_INTEGER),
     fc.integer(),
     fc.double({ noNaN: true }),
-    fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }).filter((n) => n > 2n ** 53n || n < -(2n ** 53n)),
+    fc.bigInt({ min: -(2n ** 63n), max: 2n ** 64n - 1n }),
     fc.string({ unit: 'binary', maxLength: 80 }),
     fc.date({ noInvalidDate: true, min: new Date(0), max: new Date('2500-01-01') }),
     fc.uint8Array({ maxLength: 40 }).map((bytes) => Buffer.from(bytes)),
@@ -22,7 +22,7 @@ const values = fc.letrec<{ value: unknown }>((tie) => ({
     fc.array(tie('value'), { maxLength: 10 }).map((items) => new Set(items)),
     fc.array(fc.tuple(tie('value'), tie('value')), { maxLength: 10 }).map((pairs) => new Map(pairs)),
     fc.dictionary(
-      fc.string({ unit: 'binary', maxLength: 20 }).filter((key) => key !== '__proto__'),
+      fc.oneof(fc.string({ unit: 'binary', maxLength: 20 }), fc.constantFrom('__proto__', '\ud83d')),
       tie('value'),
       { maxKeys: 20 },
     ),
@@ -309,6 +309,30 @@ describe('the check of messages', () => {
       expect(faultOf(hex(bad)), bad).to.equal('extension');
     }
     expect(faultOf(hex('81 d47300 90 01'))).to.equal('key');
+  });
+
+  it('accepts the marks of a bigint, an object and a string before their kind of value only', () => {
+    const good: [string, unknown][] = [
+      ['d46e00 d3 ffffffffffffffff', -1n],
+      ['d46f00 92 a9 5f5f70726f746f5f5f 01', { ['__proto__']: 1 }],
+      ['d47500 93 cd feff a1 61 cd d83d', '\ufeffa\ud83d'],
+      ['81 d47500 91 cd d83d 01', { '\ud83d': 1 }],
+    ];
+    for (const [bytes, value] of good) deepStrictEqual(decoded(hex(bytes)), value);
+    for (const bad of [
+      'd46e00 01',
+      'd46e00 a1 31',
+      'd46e00 90',
+      'd46f00 91 a0',
+      'd47500 a0',
+      'd47500 91 90',
+      'd47500 91 c0',
+    ]) {
+      expect(faultOf(hex(bad)), bad).to.equal('extension');
+    }
+    for (const bad of ['d46f00 92 90 01', 'd46f00 92 c0 01', '81 d46e00 d3 0000000000000001 01']) {
+      expect(faultOf(hex(bad)), bad).to.equal('key');
+    }
   });
 
   it('bounds the numbers in a Set and as keys of a Map, whose hashes can be chosen to be equal', () => {
