@@ -38,7 +38,8 @@ import {
   writeEmptyFrame,
 } from '../wire/frame.js';
 import type { FrameFault } from '../wire/frame-reader.js';
-import { FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck, readsCollections } from '../wire/hello.js';
+import { dialectOf, FEATURES, type HelloAck, PROTOCOL_VERSIONS, parseHelloAck } from '../wire/hello.js';
+import { DIALECT, type Dialect } from '../wire/marks.js';
 import { decodeMessage, type EncodedMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { abortError, CallTable, ClientCall, type PendingCall, watchSignals } from './call.js';
 import { type ClientLane, ClientLanes, type LaneOwner, ReplyStream } from './lane.js';
@@ -60,8 +61,8 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   /** Set when calls can be sent. */
   lanes: ClientLanes | undefined;
   ack: HelloAck | undefined;
-  /** Whether the server decodes the marks of a `Set` and a `Map`; `undefined` until its hello has arrived. */
-  readsCollections: boolean | undefined;
+  /** Which marks the server decodes; `undefined` until its hello has arrived. */
+  dialect: Dialect | undefined;
   /** The writers of streams that were opened before the server's hello. */
   readonly awaitingHello: MessageWriter[] = [];
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
@@ -131,14 +132,14 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   ): 'needsStream' | 'largeReplyLikely' | 'needsHello' | undefined {
     let encoded: EncodedMessage;
     try {
-      encoded = encodeMessage(input, 'input', this.readsCollections);
+      encoded = encodeMessage(input, 'input', this.dialect);
     } catch (error) {
       settle.reject(RpcError.from(error));
       return undefined;
     }
     if (this.ack === undefined) {
       // Later calls wait too, so that they do not overtake this one.
-      this.hasWaitingCalls ||= encoded.hasCollections;
+      this.hasWaitingCalls ||= encoded.needs !== DIALECT.PLAIN;
       if (this.hasWaitingCalls) return 'needsHello';
     }
     if (encodedBytes(encoded) > LANE_PAYLOAD_MAX) return 'needsStream';
@@ -316,7 +317,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
       return false;
     }
     this.ack = ack;
-    this.readsCollections = readsCollections(ack);
+    this.dialect = dialectOf(ack);
     for (const writer of this.awaitingHello.splice(0)) writer.onDrained();
     this.lanes?.onHello(ack);
     this.owner.onHello(this, ack);

@@ -1,4 +1,14 @@
-import { Attempts, type Clock, type Random, type RpcError, type Settle, type Timer } from '../../base/index.js';
+import {
+  type AbortSource,
+  Attempts,
+  type Clock,
+  offAbort,
+  onAbort,
+  type Random,
+  type RpcError,
+  type Settle,
+  type Timer,
+} from '../../base/index.js';
 import type { CallOptions, MethodRef } from '../caller.js';
 import { watchSignals } from './call.js';
 import type { RetryOptions } from './options.js';
@@ -43,7 +53,7 @@ export class RetriedCall implements Settle {
   private attempts: Attempts | undefined;
   private waitedForHandshake = false;
   private timer: Timer | undefined;
-  private signal: AbortSignal | undefined;
+  private signal: AbortSource | undefined;
 
   constructor(host: RetryHost, request: RetriedCallRequest) {
     this.host = host;
@@ -81,13 +91,13 @@ export class RetriedCall implements Settle {
     this.host.pausing.add(this);
     this.timer = this.host.clock.setTimer(pauseMs, this.again);
     this.signal = watchSignals(this.options);
-    this.signal?.addEventListener('abort', this.again, { once: true });
+    onAbort(this.signal, this.again);
   }
 
   /** Ends the pause and makes the next attempt, which fails at once if the call was aborted meanwhile. */
   readonly again = (): void => {
     this.timer?.cancel();
-    this.signal?.removeEventListener('abort', this.again);
+    offAbort(this.signal, this.again);
     this.host.pausing.delete(this);
     this.start();
   };

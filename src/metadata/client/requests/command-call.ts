@@ -1,7 +1,10 @@
 import {
+  type AbortSource,
   Attempts,
   type ByteWriter,
   type Clock,
+  offAbort,
+  onAbort,
   type Random,
   RpcError,
   rejectAtCaller,
@@ -43,7 +46,7 @@ export interface CommandRequest<Command extends KvCommand = KvCommand> {
   readonly consistency: AskedConsistency | undefined;
   readonly priority: WritePriority;
   readonly timeoutMs: number;
-  readonly signal: AbortSignal | undefined;
+  readonly signal: AbortSource | undefined;
 }
 
 /**
@@ -117,7 +120,7 @@ export class CommandCall implements SharedPut, SessionUser {
     }
     if (signal !== undefined) {
       this.onAbort = () => this.cancel(signal);
-      signal.addEventListener('abort', this.onAbort, { once: true });
+      onAbort(signal, this.onAbort);
     }
     if (retry === 'inSession') this.joinSession();
     else this.attempt();
@@ -264,7 +267,7 @@ export class CommandCall implements SharedPut, SessionUser {
     this.joinSession();
   }
 
-  private cancel({ reason: cause }: AbortSignal): void {
+  private cancel({ reason: cause }: AbortSource): void {
     const maybeExecuted = this.wasSent && this.request.consistency === undefined;
     this.end();
     this.onError(
@@ -287,7 +290,7 @@ export class CommandCall implements SharedPut, SessionUser {
   private end(): void {
     this.ended = true;
     this.timer?.cancel();
-    if (this.onAbort !== undefined) this.request.signal?.removeEventListener('abort', this.onAbort);
+    if (this.onAbort !== undefined) offAbort(this.request.signal, this.onAbort);
     const { session } = this;
     this.session = undefined;
     if (session !== undefined) this.sessions.leave(session, this.sequence);
