@@ -11,6 +11,8 @@ export interface Task {
   readonly module: string;
   /** The channel of a call. Without it, the task only loads the module. */
   readonly link?: LinkEnd;
+  /** In shared memory: the thread sets it to 1 when it begins the task. */
+  readonly begun?: Int32Array;
 }
 
 /** The kinds of the methods that the module implements, by service and method. */
@@ -20,7 +22,8 @@ export type Implemented = ReadonlyMap<string, ReadonlyMap<string, MethodKind>>;
 export type Handle = (service: string, method: string, input: unknown, context: ContextParts) => Promise<unknown>;
 
 /** Resolves when the call has ended and the thread is free. */
-export async function run({ module, link: end }: Task): Promise<Implemented | undefined> {
+export async function run({ module, link: end, begun }: Task): Promise<Implemented | undefined> {
+  if (begun !== undefined) Atomics.store(begun, 0, 1);
   loading ??= load(module);
   if (end === undefined) return new Map([...(await loading)].map(([name, found]) => [name, kindsOf(found)]));
   const services = await loading.catch(endThread);

@@ -71,6 +71,7 @@ export class ThreadPools {
   private async startPool({ module, graceMs, threads = usableCores() }: ThreadSettings): Promise<Pool> {
     const { clock, logger } = this.runtime;
     const { Piscina } = await import('piscina');
+    const readyIds = new Set<number>();
     const piscina = new Piscina({
       // Also from the CommonJS copy of the library: threads use the loader of Node.js, which takes the ES modules.
       filename: new URL('./handler-thread.js', import.meta.url).href,
@@ -78,22 +79,31 @@ export class ThreadPools {
       minThreads: threads,
       maxThreads: threads,
       stricterFIFO: true,
+      // piscina stops replacing threads once one has ended during its start, so those get no task that may be aborted.
+      loadBalancer: (_, all) => all.find(({ id, currentUsage }) => currentUsage === 0 && readyIds.has(id)) ?? null,
       recordTiming: false,
       // With atomics, the timers and sockets of an idle thread would be paused.
       atomics: 'disabled',
     });
     this.started.push(piscina);
+    piscina.on('workerCreate', ({ id }) => readyIds.add(id));
+    piscina.on('workerDestroy', ({ id }) => readyIds.delete(id));
     piscina.on('error', (err: unknown) => {
       if (!this.isClosed) logger.error({ module, err }, 'an idle thread has crashed');
     });
-    const run: CallHost['run'] = (link, signal) =>
-      piscina.run({ module, link } satisfies Task, { transferList: [link.port] as never, signal });
+    const run: CallHost['run'] = (link, begun, signal) =>
+      piscina.run({ module, link, begun } satisfies Task, { transferList: [link.port] as never, signal });
+    const terminate: CallHost['terminate'] = (kill) => {
+      const before = readyIds.size;
+      kill.abort();
+      return readyIds.size < before;
+    };
     try {
       // A thread takes one task at a time, so each gets one of these.
       const loaded = Array.from({ length: threads }, () => piscina.run({ module } satisfies Task));
       const [implemented] = await Promise.all(loaded);
       const slots = { concurrency: threads, slotGroup: `threads-${this.pools.size}` };
-      return { slots, host: { clock, logger, graceMs, run }, implemented };
+      return { slots, host: { clock, logger, graceMs, run, terminate }, implemented };
     } catch (cause) {
       throw new FlotillaError('SERVICE_INVALID', `${module} cannot be loaded in a thread: ${messageOf(cause)}`, {
         cause,

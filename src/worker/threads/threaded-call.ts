@@ -1,5 +1,5 @@
 import { MessageChannel } from 'node:worker_threads';
-import { type Clock, type Logger, messageOf, type Timer } from '../../base/index.js';
+import { type Clock, type Logger, messageOf, patientTimer, type Timer } from '../../base/index.js';
 import type { CallContext } from '../../rpc/index.js';
 import type { Handle } from './handler-thread.js';
 import { contextParts } from './thread-context.js';
@@ -10,7 +10,9 @@ export interface CallHost {
   readonly logger: Logger;
   readonly graceMs: number;
   /** Passes the channel to a thread. Rejects when that crashes, or is terminated by `kill`. */
-  run(link: LinkEnd, kill: AbortSignal): Promise<unknown>;
+  run(link: LinkEnd, begun: Int32Array, kill: AbortSignal): Promise<unknown>;
+  /** Aborts the `kill` signal of a task. Returns false if the task had no thread yet. */
+  terminate(kill: AbortController): boolean;
 }
 
 /** The main thread's side of a call whose handler runs in a thread. */
@@ -19,6 +21,7 @@ export class ThreadedCall {
   private readonly context: CallContext;
   private readonly link: ThreadLink;
   private readonly kill = new AbortController();
+  private readonly begun = sharedInteger();
   private state: 'waiting' | 'running' | 'over' = 'waiting';
   private grace: Timer | undefined;
 
@@ -28,10 +31,10 @@ export class ThreadedCall {
     this.host = host;
     this.context = context;
     const { port1, port2 } = new MessageChannel();
-    const posted = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+    const posted = sharedInteger();
     this.link = new ThreadLink({ port: port1, posted }, 'main');
     context.signal.addEventListener('abort', this.onCancel);
-    host.run({ port: port2, posted }, this.kill.signal).then(() => this.leaveThread(), this.onThreadLost);
+    host.run({ port: port2, posted }, this.begun, this.kill.signal).then(() => this.leaveThread(), this.onThreadLost);
   }
 
   /** Waits for a thread and runs the handler. Resolves with its output, or its stream of outputs. */
@@ -49,24 +52,24 @@ export class ThreadedCall {
   }
 
   private readonly onCancel = (): void => {
-    // A thread that is still loading the module is left alone: its replacement would have to start again.
     if (this.state === 'waiting') this.link.close(this.context.signal.reason);
-    else this.startGrace();
+    this.startGrace();
   };
 
   private startGrace(): void {
-    const { clock, logger, graceMs } = this.host;
-    if (this.state !== 'running' || this.grace !== undefined) return;
-    const replace = (): void => {
-      const { method } = this.context;
-      logger.warn(
-        { method, graceMs },
-        'replacing a thread that is still busy after its call has ended: check context.signal in the handler',
-      );
-      this.kill.abort();
-    };
-    this.grace = clock.setTimer(graceMs, replace, { unref: true });
+    if (this.state !== 'over') this.grace ??= patientTimer(this.host.clock, this.host.graceMs, this.endGrace);
   }
+
+  private readonly endGrace = (): void => {
+    // A thread that is loading the module is left alone, because its replacement would have to start again. One that has
+    // not even begun the task is blocked by code that an earlier handler has left running.
+    if (this.state === 'waiting' && Atomics.load(this.begun, 0) === 1) return;
+    if (!this.host.terminate(this.kill)) return;
+    this.host.logger.warn(
+      { method: this.context.method, graceMs: this.host.graceMs },
+      'replacing a thread that is still busy after its call has ended: check context.signal in the handler',
+    );
+  };
 
   private readonly onThreadLost = (cause: unknown): void => {
     const { method, signal } = this.context;
@@ -82,4 +85,8 @@ export class ThreadedCall {
     this.grace?.cancel();
     this.context.signal.removeEventListener('abort', this.onCancel);
   }
+}
+
+function sharedInteger(): Int32Array {
+  return new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 }

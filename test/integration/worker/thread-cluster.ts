@@ -23,7 +23,7 @@ export class ThreadCluster {
   readonly events: string[] = [];
   /** The warnings and errors of the workers for `Jobs` that concern handlers. */
   readonly logged: { readonly message: string; readonly err?: Error }[] = [];
-  private readonly channel = new BroadcastChannel(EVENTS);
+  readonly channel = new BroadcastChannel(EVENTS);
 
   private constructor(cluster: Cluster, client: ClusterClient) {
     this.cluster = cluster;

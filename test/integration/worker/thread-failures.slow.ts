@@ -52,6 +52,21 @@ describe('a pool of threads', () => {
     expect(await pool.run('echo', 1)).to.equal(1);
   });
 
+  it('replaces a thread that has blocked between two calls', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 5_000 });
+    await pool.run('blockLater');
+    const thread = await pool.run('thread');
+    pool.channel.postMessage('now');
+    await pool.sees('ignoring');
+    const cancel = new AbortController();
+    const call = errorOf(pool.run('echo', 1, { signal: cancel.signal }));
+    await until(() => pool.cluster.workers[1]?.stats().inFlight === 1);
+    cancel.abort();
+    await call;
+    await until(() => pool.logged.length > 0);
+    expect(await pool.run('thread')).not.to.equal(thread);
+  });
+
   it('prevents the start of a worker when its module does not load or lacks a handler', async () => {
     const start = (...args: Parameters<typeof inThreads>) => pool.cluster.addWorker({ services: [inThreads(...args)] });
     const broken = join(temporaryDirectory(), 'broken.mjs');

@@ -145,9 +145,13 @@ const JOBS = {
     while (!signal.aborted) block(2);
     report((signal.reason as RpcError).reason);
   },
-  ignoreSignal: () => {
+  ignoreSignal: (): void => {
     report('ignoring');
     block(Number.POSITIVE_INFINITY);
+  },
+  blockLater: (): void => {
+    const channel = new BroadcastChannel(EVENTS);
+    channel.onmessage = JOBS.ignoreSignal;
   },
   crash: async (how: unknown, { client }: CallContext) => {
     await client.metadata.lock('crash', { ttlMs: 600_000 });
