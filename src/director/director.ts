@@ -341,6 +341,13 @@ export class Director implements AsyncDisposable {
 
   /** Returns everything that a director serves. Some services answer with an error until it belongs to a cluster. */
   private services(): Implementation[] {
+    const threaded = this.deps.services.find((implementation) => 'inThreads' in implementation);
+    if (threaded !== undefined) {
+      throw new FlotillaError(
+        'SERVICE_INVALID',
+        `service ${threaded.service.name} runs in threads, which only a Worker has`,
+      );
+    }
     const { clock, logger } = this.deps.runtime;
     const members = () => membersOf(this.status_);
     const director = implementDirector({

@@ -1,6 +1,7 @@
+import { once } from 'node:events';
 import { expect } from 'chai';
-import { Cluster, defineService, implement, unary } from '../../../src/index.js';
-import { errorOf } from './support.js';
+import { Cluster, defineService, implement, serverStream, silentLogger, unary } from '../../../src/index.js';
+import { errorOf, until } from './support.js';
 
 describe('a handler that fails, in a program without a logger', () => {
   const Shop = defineService('shop', { buy: unary<{ item: string }, string>() });
@@ -28,6 +29,30 @@ describe('a handler that fails, in a program without a logger', () => {
       process.env.FLOTILLA_LOG = FLOTILLA_LOG;
     }
     expect(written).to.match(/ error flotilla worker w1: handler failed \(method=shop\.buy\)\n/);
-    expect(written).to.match(/^TypeError: no row for rope\n +at .*failed-handler\.test/m);
+    expect(written).to.match(/^ {2}TypeError: no row for rope\n +at .*failed-handler\.test/m);
+  });
+});
+
+describe('a stream handler that throws because its call was cancelled', () => {
+  it('is not logged as failed', async () => {
+    const Feed = defineService('feed', { follow: serverStream<null, number>() });
+    let isWaiting = false;
+    const feed = implement(Feed, {
+      async *follow(_, { signal }) {
+        yield 1;
+        isWaiting = true;
+        await once(signal, 'abort');
+        throw new Error('aborted');
+      },
+    });
+    const errors: string[] = [];
+    const logger = { ...silentLogger, error: (_: object, message: string) => void errors.push(message) };
+    await using cluster = await Cluster.local({ workers: 1, services: [feed], logger });
+    for await (const _ of (await cluster.client()).service(Feed).follow(null)) {
+      await until(() => isWaiting);
+      break;
+    }
+    await until(() => cluster.workers[0]?.stats().inFlight === 0);
+    expect(errors).not.to.include('handler failed');
   });
 });

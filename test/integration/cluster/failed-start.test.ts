@@ -1,6 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect } from 'chai';
-import { Cluster } from '../../../src/index.js';
+import { Cluster, Director, defineService, inThreads, unary } from '../../../src/index.js';
+import { testTls } from '../../support/certs.js';
 import { rejects } from '../../support/rejects.js';
 
 describe('Cluster.local', () => {
@@ -15,5 +16,13 @@ describe('Cluster.local', () => {
       process.off('unhandledRejection', record);
     }
     expect(unhandled).to.deep.equal([]);
+  });
+});
+
+describe('a director', () => {
+  it('does not start with a service that runs in threads', async () => {
+    const services = [inThreads(defineService('jobs', { run: unary() }), import.meta.url)];
+    const { pem: tls } = await testTls({ role: 'director', id: 'd1' });
+    await rejects(Director.start({ listen: '127.0.0.1:0', tls, services }), /only a Worker/, 'SERVICE_INVALID');
   });
 });
