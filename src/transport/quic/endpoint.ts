@@ -12,6 +12,7 @@ import {
   pollUntil,
   type Random,
   type SocketAddress,
+  sameAddress,
   serverNameOf,
 } from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
@@ -37,9 +38,10 @@ import { EndpointTimers, Housekeeping } from './housekeeping.js';
 import { loadNative, type NativeConfig, type Quiche, withoutZone } from './native.js';
 import type { TransportOptions } from './options.js';
 import { PeerCosts } from './peer-costs.js';
-import { Acceptor, type Admission } from './socket/acceptor.js';
+import { Acceptor, type Admission, type Arrival } from './socket/acceptor.js';
+import { AddressSockets } from './socket/address-sockets.js';
 import { CONNECTION_ID_BYTES, newConnectionId, takesFragments } from './socket/connection-id.js';
-import { DatagramBatch, DatagramSocket, type SocketBuffers } from './socket/datagram-socket.js';
+import { DatagramBatch, DatagramSocket, type Outlet, type SocketBuffers } from './socket/datagram-socket.js';
 import { ForeignDatagrams } from './socket/foreign-datagrams.js';
 import { FRAGMENT, PACKET_BYTES_MAX } from './socket/fragments.js';
 import { Inbox } from './socket/inbox.js';
@@ -90,7 +92,7 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
   }
   const quiche = await loadNative();
   const tls = await TlsContext.load(quiche, transport, options.tls, clock, logger, ticketKey);
-  const socket = await DatagramSocket.bind(options.listen, transport.socketBufferBytes, transport.segmentation);
+  const socket = await DatagramSocket.bind(options.listen, transport);
   if (socket.buffers.receiveBytes < transport.socketBufferBytes) {
     const hint = 'the kernel gave smaller socket buffers than asked for: raise net.core.rmem_max and net.core.wmem_max';
     logger.info({ askedBytes: transport.socketBufferBytes, ...socket.buffers }, hint);
@@ -99,7 +101,7 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
 }
 
 /**
- * The endpoint of production, which carries client and server connections on one UDP socket.
+ * The endpoint of production, which carries client and server connections on one UDP port.
  * `createQuicEndpoint` makes it.
  *
  * Its owner calls `listen` to accept connections and `datagrams` to share the port, both at any time, and `connect` for each
@@ -116,6 +118,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly buffers: BufferBudget;
   readonly peerCosts: PeerCosts;
   readonly clock: Clock;
+  readonly random: Random;
   readonly budget: LoopBudget;
   readonly logger: Logger;
   readonly certificates = new PeerCertificates();
@@ -126,8 +129,8 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
   readonly burstBytes: number;
   private readonly quiche: Quiche;
-  private readonly random: Random;
   private readonly tls: TlsContext;
+  private readonly addressSockets: AddressSockets;
   private readonly acceptor: Acceptor;
   private readonly resets: StatelessResets;
   private readonly foreign: ForeignDatagrams;
@@ -162,18 +165,18 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.burstBytes = Math.min(Math.max(this.socket.buffers.receiveBytes >>> 2, BURST_BYTES_MIN), BURST_BYTES_MAX);
     this.timers = new EndpointTimers(this.clock);
     this.inbox = new Inbox(this.clock, this.budget, this.deliver);
-    const isBlocked = () => this.socket.isBlocked();
-    this.turns = new TurnQueue(this.clock, this.budget, this.runTurn, isBlocked, () => this.inbox.isShortTurn);
+    this.addressSockets = new AddressSockets(socket, this, (added) =>
+      this.receiveAt({ socket: added, batch: new DatagramBatch(added, this.counters) }),
+    );
+    this.turns = new TurnQueue(this.clock, this.budget, this.runTurn, this.isBlocked, () => this.inbox.isShortTurn);
     const { collectAfterBytes } = this.options;
     this.garbage = collectAfterBytes > 0 ? new YoungGarbage(collectAfterBytes) : undefined;
     this.lateAcks = new LateAcks(this.clock);
-    this.resets = new StatelessResets(this.tls.privateKey, this.socket, this.counters, this.clock);
+    this.resets = new StatelessResets(this.tls.privateKey, this.address, this.counters, this.clock);
     const { options, counters, random, clock } = this;
-    this.acceptor = new Acceptor({ quiche, socket, options, counters, random, clock }, this.newId);
+    this.acceptor = new Acceptor({ quiche, options, counters, random, clock }, this.newId);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
-    this.socket.onDatagram(this.budget, this.onDatagram, (error) =>
-      this.logger.warn({ error: error.message }, 'UDP socket error'),
-    );
+    this.receiveAt(this);
     const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = this.options;
     const shortestMs = Math.min(idleTimeoutMs, keepAliveMs === 0 ? idleTimeoutMs : keepAliveMs, handshakeTimeoutMs);
     const intervalMs = Math.max(10, Math.min(1_000, shortestMs / 4));
@@ -207,6 +210,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
 
   listen(accept: (connection: Connection) => ConnectionHandler): void {
     this.acceptHandler = accept;
+    this.addressSockets.update();
   }
 
   connect(target: ConnectTarget, handler: ConnectionHandler): Connection {
@@ -290,27 +294,52 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.idsOf.delete(connection);
   }
 
-  private readonly onDatagram = (datagram: Buffer, host: string, port: number, isLast: boolean): boolean => {
+  private readonly isBlocked = (): boolean => this.socket.isBlocked() || this.addressSockets.isBlocked();
+
+  private receiveAt(outlet: Outlet): void {
+    outlet.socket.onDatagram(
+      this.budget,
+      (datagram, host, port, isLast) => this.onDatagram(outlet, datagram, host, port, isLast),
+      (error) => this.logger.warn({ error: error.message }, 'UDP socket error'),
+    );
+  }
+
+  private onDatagram(outlet: Outlet, datagram: Buffer, host: string, port: number, isLast: boolean): boolean {
     const { counters } = this;
     counters.datagramsReceived += 1;
     counters.bytesReceived += datagram.length;
     if (!isLast) counters.datagramsJoined += 1;
     if (datagram.length > 0 && !isQuicByte(datagram[0] as number)) {
-      this.foreign.receive(datagram, host, port);
+      this.foreign.receive(datagram, { host, port, socket: outlet.socket });
       return true;
     }
     try {
-      const connection = this.find(datagram, host, port);
+      const connection = this.find(outlet, datagram, host, port);
       if (connection === undefined) return false;
-      const { remote } = connection;
-      if (remote.port !== port || remote.host !== host) counters.droppedAddressMismatch += 1;
-      else if (this.inbox.add(connection, datagram, isLast)) return true;
-      else counters.droppedOverBudget += 1;
+      if (!connection.path.accepts(datagram.length, host, port, outlet, connection.confirmed)) {
+        this.deliverFrom(connection, datagram, { host, port });
+        return false;
+      }
+      if (this.inbox.add(connection, datagram, isLast)) return true;
+      counters.droppedOverBudget += 1;
     } catch (error) {
       this.closeAfterError(undefined, error);
     }
     return false;
-  };
+  }
+
+  /** Handles a datagram from another address than those that its connection knows. */
+  private deliverFrom(connection: QuicConnection, datagram: Buffer, from: SocketAddress): void {
+    const { native, path, confirmed, usable } = connection;
+    try {
+      const hasShortHeader = ((datagram[0] as number) & 0xc0) === 0x40;
+      if (hasShortHeader && native !== undefined && confirmed && usable && path.mayMove(native))
+        connection.receive(datagram, true, from);
+      else this.counters.droppedAddressMismatch += 1;
+    } catch (error) {
+      this.closeAfterError(connection, error);
+    }
+  }
 
   private readonly deliver = (connection: QuicConnection, datagram: Buffer, isLast: boolean): void => {
     try {
@@ -324,9 +353,9 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   };
 
   /** Finds the connection of a datagram. The first packet of a client may create it. */
-  private find(datagram: Buffer, host: string, port: number): QuicConnection | undefined {
+  private find({ socket }: Outlet, datagram: Buffer, host: string, port: number): QuicConnection | undefined {
     const { counters } = this;
-    if (((datagram[0] ?? 0) & 0x80) !== 0) return this.findByLongHeader(datagram, host, port);
+    if (((datagram[0] ?? 0) & 0x80) !== 0) return this.findByLongHeader(datagram, { host, port, socket });
     if (datagram.length < SHORT_HEADER_BYTES_MIN) {
       counters.droppedMalformed += 1;
       return undefined;
@@ -334,11 +363,11 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     const connection = this.routes.get(datagram.toString('latin1', 1, 1 + CONNECTION_ID_BYTES));
     if (connection !== undefined) return connection;
     counters.droppedUnknownConnection += 1;
-    this.resets.receive(datagram, host, port, this.live, this.isServing);
+    this.resets.receive(datagram, host, port, this.live, this.isServing ? socket : undefined);
     return undefined;
   }
 
-  private findByLongHeader(datagram: Buffer, host: string, port: number): QuicConnection | undefined {
+  private findByLongHeader(datagram: Buffer, from: Arrival): QuicConnection | undefined {
     const header = parseLongHeader(datagram);
     if (header === undefined) {
       this.counters.droppedMalformed += 1;
@@ -351,8 +380,11 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       else this.counters.droppedUnknownConnection += 1;
       return undefined;
     }
-    const admission = this.acceptor.admit(datagram, header, host, port, this.live.size);
-    return admission === undefined ? undefined : this.createAccepted(admission, header, { host, port });
+    if (from.socket === this.socket) this.addressSockets.update();
+    const admission = this.acceptor.admit(datagram, header, from, this.live.size);
+    return admission === undefined
+      ? undefined
+      : this.createAccepted(admission, header, { host: from.host, port: from.port });
   }
 
   private createAccepted(admission: Admission, header: LongHeader, remote: SocketAddress): QuicConnection {
@@ -382,8 +414,21 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       const native = this.quiche.Connection.connect(serverNameOf(role), ownId, local, withoutZone(remote), config);
       connection.start(native, remote, true, fragmentBytes);
       this.route(connection, [ownId]);
+      this.pingConnectionsTo(remote);
     } catch (error) {
       connection.fail(messageOf(error));
+    }
+  }
+
+  /**
+   * A client often dials again because a connection is silent. If a NAT has dropped its mapping while the client waits for a reply, the
+   * server learns the new address only from a packet on that connection.
+   */
+  private pingConnectionsTo(remote: SocketAddress): void {
+    for (const other of this.live) {
+      if (!other.initiator || other.state !== 'open' || !sameAddress(other.remote, remote)) continue;
+      other.native?.sendAckEliciting();
+      other.requestFlush(false);
     }
   }
 
@@ -437,6 +482,14 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   private readonly housekeep = (connection: QuicConnection, nowMs: number): void => {
     try {
       connection.housekeep(nowMs);
+      if (
+        connection.initiator &&
+        connection.native !== undefined &&
+        !connection.confirmed &&
+        connection.state !== 'closed'
+      ) {
+        connection.path.probeSilence(nowMs);
+      }
     } catch (error) {
       this.closeAfterError(connection, error);
     }
@@ -453,8 +506,9 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     for (const connection of [...this.live]) connection.close(CLOSE_CODES.GOING_AWAY, reason);
     this.turns.runTurn();
     const endMs = this.clock.nowMs() + CLOSE_WAIT_MS;
-    await pollUntil(this.clock, CLOSE_POLL_MS, () => !this.socket.isBlocked() || this.clock.nowMs() >= endMs);
+    await pollUntil(this.clock, CLOSE_POLL_MS, () => !this.isBlocked() || this.clock.nowMs() >= endMs);
     for (const connection of this.idsOf.keys()) connection.abandon();
+    await this.addressSockets.close();
     await this.socket.close();
   }
 }

@@ -23,6 +23,7 @@ export interface TransportOptions {
   /**
    * The largest payload of a datagram that is sent. `'auto'` means 65,507 bytes over loopback (65,488 with IPv6) and
    * 1,350 elsewhere. A number applies to all paths. It should be the MTU less 28 (IPv4) or 48 (IPv6).
+   * A connection whose path carries less finds a smaller size.
    */
   readonly datagramBytesMax: 'auto' | number;
   /**

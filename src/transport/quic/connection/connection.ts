@@ -11,6 +11,7 @@ import {
   type Connection,
   type ConnectionHandler,
   type ConnectionState,
+  type DatagramSize,
   SILENT_CONNECTION_HANDLER,
   type Stream,
   type StreamHandler,
@@ -20,7 +21,7 @@ import {
 import type { ConnectTarget } from '../../endpoint.js';
 import { reasonToDisconnect } from '../../tls/peer-certificate.js';
 import type { BufferAccount, BufferBudget } from '../buffer-budget.js';
-import { type NativeConnection, withoutZone } from '../native.js';
+import type { NativeConnection } from '../native.js';
 import type { CostAccount } from '../peer-costs.js';
 import { Reassembly } from '../socket/fragments.js';
 import type { Inbox, InboxPlace } from '../socket/inbox.js';
@@ -31,6 +32,7 @@ import * as reasons from './close-reason.js';
 import { DatagramSender, type PacketSource, type SenderContext, type SendOutcome } from './datagram-sender.js';
 import { Handshake, type HandshakeContext } from './handshake.js';
 import { PacerPadding } from './pacer-padding.js';
+import { Path, type PathContext } from './path.js';
 import { ConnectionTimer, ConnectionUpkeep } from './timers.js';
 
 /**
@@ -51,6 +53,7 @@ import { ConnectionTimer, ConnectionUpkeep } from './timers.js';
  */
 export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   readonly initiator: boolean;
+  readonly path: Path;
   readonly buffers: BufferAccount;
   readonly ackDelay = new AckDelay();
   /** Belongs to the endpoint's `TurnQueue`, for which a flag here is cheaper than a set of connections. */
@@ -62,14 +65,11 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   private readonly timer: ConnectionTimer;
   private readonly upkeep: ConnectionUpkeep;
   private readonly padding = new PacerPadding();
-  /** The addresses of received datagrams, as quiche wants them. */
-  private readonly path: { from: SocketAddress; to: SocketAddress };
   private quiche: NativeConnection | undefined;
   private handler: ConnectionHandler;
   private phase: ConnectionState = 'connecting';
   private isConfirmed = false;
   private wasOpen = false;
-  private address: SocketAddress;
   private identity: PeerIdentity | undefined;
   /** What the native calls for this peer cost, once its certificate is known. */
   private costs: CostAccount | undefined;
@@ -87,10 +87,9 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     handler: ConnectionHandler = SILENT_CONNECTION_HANDLER,
   ) {
     this.endpoint = endpoint;
-    this.address = remote;
     this.handler = handler;
     this.initiator = target !== undefined;
-    this.path = { from: remote, to: withoutZone(endpoint.address) };
+    this.path = new Path(endpoint, remote, this.initiator);
     this.place = endpoint.inbox.strangers;
     this.buffers = endpoint.buffers.open(this);
     this.handshake = new Handshake(endpoint, target);
@@ -107,7 +106,11 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   get remote(): SocketAddress {
-    return this.address;
+    return this.path.remote;
+  }
+
+  get datagramSize(): DatagramSize | undefined {
+    return this.sender.size;
   }
 
   get state(): ConnectionState {
@@ -213,8 +216,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     fragmentBytes: number | undefined,
   ): void {
     this.quiche = native;
-    this.address = remote;
-    this.path.from = withoutZone(remote);
+    this.path.start(remote);
     if (!isValidated) this.sender.limitToReceived();
     if (fragmentBytes !== undefined) {
       this.reassembly = new Reassembly(this, this.endpoint.counters);
@@ -226,25 +228,27 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   /**
-   * Handles a datagram that came from the peer's address. If it is not the last of several that have arrived together, its
-   * data is read with that of the last one.
+   * Handles a datagram. If it is not the last of several that have arrived together, its data is read with that of the last one.
+   *
+   * @param from its source, if that is not the peer's known address
    */
-  receive(datagram: Buffer, isLast: boolean): void {
+  receive(datagram: Buffer, isLast: boolean, from?: SocketAddress): void {
     const { native } = this;
     if (native === undefined) return;
     transportMark[0] = 1;
     try {
-      this.process(native, datagram, isLast);
+      this.process(native, datagram, isLast, from);
     } finally {
       transportMark[0] = 0;
     }
   }
 
-  private process(native: NativeConnection, datagram: Buffer, isLast: boolean): void {
+  private process(native: NativeConnection, datagram: Buffer, isLast: boolean, from?: SocketAddress): void {
     if (!this.confirmed) this.sender.onReceived(datagram.length);
     const startMs = this.costs?.begin() ?? 0;
     try {
-      native.recv(datagram, this.path);
+      if (from === undefined) native.recv(datagram, this.path.addresses);
+      else if (!this.path.receiveFrom(native, datagram, from)) return;
     } catch {
       this.onNativeError(native);
       return;
@@ -268,9 +272,9 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** Handles what may be a stateless reset. quiche compares the token. Returns whether it has ended the connection. */
   receiveReset(datagram: Buffer, host: string, port: number): boolean {
-    const { native, remote } = this;
-    if (native === undefined || !this.initiator || remote.port !== port || remote.host !== host) return false;
-    native.recv(Buffer.from(datagram), this.path);
+    const { native, path } = this;
+    if (native === undefined || !path.acceptsReset(host, port)) return false;
+    native.recv(Buffer.from(datagram), path.addresses);
     if (!native.isClosed()) return false;
     this.requestTurn();
     return true;
@@ -362,7 +366,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     const { handshakeTimeoutMs, streamsMax } = this.endpoint.options;
     // `wasOpen` would be wrong here: 0-RTT data opens a server's side before the client has proved that it exists.
     if (!this.confirmed && upkeep.isHandshakeOverdue(nowMs)) {
-      this.refuse(reasons.closedHere('timeout', 0, `no connection within ${handshakeTimeoutMs} ms`, false));
+      this.refuse(reasons.closedHere('timeout', 0, this.path.whyNoHandshake(handshakeTimeoutMs), false));
     } else if (!this.initiator && this.usable && (upkeep.isTooOld(nowMs) || streams.isWornOut(streamsMax))) {
       const message = 'the connection has reached its maximum age or number of streams';
       this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
@@ -574,8 +578,7 @@ const KEY_USE_TO_CLOSE = 0.9;
 const POSTPONED_MS = 100;
 
 /** What a connection needs of its endpoint: the resources that all connections share, and a place to report to. */
-export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext {
-  readonly address: SocketAddress;
+export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext, PathContext {
   readonly logger: Logger;
   readonly buffers: BufferBudget;
   readonly inbox: Pick<Inbox<QuicConnection>, 'strangers' | 'placeOf'>;

@@ -1,11 +1,14 @@
-import { type Clock, LIMITS, type LoopBudget, type SocketAddress } from '../../../base/index.js';
+import { type Clock, LIMITS, type LoopBudget } from '../../../base/index.js';
 import type { ConnectionState } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import type { NativeConnection } from '../native.js';
 import { takesFragments } from '../socket/connection-id.js';
-import { type DatagramBatch, TransferSlice } from '../socket/datagram-socket.js';
+import { TransferSlice } from '../socket/datagram-socket.js';
 import { FRAGMENT_BYTES_MAX, Fragmenter, HEADER_BYTES } from '../socket/fragments.js';
 import { LongPackets } from './long-packets.js';
+import type { NewAddress } from './new-address.js';
+import type { Path } from './path.js';
+import { PathSize } from './path-size.js';
 
 /** With `more` the connection needs another turn. With `blocked` the kernel's buffer is full. */
 export type SendOutcome = 'done' | 'more' | 'blocked';
@@ -26,12 +29,16 @@ export class DatagramSender {
   /** About what the datagrams of this turn occupy in the socket buffer of the receiver. */
   private burst = 0;
   private readonly slice: TransferSlice;
-  /** The longest datagram to the peer. It is known, and datagrams leave in batches, when the handshake is complete. */
-  private datagramBytes = 0;
-  /** The longest datagram that the path carries, if quiche is configured for longer packets. */
+  /** The size of datagrams to the peer. It is known, and datagrams leave in batches, when the handshake is complete. */
+  size: PathSize | undefined;
+  /** The IP address to which `size` applies. */
+  private sizeHost = '';
+  /** Whether the last packets of the handshake have left. They have to arrive before anything is known about the path. */
+  private isHandshakeOut = false;
+  /** The maximum size of a datagram, if quiche is configured for larger packets. */
   private pathBytes = Number.POSITIVE_INFINITY;
   /** Exists if both sides want long packets. */
-  private long: { readonly packets: LongPackets; readonly fragmenter: Fragmenter } | undefined;
+  private long: { readonly packets: LongPackets; fragmenter: Fragmenter } | undefined;
   /** Datagrams sent since the connection was closed. */
   private closeDatagrams = 0;
 
@@ -70,18 +77,19 @@ export class DatagramSender {
   onTimeout(): void {
     this.allowBurst();
     this.long?.packets.onTimeout();
+    this.size?.onTimeout(this.context.clock.nowMs());
   }
 
   /** Sends what may leave now. */
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
-    return this.context.batch.flush() ? outcome : 'blocked';
+    return this.source.path.outlet.batch.flush() ? outcome : 'blocked';
   }
 
   private sendBurst(native: NativeConnection): SendOutcome {
     const { source } = this;
-    if (this.datagramBytes === 0 && source.confirmed) this.chooseSizes(native);
     const startMs = this.context.clock.nowMs();
+    if (source.confirmed) this.reviewPath(native, startMs);
     const isLong = this.long?.packets.areAllowed(startMs, source.heardMs) === true;
     this.slice.begin(startMs, isLong);
     let outcome: SendOutcome = source.fill(native, this.hasBacklog);
@@ -93,7 +101,7 @@ export class DatagramSender {
         this.hasBacklog = true;
         return 'more';
       }
-      const sent = isLong ? this.sendLong(native) : this.sendShort(native);
+      const sent = isLong && !this.isProbeDue ? this.sendLong(native) : this.sendShort(native, startMs);
       if (sent === 'blocked') return 'blocked';
       if (sent === 'done') {
         if (!this.hasBacklog || !source.usable) return outcome;
@@ -109,33 +117,72 @@ export class DatagramSender {
     return this.burst >= burstBytes || (isTime && this.slice.isOver(clock.nowMs()));
   }
 
-  private chooseSizes(native: NativeConnection): void {
-    this.datagramBytes = Math.min(native.maxSendUdpPayloadSize(), this.pathBytes);
-    if (this.pathBytes === Number.POSITIVE_INFINITY) return;
-    const peerId = native.destinationId();
-    if (!takesFragments(peerId)) return;
-    this.pathBytes = Math.min(this.datagramBytes, FRAGMENT_BYTES_MAX);
-    this.datagramBytes = this.pathBytes;
-    const packets = new LongPackets(() => native.stats().lost, this.context.clock.nowMs());
-    this.long = { packets, fragmenter: new Fragmenter(peerId, this.datagramBytes) };
+  private sendChallenge(native: NativeConnection, newAddress: NewAddress, nowMs: number): void {
+    const { source } = this;
+    newAddress.sendChallenge(
+      native,
+      nowMs,
+      (buffer) => source.writePacket(native, buffer),
+      (packet, hasChallenge) => {
+        const { host, port } = hasChallenge ? newAddress.address : source.path.remote;
+        source.path.outlet.socket.sendBytes(packet, host, port, () => undefined);
+        this.count(packet.length, 1);
+      },
+    );
+  }
+
+  private get isProbeDue(): boolean {
+    return this.size !== undefined && this.size.nextBytes > this.size.bytes;
+  }
+
+  private reviewPath(native: NativeConnection, nowMs: number): void {
+    const { path, heardMs, usable } = this.source;
+    const { newAddress } = path;
+    if (newAddress !== undefined && usable) this.sendChallenge(native, newAddress, nowMs);
+    this.size ??= this.firstSize(native);
+    const { size, long } = this;
+    if (path.remote.host !== this.sizeHost) size.restart(nowMs);
+    this.sizeHost = path.remote.host;
+    size.review(nowMs, heardMs);
+    if (long !== undefined && long.fragmenter.datagramBytes !== size.bytes) {
+      long.fragmenter = new Fragmenter(native.destinationId(), size.bytes);
+    }
+  }
+
+  private firstSize(native: NativeConnection): PathSize {
+    let bytesMax = Math.min(native.maxSendUdpPayloadSize(), this.pathBytes);
+    if (this.pathBytes !== Number.POSITIVE_INFINITY && takesFragments(native.destinationId())) {
+      bytesMax = Math.min(bytesMax, FRAGMENT_BYTES_MAX);
+      const packets = new LongPackets(() => native.stats().lost, this.context.clock.nowMs());
+      this.long = { packets, fragmenter: new Fragmenter(native.destinationId(), bytesMax) };
+    }
+    this.sizeHost = this.source.path.remote.host;
+    return new PathSize(bytesMax, { losses: () => native.stats(), rttMs: () => native.pathStats()[0]?.rtt ?? 0 });
   }
 
   /** Sends a packet in one datagram. Returns `done` if there was none. */
-  private sendShort(native: NativeConnection): SendOutcome {
-    const { batch } = this.context;
-    const { remote } = this.source;
-    const place = batch.next(remote.host, remote.port, this.datagramBytes);
-    const bytesMax = Math.min(this.allowance, this.pathBytes);
-    const size = this.source.writePacket(native, bytesMax < place.length ? place.subarray(0, bytesMax) : place);
+  private sendShort(native: NativeConnection, nowMs: number): SendOutcome {
+    const { size: pathSize } = this;
+    const { remote, outlet } = this.source.path;
+    const wanted = pathSize !== undefined && this.isHandshakeOut ? pathSize.nextBytes : LIMITS.initialDatagramBytesMin;
+    // A probe leaves alone, because the kernel rejects a whole batch whose datagrams exceed the MTU of the interface.
+    const segmentBytes = pathSize === undefined || wanted > pathSize.bytes ? 0 : pathSize.bytes;
+    const place = outlet.batch.next(remote.host, remote.port, segmentBytes);
+    const bytesMax = Math.min(this.allowance, wanted);
+    // quiche keeps to the maximum by itself, unless it is configured for long packets.
+    const fits =
+      bytesMax >= place.length || (bytesMax === pathSize?.bytesMax && this.pathBytes === Number.POSITIVE_INFINITY);
+    const size = this.source.writePacket(native, fits ? place : place.subarray(0, bytesMax));
     if (size === 0) return 'done';
+    this.isHandshakeOut ||= pathSize !== undefined && ((place[0] as number) & LONG_HEADER) === 0;
+    pathSize?.onPacket(size, nowMs);
     this.count(size, 1);
-    return batch.add(size) ? 'more' : 'blocked';
+    return outlet.batch.add(size) ? 'more' : 'blocked';
   }
 
   /** Sends a packet in as many datagrams as it needs. Returns `done` if there was none. */
   private sendLong(native: NativeConnection): SendOutcome {
-    const { batch } = this.context;
-    const { remote } = this.source;
+    const { remote, outlet } = this.source.path;
     const { packets, fragmenter } = this.long as NonNullable<DatagramSender['long']>;
     const size = this.source.writePacket(native, fragmenter.packet);
     if (size === 0) return 'done';
@@ -145,8 +192,9 @@ export class DatagramSender {
       this.context.counters.fragmentsSent += datagrams;
       this.context.counters.bytesSent += datagrams * HEADER_BYTES;
     }
+    this.size?.onFragments(size);
     this.count(size, datagrams);
-    return fragmenter.send(size, batch, remote.host, remote.port) ? 'more' : 'blocked';
+    return fragmenter.send(size, outlet.batch, remote.host, remote.port) ? 'more' : 'blocked';
   }
 
   private count(size: number, datagrams: number): void {
@@ -170,7 +218,7 @@ export class DatagramSender {
 
 /** What the sender needs of its connection. */
 export interface PacketSource {
-  readonly remote: SocketAddress;
+  readonly path: Path;
   readonly state: ConnectionState;
   readonly usable: boolean;
   readonly confirmed: boolean;
@@ -186,7 +234,6 @@ export interface SenderContext {
   readonly clock: Clock;
   readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
-  readonly batch: DatagramBatch;
   /** How many bytes a connection may send before the receivers get a turn. */
   readonly burstBytes: number;
 }
@@ -194,5 +241,6 @@ export interface SenderContext {
 /** About what a datagram occupies in the receiver's socket buffer beyond its payload. */
 const DATAGRAM_OVERHEAD_BYTES = 1_024;
 const CLOSE_DATAGRAMS_MAX = 4;
+const LONG_HEADER = 0x80;
 /** The clock is read after so many packets. Four long ones fill a batch. */
 const CLOCK_PACKETS = { short: 8, long: 4 };

@@ -16,10 +16,14 @@ export interface Admission {
   readonly assignedId?: Buffer;
 }
 
+/** Where a datagram came from, and the socket at which it arrived and which answers it. */
+export interface Arrival extends SocketAddress {
+  readonly socket: DatagramSocket;
+}
+
 /** What the acceptor uses of its endpoint. */
 interface AcceptorContext {
   readonly quiche: Quiche;
-  readonly socket: DatagramSocket;
   readonly options: TransportOptions;
   readonly counters: EndpointCounters;
   readonly random: Random;
@@ -57,7 +61,8 @@ export class Acceptor {
   }
 
   /** Returns how to accept the connection, or `undefined` if the datagram begins none. */
-  admit(datagram: Buffer, header: LongHeader, host: string, port: number, liveCount: number): Admission | undefined {
+  admit(datagram: Buffer, header: LongHeader, from: Arrival, liveCount: number): Admission | undefined {
+    const { host, port } = from;
     const { counters, options, clock } = this.context;
     if (datagram.length < LIMITS.initialDatagramBytesMin) {
       counters.droppedSmallInitial += 1;
@@ -73,7 +78,7 @@ export class Acceptor {
       return undefined;
     }
     if (header.version !== QUIC_VERSION_1) {
-      this.negotiateVersion(header, host, port);
+      this.negotiateVersion(header, from);
       return undefined;
     }
     if (header.type !== 'initial') {
@@ -94,7 +99,7 @@ export class Acceptor {
     }
     const { retryAboveHalfOpen } = options;
     const isCrowded = retryAboveHalfOpen === 0 || this.halfOpen.size > retryAboveHalfOpen;
-    if (isCrowded || this.budget.wantsProof(host)) this.retry(header, host, port);
+    if (isCrowded || this.budget.wantsProof(host)) this.retry(header, from);
     else return this.halfOpen.hasRoom ? {} : this.refuse();
     return undefined;
   }
@@ -119,9 +124,9 @@ export class Acceptor {
     return undefined;
   }
 
-  private negotiateVersion(header: LongHeader, host: string, port: number): void {
+  private negotiateVersion(header: LongHeader, from: Arrival): void {
     // The ids of an unknown version may have up to 255 bytes (RFC 8999). They are sent back unchanged.
-    const answer = this.context.socket.sendBuffer;
+    const answer = from.socket.sendBuffer;
     let at = answer.writeUInt8(0x80 | (this.context.random.int(128) & 0x7f), 0);
     at = answer.writeUInt32BE(0, at);
     for (const id of [header.scid, header.dcid]) {
@@ -130,24 +135,24 @@ export class Acceptor {
     }
     at = answer.writeUInt32BE(QUIC_VERSION_1, at);
     this.context.counters.versionNegotiationsSent += 1;
-    this.budget.spend(host, this.context.clock.nowMs());
-    this.send(at, host, port);
+    this.send(at, from);
   }
 
-  private retry(header: LongHeader, host: string, port: number): void {
-    const { quiche, socket, counters, clock } = this.context;
+  private retry(header: LongHeader, from: Arrival): void {
+    const { quiche, counters, clock } = this.context;
+    const { host, port, socket } = from;
     const assignedId = this.newId(host);
     const token = this.tokens.mint(host, port, header.dcid, assignedId, clock.wallMs());
     const size = quiche.retry(header.scid, header.dcid, assignedId, token, header.version, socket.sendBuffer);
     counters.retriesSent += 1;
-    this.budget.spend(host, this.context.clock.nowMs());
-    this.send(size, host, port);
+    this.send(size, from);
   }
 
-  private send(size: number, host: string, port: number): void {
+  private send(size: number, { host, port, socket }: Arrival): void {
+    this.budget.spend(host, this.context.clock.nowMs());
     this.context.counters.datagramsSent += 1;
     this.context.counters.bytesSent += size;
-    this.context.socket.send(size, host, port);
+    socket.send(size, host, port);
   }
 }
 

@@ -2,10 +2,20 @@ import dgram from 'node:dgram';
 import dns from 'node:dns/promises';
 import net from 'node:net';
 import { MessageChannel, type MessagePort } from 'node:worker_threads';
-import { FlotillaError, formatAddress, type LoopBudget, messageOf, type SocketAddress } from '../../../base/index.js';
+import {
+  FlotillaError,
+  formatAddress,
+  LIMITS,
+  type LoopBudget,
+  type SocketAddress,
+  unmapped,
+} from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import type { TransportOptions } from '../options.js';
 import { FRAGMENT } from './fragments.js';
 import { JOINED_BYTES_MAX, JoinedDatagrams } from './joined-datagrams.js';
+import { Segmentation } from './segmentation.js';
+import { handleOf, SocketOptions } from './socket-options.js';
 
 /** The sizes that the kernel reports for the socket's buffers. Linux reports about twice what was asked for. */
 export interface SocketBuffers {
@@ -18,6 +28,12 @@ export interface SocketBuffers {
  * returns false, because the sender is unknown.
  */
 export type DatagramListener = (datagram: Buffer, host: string, port: number, isLast: boolean) => boolean;
+
+/** A socket with the batch that its connections share. */
+export interface Outlet {
+  readonly socket: DatagramSocket;
+  readonly batch: DatagramBatch;
+}
 
 /**
  * A UDP socket. `send` is synchronous and allocates nothing: its hosts are IP addresses, so it needs no resolver, and
@@ -34,45 +50,54 @@ export class DatagramSocket {
    */
   sendBuffer = Buffer.allocUnsafeSlow(SEND_BUFFER_BYTES);
   /** Whether the kernel cuts and joins datagrams; otherwise a text with the reason. */
-  segmentation: 'on' | string;
-  readonly joined = new JoinedDatagrams();
+  readonly segmentation: 'on' | string;
+  readonly joined: JoinedDatagrams;
   private readonly socket: dgram.Socket;
+  private readonly settings: SocketSettings;
+  private readonly options: SocketOptions | undefined;
   private readonly kernel: Segmentation | undefined;
+  private isClosed = false;
 
-  private constructor(socket: dgram.Socket, family: 4 | 6, segmentation: Segmentation | string) {
+  private constructor(
+    socket: dgram.Socket,
+    settings: SocketSettings,
+    options: SocketOptions | string,
+    joined = new JoinedDatagrams(),
+  ) {
+    const { address, port, family } = socket.address();
     this.socket = socket;
-    this.family = family;
+    this.settings = settings;
+    this.joined = joined;
+    this.address = { host: address, port };
+    this.family = family === 'IPv6' ? 6 : 4;
+    this.options = typeof options === 'string' ? undefined : options;
+    this.options?.allowFragments(false, this.family);
+    const segmentation = settings.segmentation ? startSegmentation(options) : 'turned off';
     this.kernel = typeof segmentation === 'string' ? undefined : segmentation;
     this.segmentation = typeof segmentation === 'string' ? segmentation : 'on';
-    const { address, port } = socket.address();
-    this.address = { host: address, port };
+    if (settings.socketBufferBytes > 0) askForBuffers(socket, settings.socketBufferBytes);
     this.buffers = { receiveBytes: socket.getRecvBufferSize(), sendBytes: socket.getSendBufferSize() };
   }
 
+  /** @throws FlotillaError `ADDRESS_IN_USE` or `ADDRESS_UNREACHABLE` */
+  static async bind(listen: SocketAddress, settings: SocketSettings): Promise<DatagramSocket> {
+    const socket = await bindSocket(await resolveHost(listen.host, 0), listen, false);
+    return new DatagramSocket(socket, settings, await SocketOptions.of(socket));
+  }
+
   /**
-   * @param wantsSegmentation whether the kernel shall cut and join datagrams if it can
-   * @throws FlotillaError `ADDRESS_IN_USE` or `ADDRESS_UNREACHABLE`
+   * Binds another socket to the port of this wildcard socket, for one address of the machine. It does not keep the process alive. The
+   * port is open to other processes only for that moment.
+   *
+   * @returns `undefined` on a system whose socket options cannot be set
+   * @throws FlotillaError as {@link bind}
    */
-  static async bind(listen: SocketAddress, bufferBytes: number, wantsSegmentation: boolean): Promise<DatagramSocket> {
-    const host = await resolveHost(listen.host, 0);
-    const family = net.isIPv6(host) ? 6 : 4;
-    const socket = dgram.createSocket({
-      type: family === 6 ? 'udp6' : 'udp4',
-      ipv6Only: false,
-      lookup: (hostname, _options, callback) => callback(null, hostname, family),
+  async bindAddress(host: string): Promise<DatagramSocket | undefined> {
+    if (this.isClosed || this.options?.sharePort(true) !== true) return undefined;
+    const socket = await bindSocket(this.mapped(host), { host, port: this.address.port }, true).finally(() => {
+      if (!this.isClosed) this.options?.sharePort(false);
     });
-    try {
-      await new Promise<void>((resolve, reject) => {
-        socket.once('error', reject);
-        socket.bind({ address: host, port: listen.port, exclusive: true }, resolve);
-      });
-    } catch (cause) {
-      socket.close();
-      throw bindError(listen, cause);
-    }
-    socket.removeAllListeners('error');
-    if (bufferBytes > 0) askForBuffers(socket, bufferBytes);
-    return new DatagramSocket(socket, family, wantsSegmentation ? await Segmentation.of(socket) : 'turned off');
+    return new DatagramSocket(socket.unref(), this.settings, await SocketOptions.of(socket), this.joined);
   }
 
   onDatagram(budget: LoopBudget, listener: DatagramListener, onError: (error: Error) => void): void {
@@ -103,36 +128,41 @@ export class DatagramSocket {
    */
   send(size: number, host: string, port: number, segmentBytes = 0): boolean {
     const { kernel } = this;
-    if (kernel !== undefined && !this.cutAt(kernel, size, segmentBytes)) return false;
+    if (this.isClosed) return true;
+    if (kernel !== undefined && !this.cutAt(kernel, size, host, segmentBytes)) return false;
     if (kernel === undefined || kernel.segmentBytes === 0) this.socket.send(this.sendBuffer, 0, size, port, host);
-    else this.socket.send(this.sendBuffer, 0, size, port, host, this.onSent);
+    else this.socket.send(this.sendBuffer, 0, size, port, host, kernel.watch(host));
     if (this.socket.getSendQueueSize() === 0) return true;
     this.sendBuffer = Buffer.allocUnsafeSlow(SEND_BUFFER_BYTES);
     return false;
   }
 
-  /** Sends `bytes`, which must not be changed afterwards. `sent` is called with the error, or with null on success. */
+  /**
+   * Sends `bytes`, which must not be changed afterwards. `sent` is called with the error, or with null on success. Nothing finds the size of
+   * the path for such datagrams, so IP may fragment those above the size that every path carries.
+   */
   sendBytes(bytes: Uint8Array, host: string, port: number, sent: (error: Error | null) => void): void {
-    if (this.kernel !== undefined) this.cutAt(this.kernel, bytes.length, 0);
+    const isLarge = bytes.length > LIMITS.initialDatagramBytesMin;
+    // With GSO, the kernel neither fragments a datagram nor sends it on every path.
+    if (!this.isBlocked()) this.kernel?.cutAt(0);
+    if (isLarge) this.options?.allowFragments(true, this.family);
     this.socket.send(bytes, 0, bytes.length, port, host, sent);
+    if (isLarge) this.options?.allowFragments(false, this.family);
+  }
+
+  /** Whether one message to `host` can leave as several datagrams of `segmentBytes`. */
+  cuts(host: string, segmentBytes: number): boolean {
+    return this.kernel?.cuts(host, segmentBytes) === true;
   }
 
   /**
    * Tells the kernel how to cut the next message. While others wait in the queue, for which the present length is right,
    * nothing can be changed. Returns false then, and the datagram is lost.
    */
-  private cutAt(kernel: Segmentation, size: number, segmentBytes: number): boolean {
-    if (segmentBytes === 0 ? kernel.keepsWhole(size) : kernel.segmentBytes === segmentBytes) return true;
+  private cutAt(kernel: Segmentation, size: number, host: string, segmentBytes: number): boolean {
+    if (segmentBytes === 0 ? kernel.keepsWhole(size, host) : kernel.segmentBytes === segmentBytes) return true;
     return !this.isBlocked() && kernel.cutAt(segmentBytes);
   }
-
-  /** Some paths refuse to cut, for example those with IPsec. The lost datagrams are repeated one by one. */
-  private readonly onSent = (error: Error | null): void => {
-    if (error === null || this.kernel === undefined || this.kernel.segmentBytes === 0) return;
-    if (!REFUSALS.has((error as NodeJS.ErrnoException).code)) return;
-    this.segmentation = `refused by a path: ${error.message}`;
-    this.kernel.cutAt(0);
-  };
 
   /** How many bytes wait for the kernel. */
   get queuedBytes(): number {
@@ -140,7 +170,7 @@ export class DatagramSocket {
   }
 
   isBlocked(): boolean {
-    return this.socket.getSendQueueSize() > 0;
+    return !this.isClosed && this.socket.getSendQueueSize() > 0;
   }
 
   /** Returns the IP address of `host` in the form in which this socket can send to it. */
@@ -151,10 +181,11 @@ export class DatagramSocket {
 
   /** Like {@link resolve} without the resolver. Returns `undefined` if `host` is a name. */
   literal(host: string): string | undefined {
-    return net.isIP(host) === 0 ? undefined : this.mapped(canonical(host));
+    return net.isIP(host) === 0 ? undefined : this.mapped(unmapped(canonical(host)));
   }
 
   close(): Promise<void> {
+    this.isClosed = true;
     return new Promise((resolve) => this.socket.close(() => resolve()));
   }
 
@@ -168,7 +199,7 @@ export class DatagramSocket {
   }
 
   private onlyIpv6(): boolean {
-    return this.family === 6 && this.address.host !== '::';
+    return this.family === 6 && this.address.host !== '::' && unmapped(this.address.host) === this.address.host;
   }
 
   private mapped(host: string): string {
@@ -177,9 +208,39 @@ export class DatagramSocket {
     if (this.family === 6 && !this.onlyIpv6()) return `::ffff:${host}`;
     throw new FlotillaError(
       'ADDRESS_UNREACHABLE',
-      `${host} cannot be reached from ${formatAddress(this.address)}: one is IPv4, the other IPv6`,
+      `wrong address family: ${host} cannot be reached from ${formatAddress(this.address)}: one is IPv4, the other IPv6`,
     );
   }
+}
+
+type SocketSettings = Pick<TransportOptions, 'socketBufferBytes' | 'segmentation'>;
+
+/** @param host the IP address of `listen` */
+async function bindSocket(host: string, listen: SocketAddress, reuseAddr: boolean): Promise<dgram.Socket> {
+  const family = net.isIPv6(host) ? 6 : 4;
+  const socket = dgram.createSocket({
+    type: family === 6 ? 'udp6' : 'udp4',
+    ipv6Only: false,
+    reuseAddr,
+    lookup: (hostname, _options, callback) => callback(null, hostname, family),
+  });
+  try {
+    await new Promise<void>((resolve, reject) => {
+      socket.once('error', reject);
+      socket.bind({ address: host, port: listen.port, exclusive: true }, resolve);
+    });
+  } catch (cause) {
+    socket.close();
+    throw bindError(listen, cause);
+  }
+  return socket.removeAllListeners('error');
+}
+
+/** Turns on UDP GSO and GRO. Returns a text with the reason if that is not possible. */
+function startSegmentation(options: SocketOptions | string): Segmentation | string {
+  if (typeof options === 'string') return options;
+  const isKnown = options.setSegmentBytes(0) && options.joinDatagrams();
+  return isKnown ? new Segmentation(options) : 'the kernel does not know UDP_SEGMENT and UDP_GRO';
 }
 
 /** @param family 4, 6, or 0 for any */
@@ -189,7 +250,9 @@ async function resolveHost(host: string, family: 0 | 4 | 6): Promise<string> {
     const { address } = await dns.lookup(host, { family, verbatim: false });
     return address;
   } catch (cause) {
-    throw new FlotillaError('ADDRESS_UNREACHABLE', `host ${JSON.stringify(host)} does not resolve`, { cause });
+    throw new FlotillaError('ADDRESS_UNREACHABLE', `name not found: host ${JSON.stringify(host)} does not resolve`, {
+      cause,
+    });
   }
 }
 
@@ -221,7 +284,6 @@ function askForBuffers(socket: dgram.Socket, bytes: number): void {
 }
 
 const SEND_BUFFER_BYTES = 65_536;
-const REFUSALS: ReadonlySet<string | undefined> = new Set(['EINVAL', 'EIO', 'EMSGSIZE']);
 
 /**
  * Collects datagrams for one address that leave with one call, if the kernel can cut them. They are written one behind the
@@ -231,7 +293,7 @@ const REFUSALS: ReadonlySet<string | undefined> = new Set(['EINVAL', 'EIO', 'EMS
  * that, when the first tells its user that there is room again.
  */
 export class DatagramBatch {
-  private readonly socket: Pick<DatagramSocket, 'send' | 'sendBuffer' | 'segmentation'>;
+  private readonly socket: Pick<DatagramSocket, 'send' | 'sendBuffer' | 'cuts'>;
   private readonly counters: EndpointCounters;
   private bytes = 0;
   private segmentBytes = 0;
@@ -254,14 +316,13 @@ export class DatagramBatch {
    */
   next(host: string, port: number, segmentBytes: number): Buffer {
     const { socket } = this;
-    if (this.bytes > 0 && (this.port !== port || this.host !== host)) this.flush();
+    const isCut = segmentBytes > 0 && segmentBytes <= JOINED_BYTES_MAX && socket.cuts(host, segmentBytes);
+    const wanted = isCut ? segmentBytes : 0;
+    if (this.bytes > 0 && (this.port !== port || this.host !== host || this.segmentBytes !== wanted)) this.flush();
     this.host = host;
     this.port = port;
-    if (segmentBytes === 0 || segmentBytes > JOINED_BYTES_MAX || socket.segmentation !== 'on') {
-      this.segmentBytes = 0;
-      return socket.sendBuffer;
-    }
-    this.segmentBytes = segmentBytes;
+    this.segmentBytes = wanted;
+    if (!isCut) return socket.sendBuffer;
     if (this.placesIn !== socket.sendBuffer || this.placeBytes !== segmentBytes) this.divide(segmentBytes);
     return this.places[this.bytes / segmentBytes] as Buffer;
   }
@@ -299,74 +360,6 @@ export class DatagramBatch {
 const SEGMENTS_MAX = 64;
 /** The longest message of a UDP socket over IPv4. */
 const BATCH_BYTES_MAX = 65_507;
-
-/**
- * Lets the kernel cut and join datagrams (UDP_SEGMENT and UDP_GRO, udp(7)), which Linux can since version 5.0. One `send`
- * then leaves as up to 64 datagrams of the same length, and datagrams of the same sender arrive as one message. With 1,350
- * bytes, this takes a tenth of the processor time that single datagrams need.
- *
- * Node.js has no functions for these options, so the optional package `koffi` calls `setsockopt`. Without it, on other
- * systems and on paths that refuse it, each datagram is sent and received by itself.
- */
-class Segmentation {
-  private readonly setOption: SetOption;
-  private readonly socket: number;
-  /** The present value of UDP_SEGMENT. Longer messages are cut into datagrams of this length; 0 cuts none. */
-  segmentBytes = 0;
-
-  private constructor(setOption: SetOption, socket: number) {
-    this.setOption = setOption;
-    this.socket = socket;
-  }
-
-  /** Turns it on for a bound socket. Returns a text that tells the reason if that is not possible. */
-  static async of(socket: dgram.Socket): Promise<Segmentation | string> {
-    if (process.platform !== 'linux') return `not on ${process.platform}`;
-    const { fd } = handleOf(socket);
-    if (typeof fd !== 'number' || fd < 0) return `not with Node.js ${process.version}`;
-    try {
-      loading ??= loadSetOption();
-      const segmentation = new Segmentation(await loading, fd);
-      if (!segmentation.cutAt(0) || !segmentation.set(UDP_GRO, 1))
-        return 'the kernel does not know UDP_SEGMENT and UDP_GRO';
-      return segmentation;
-    } catch (error) {
-      return `the optional package koffi does not load: ${messageOf(error).split('\n')[0]}`;
-    }
-  }
-
-  /** Whether a message of `bytes` leaves as a single datagram. */
-  keepsWhole(bytes: number): boolean {
-    return this.segmentBytes === 0 || bytes <= this.segmentBytes;
-  }
-
-  /** Cuts messages that are longer than `segmentBytes` from now on; 0 cuts none. Returns false if the kernel refuses. */
-  cutAt(segmentBytes: number): boolean {
-    if (this.segmentBytes === segmentBytes) return true;
-    if (!this.set(UDP_SEGMENT, segmentBytes)) return false;
-    this.segmentBytes = segmentBytes;
-    return true;
-  }
-
-  private set(option: number, value: number): boolean {
-    VALUE.writeInt32LE(value);
-    return this.setOption(this.socket, SOL_UDP, option, VALUE, VALUE.length) === 0;
-  }
-}
-
-type SetOption = (socket: number, level: number, option: number, value: Buffer, length: number) => number;
-
-let loading: Promise<SetOption> | undefined;
-
-async function loadSetOption(): Promise<SetOption> {
-  const { default: koffi } = await import('koffi');
-  return koffi.load(null).func('int setsockopt(int, int, int, void *, uint32_t)');
-}
-
-const SOL_UDP = 17;
-const UDP_SEGMENT = 103;
-const UDP_GRO = 104;
-const VALUE = Buffer.alloc(4);
 
 /**
  * Frees the memory of a long message from a socket at once. Otherwise it waits for the garbage collector, which a transfer then starts ten
@@ -429,21 +422,6 @@ class ReceiveSlice {
     this.isStopped = false;
     handleOf(this.socket).recvStart?.();
   };
-}
-
-/** What Node.js keeps for a bound UDP socket. It is not part of its API, so each part may be missing. */
-interface UdpHandle {
-  /** The file descriptor. */
-  readonly fd?: unknown;
-  recvStop?(): number;
-  recvStart?(): number;
-}
-
-/** A closed socket has no parts. */
-function handleOf(socket: dgram.Socket): UdpHandle {
-  const state = Object.getOwnPropertySymbols(socket).find((symbol) => symbol.description === 'state symbol');
-  if (state === undefined) return {};
-  return (socket as unknown as Record<symbol, { readonly handle?: UdpHandle } | undefined>)[state]?.handle ?? {};
 }
 
 /**

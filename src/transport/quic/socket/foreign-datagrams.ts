@@ -1,6 +1,7 @@
-import type { Clock, Logger, SocketAddress } from '../../../base/index.js';
+import { type Clock, type Logger, type SocketAddress, unmapped } from '../../../base/index.js';
 import { type DatagramChannel, type DatagramOptions, type DatagramReceiver, isQuicByte } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
+import type { Arrival } from './acceptor.js';
 import type { DatagramSocket } from './datagram-socket.js';
 
 /** Sends and receives the datagrams of another protocol on the socket of a QUIC endpoint. */
@@ -13,6 +14,8 @@ export class ForeignDatagrams implements DatagramChannel {
   private receiver: DatagramReceiver | undefined;
   private bytesMax = 0;
   private isClosed = false;
+  /** The datagram that the receiver is handling. An answer to it leaves from the socket at which it arrived. */
+  private arrival: Arrival | undefined;
 
   constructor(socket: ForeignDatagrams['socket'], counters: EndpointCounters, logger: Logger, clock: Clock) {
     this.socket = socket;
@@ -32,20 +35,22 @@ export class ForeignDatagrams implements DatagramChannel {
     this.receiver = undefined;
   }
 
-  receive(bytes: Uint8Array, host: string, port: number): void {
+  receive(bytes: Uint8Array, from: Arrival): void {
     if (this.receiver === undefined || bytes.length > this.bytesMax) {
       this.counters.foreignDropped += 1;
       return;
     }
     this.counters.foreignReceived += 1;
+    this.arrival = from;
     try {
-      this.receiver(bytes, { host: host.startsWith(MAPPED) ? host.slice(MAPPED.length) : host, port });
+      this.receiver(bytes, { host: unmapped(from.host), port: from.port });
     } catch (error) {
       this.logger.error(
         { error: error instanceof Error ? error.stack : String(error) },
         'the receiver of a datagram threw',
       );
     }
+    this.arrival = undefined;
   }
 
   send(bytes: Uint8Array, to: SocketAddress): void {
@@ -64,11 +69,13 @@ export class ForeignDatagrams implements DatagramChannel {
   }
 
   private transmit(bytes: Uint8Array, host: string, port: number): void {
-    if (this.socket.queuedBytes > QUEUED_BYTES_MAX) {
+    const { arrival } = this;
+    const socket = arrival?.host === host && arrival.port === port ? arrival.socket : this.socket;
+    if (socket.queuedBytes > QUEUED_BYTES_MAX) {
       this.counters.foreignDropped += 1;
       return;
     }
-    this.socket.sendBytes(bytes, host, port, this.sent);
+    socket.sendBytes(bytes, host, port, this.sent);
     this.counters.foreignSent += 1;
     this.counters.datagramsSent += 1;
     this.counters.bytesSent += bytes.length;
@@ -118,8 +125,6 @@ interface ResolvedName {
   isResolving: boolean;
 }
 
-/** How a socket for IPv4 and IPv6 reports IPv4 addresses. */
-const MAPPED = '::ffff:';
 const NAMES_MAX = 1_024;
 /** Names are resolved again after this time, while datagrams still go to the old address. */
 const NAME_AGE_MS_MAX = 5_000;

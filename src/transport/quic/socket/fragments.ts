@@ -73,6 +73,7 @@ interface DatagramSink {
 export class Fragmenter {
   /** The buffer for the next packet. A packet that fills it has fragments of equal length, so the batch goes on behind it. */
   readonly packet: Buffer;
+  readonly datagramBytes: number;
   private readonly stride: number;
   private readonly header = Buffer.alloc(HEADER_BYTES);
   /** The parts of `packet`, one for each fragment. */
@@ -82,6 +83,7 @@ export class Fragmenter {
   constructor(peerId: Uint8Array, datagramBytes: number) {
     const stride = datagramBytes - HEADER_BYTES;
     const length = Math.floor(PACKET_BYTES_MAX / stride);
+    this.datagramBytes = datagramBytes;
     this.stride = stride;
     this.packet = PACKET.subarray(0, length * stride);
     this.parts = Array.from({ length }, (_, i) => PACKET.subarray(i * stride, (i + 1) * stride));
@@ -92,7 +94,7 @@ export class Fragmenter {
 
   /** How many datagrams a packet of `size` bytes needs. */
   datagramsOf(size: number): number {
-    return size <= this.stride + HEADER_BYTES ? 1 : Math.ceil(size / this.stride);
+    return size <= this.datagramBytes ? 1 : Math.ceil(size / this.stride);
   }
 
   /**
@@ -100,8 +102,7 @@ export class Fragmenter {
    * false if the kernel's buffer is full.
    */
   send(size: number, batch: DatagramSink, host: string, port: number): boolean {
-    const { header, stride, parts } = this;
-    const datagramBytes = HEADER_BYTES + stride;
+    const { header, stride, parts, datagramBytes } = this;
     if (size <= datagramBytes) return batch.add(PACKET.copy(batch.next(host, port, datagramBytes), 0, 0, size));
     header[SERIAL_AT] = (header[SERIAL_AT] as number) + 1;
     header.writeUInt16BE(size, PACKET_BYTES_AT);

@@ -1,6 +1,6 @@
 import { createHmac, randomFillSync } from 'node:crypto';
 import { hostname } from 'node:os';
-import { type Clock, formatAddress } from '../../../base/index.js';
+import { type Clock, formatAddress, type SocketAddress } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { CONNECTION_ID_BYTES } from './connection-id.js';
 import type { DatagramSocket } from './datagram-socket.js';
@@ -15,17 +15,15 @@ import type { DatagramSocket } from './datagram-socket.js';
  */
 export class StatelessResets {
   private readonly key: Buffer;
-  private readonly socket: DatagramSocket;
   private readonly counters: EndpointCounters;
   private readonly clock: Clock;
   private left = AT_ONCE;
   private lookedMs = 0;
 
   /** @param privateKey as PEM. Processes that share it have resets of their own, because their addresses differ. */
-  constructor(privateKey: string, socket: DatagramSocket, counters: EndpointCounters, clock: Clock) {
-    const place = `${hostname()} ${formatAddress(socket.address)}`;
+  constructor(privateKey: string, address: SocketAddress, counters: EndpointCounters, clock: Clock) {
+    const place = `${hostname()} ${formatAddress(address)}`;
     this.key = createHmac('sha256', privateKey).update(`flotilla stateless reset ${place}`).digest();
-    this.socket = socket;
     this.counters = counters;
     this.clock = clock;
   }
@@ -40,19 +38,25 @@ export class StatelessResets {
 
   /**
    * Handles a datagram with a short header whose connection is not known: it may be a reset for one of `connections`, and is answered
-   * with one otherwise if `isServer` is set.
+   * with one otherwise, if this node is a server and so passes the `socket` of its arrival.
    */
-  receive(datagram: Buffer, host: string, port: number, connections: Iterable<Resettable>, isServer: boolean): void {
-    if (datagram.length < RESET_BYTES || (datagram.length > RESET_BYTES && !isServer) || !this.hasTime()) return;
-    if (datagram.length > RESET_BYTES) this.answer(datagram, host, port);
+  receive(
+    datagram: Buffer,
+    host: string,
+    port: number,
+    connections: Iterable<Resettable>,
+    socket?: DatagramSocket,
+  ): void {
+    const isLarger = datagram.length > RESET_BYTES;
+    if (datagram.length < RESET_BYTES || (isLarger && socket === undefined) || !this.hasTime()) return;
+    if (isLarger && socket !== undefined) this.answer(datagram, host, port, socket);
     else for (const each of connections) if (each.receiveReset(datagram, host, port)) this.counters.resetsReceived += 1;
   }
 
-  private answer(datagram: Buffer, host: string, port: number): void {
-    const reset = randomFillSync(Buffer.allocUnsafe(RESET_BYTES));
-    reset[0] = 0x40 | ((reset[0] as number) & 0x3f);
+  private answer(datagram: Buffer, host: string, port: number, socket: DatagramSocket): void {
+    const reset = randomPacket(RESET_BYTES);
     this.token(datagram.subarray(1, 1 + CONNECTION_ID_BYTES)).copy(reset, RESET_BYTES - TOKEN_BYTES);
-    this.socket.sendBytes(reset, host, port, () => undefined);
+    socket.sendBytes(reset, host, port, () => undefined);
     this.counters.resetsSent += 1;
   }
 
@@ -69,6 +73,18 @@ export class StatelessResets {
     this.left -= 1;
     return true;
   }
+}
+
+/** Sends a small packet of no connection, which a running server answers with a reset. */
+export function askForReset(socket: DatagramSocket, { host, port }: SocketAddress): void {
+  socket.sendBytes(randomPacket(RESET_BYTES + 1), host, port, () => undefined);
+}
+
+/** Random bytes with the form of a packet with a short header. */
+function randomPacket(bytes: number): Buffer {
+  const packet = randomFillSync(Buffer.allocUnsafe(bytes));
+  packet[0] = 0x40 | ((packet[0] as number) & 0x3f);
+  return packet;
 }
 
 /** A connection that a stateless reset may end. */

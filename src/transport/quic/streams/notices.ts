@@ -56,6 +56,9 @@ export const NOTICE = {
   READING: 4,
   /** The server asks the client to replace the connection. */
   WORN_OUT: 5,
+  /** Two random numbers, which a server sends to a new address of its client, and the answer with the same numbers. */
+  PATH_CHALLENGE: 6,
+  PATH_RESPONSE: 7,
 } as const;
 
 type NoticeType = (typeof NOTICE)[keyof typeof NOTICE];

@@ -118,8 +118,15 @@ export class StreamSet {
       if (verdict === 'stalled') carrier.onStalled();
       else if (verdict === 'probe') writer.isProbeDue = true;
     } else if (type === NOTICE.WORN_OUT && carrier.initiator) carrier.onWornOut();
+    else this.onPathNotice(native, type, first, second);
     carrier.requestFlush(false);
   };
+
+  private onPathNotice(native: NativeConnection, type: number, first: number, second: number): void {
+    const { carrier } = this;
+    if (type === NOTICE.PATH_RESPONSE) carrier.path.onResponse(native, first, second);
+    else if (type === NOTICE.PATH_CHALLENGE && carrier.initiator) this.notices.add(NOTICE.PATH_RESPONSE, first, second);
+  }
 
   private checkLater(): void {
     const backoffMs = this.aborts.isWaiting ? 0 : Math.min(CHECK_MS_MAX, CHECK_MS_MIN * this.guard.idleChecks);
@@ -210,6 +217,7 @@ export interface StreamCarrier {
   readonly usable: boolean;
   readonly native: NativeConnection | undefined;
   readonly buffers: BufferAccount;
+  readonly path: { onResponse(native: NativeConnection, first: number, second: number): void };
   /** Returns the handler for a stream that the peer has opened. */
   onStream(stream: Stream): StreamHandler;
   /** A large message has arrived whole, and no other one in part. */

@@ -62,13 +62,13 @@ describe('a connection’s lifetime', () => {
     listenEcho(killed);
     const client = await endpoint('client', 'c1');
     const lost = connect(client, killed);
-    const connection = await lost.open();
+    const stream = openStream(await lost.open());
     await vanish(killed);
     const restarted = await endpoint('worker', 'w1', { tls, listen: killed.address });
     listenEcho(restarted);
     const known = connect(client, restarted);
     await known.open();
-    write(openStream(connection), 'are you there?');
+    write(stream, 'are you there?');
     expect(await lost.end()).to.include({ by: 'transport', reason: 'CONNECTION_LOST', wasOpen: true });
     expect(lost.closed?.message).to.match(/it was restarted/);
     expect(client.counters.resetsReceived).to.equal(1);

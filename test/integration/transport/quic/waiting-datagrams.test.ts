@@ -12,7 +12,9 @@ const BYTES = 30_000;
 describe('datagrams that wait in the inbox of a socket', () => {
   it('arrive whole, although the memory of long messages is freed early', async () => {
     const [sender, receiver] = await Promise.all(
-      [1, 2].map(() => DatagramSocket.bind({ host: '127.0.0.1', port: 0 }, 1_000_000, false)),
+      [1, 2].map(() =>
+        DatagramSocket.bind({ host: '127.0.0.1', port: 0 }, { socketBufferBytes: 1_000_000, segmentation: false }),
+      ),
     );
     if (sender === undefined || receiver === undefined) throw new Error('expected: two sockets');
     const connection = { inboxPlace: new InboxPlace() } as QuicConnection;

@@ -9,7 +9,7 @@ describe('DatagramBatch', () => {
     const counters = newEndpointCounters();
     const socket = {
       sendBuffer: Buffer.alloc(65_536),
-      segmentation,
+      cuts: () => segmentation === 'on',
       send: (bytes: number, _host: string, port: number, segmentBytes = 0) => {
         ports.push(port);
         return sent.push([bytes, segmentBytes]) > 0;
@@ -51,6 +51,16 @@ describe('DatagramBatch', () => {
       [1_350, 0],
     ]);
     expect(ports).to.deep.equal([1, 2]);
+  });
+
+  it('sends what it has before it collects datagrams of another size', () => {
+    const { add, batch, sent } = setUp();
+    for (const size of [1_200, 1_200, 1_252, 1_252]) add(size, size);
+    batch.flush();
+    expect(sent).to.deep.equal([
+      [2_400, 1_200],
+      [2_504, 1_252],
+    ]);
   });
 
   it('sends each datagram by itself if the kernel cannot cut, or if they are long', () => {

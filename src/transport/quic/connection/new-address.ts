@@ -1,0 +1,75 @@
+import { LIMITS, type Random, type SocketAddress } from '../../../base/index.js';
+import type { NativeConnection } from '../native.js';
+import { NOTICE, Notices } from '../streams/notices.js';
+
+/**
+ * An address from which an authentic packet of the client has arrived. Someone may have copied that packet or forged its source, so the
+ * address has to return a random challenge before the connection moves there (RFC 9000, sections 8.2 and 9.3). Until then it gets at
+ * most three times the bytes that it has sent.
+ *
+ * The challenge is a notice. quiche 0.18 sends PATH_CHALLENGE frames only with several paths, with which a peer can make it loop
+ * forever (CVE-2025-7054).
+ */
+export class NewAddress {
+  readonly address: SocketAddress;
+  readonly expiresMs: number;
+  private readonly challenge: readonly [number, number];
+  private allowance = 0;
+  private dueMs = 0;
+  private pauseMs = PAUSE_MS_MIN;
+
+  constructor(address: SocketAddress, random: Random, nowMs: number) {
+    this.address = address;
+    this.expiresMs = nowMs + LIFE_MS;
+    const bytes = Buffer.from(random.bytes(12));
+    this.challenge = [bytes.readUIntBE(0, 6), bytes.readUIntBE(6, 6)];
+  }
+
+  onReceived(bytes: number): void {
+    this.allowance += LIMITS.amplificationFactor * bytes;
+  }
+
+  isAnswer(first: number, second: number): boolean {
+    return first === this.challenge[0] && second === this.challenge[1];
+  }
+
+  /**
+   * Sends the challenge if it is due.
+   *
+   * @param write has quiche write a packet, and returns its size
+   * @param send takes a packet for this address if it has the challenge, and for the current address otherwise
+   */
+  sendChallenge(
+    native: NativeConnection,
+    nowMs: number,
+    write: (buffer: Buffer) => number,
+    send: (packet: Buffer, hasChallenge: boolean) => void,
+  ): void {
+    if (nowMs < this.dueMs || this.allowance < PACKET_BYTES_MIN) return;
+    // With nothing else in the queue, its length shows which packet has the challenge. Other notices are repeated by their senders.
+    native.dgramPurgeOutgoing(() => true);
+    const notices = new Notices();
+    notices.add(NOTICE.PATH_CHALLENGE, ...this.challenge);
+    notices.flush(native);
+    // quiche alternates between packets with stream data and packets with DATAGRAM frames.
+    for (let attempt = 0; attempt < 2; attempt += 1) {
+      const buffer = Buffer.allocUnsafe(Math.min(this.allowance, LIMITS.initialDatagramBytesMin));
+      const size = write(buffer);
+      if (size === 0) break;
+      const hasChallenge = native.dgramSendQueueLen() === 0;
+      send(buffer.subarray(0, size), hasChallenge);
+      if (!hasChallenge) continue;
+      this.allowance -= size;
+      this.dueMs = nowMs + this.pauseMs;
+      this.pauseMs *= 2;
+      return;
+    }
+    // The congestion window is full. The challenge must not leave later, for the current address.
+    native.dgramPurgeOutgoing(() => true);
+  }
+}
+
+/** A packet with an acknowledgement and one notice. */
+const PACKET_BYTES_MIN = 80;
+const PAUSE_MS_MIN = 20;
+const LIFE_MS = 5_000;

@@ -1,0 +1,158 @@
+import {
+  type Clock,
+  formatAddress,
+  LIMITS,
+  type Random,
+  type SocketAddress,
+  unmappedAddress,
+} from '../../../base/index.js';
+import type { EndpointCounters } from '../../endpoint-counters.js';
+import { type NativeConnection, withoutZone } from '../native.js';
+import type { Outlet } from '../socket/datagram-socket.js';
+import { askForReset } from '../socket/stateless-resets.js';
+import { takesNotices } from '../streams/notices.js';
+import { NewAddress } from './new-address.js';
+
+/**
+ * The addresses of a connection: where its datagrams go, from which socket, and from where it accepts them.
+ *
+ * - *A client may move*, usually because a NAT has given it another port. The server accepts authentic packets from anywhere, and
+ *   sends to their source when that has answered a challenge ({@link NewAddress}).
+ * - *A server may answer from another IP address* than the one that was dialled, because it listens on a wildcard address and its
+ *   kernel chooses the source. The client accepts the address that answers its handshake, and keeps sending to the dialled one.
+ */
+export class Path {
+  remote: SocketAddress;
+  /** The socket that sends. A server uses the one on which its client's datagrams arrive. */
+  outlet: Outlet;
+  /** The addresses that quiche gets with each datagram. They stay those of the handshake, so that quiche has a single path. */
+  readonly addresses: { from: SocketAddress; readonly to: SocketAddress };
+  private readonly context: PathContext;
+  private readonly isClient: boolean;
+  /** The other IP address from which the server answers. */
+  private alias: string | undefined;
+  private moving: NewAddress | undefined;
+  private triedMs = Number.NEGATIVE_INFINITY;
+  /** What a client has seen of the server, in case the handshake fails. */
+  private isAnswered = false;
+  private answersSmall = false;
+  private stray: SocketAddress | undefined;
+  private readonly startedMs: number;
+
+  constructor(context: PathContext, remote: SocketAddress, isClient: boolean) {
+    this.context = context;
+    this.remote = remote;
+    this.isClient = isClient;
+    this.outlet = context;
+    this.addresses = { from: remote, to: withoutZone(context.address) };
+    this.startedMs = context.clock.nowMs();
+  }
+
+  /** Sets the IP address of the peer, before the first packet. */
+  start(remote: SocketAddress): void {
+    this.remote = remote;
+    this.addresses.from = withoutZone(remote);
+  }
+
+  /** The address to which the client seems to have moved, while that is being validated. */
+  get newAddress(): NewAddress | undefined {
+    if (this.moving !== undefined && this.context.clock.nowMs() > this.moving.expiresMs) this.moving = undefined;
+    return this.moving;
+  }
+
+  /** Returns whether `bytes` with the id of the connection, which have arrived at `outlet`, come from a known address of the peer. */
+  accepts(bytes: number, host: string, port: number, outlet: Outlet, isConfirmed: boolean): boolean {
+    if (this.isClient && !isConfirmed) this.onHandshakeAnswer(host, port);
+    if (!this.isPeer(host, port)) {
+      const { newAddress } = this;
+      if (newAddress?.address.host !== host || newAddress.address.port !== port) return false;
+      newAddress.onReceived(bytes);
+    }
+    if (!this.isClient) this.outlet = outlet;
+    return true;
+  }
+
+  /** Returns whether a datagram that has the form of a stateless reset comes from the server of this connection. */
+  acceptsReset(host: string, port: number): boolean {
+    if (!this.isClient || !this.isPeer(host, port)) return false;
+    this.answersSmall = true;
+    return true;
+  }
+
+  /** Whether a datagram from another address may go to {@link receiveFrom} now. Anyone who has seen the connection id can send those. */
+  mayMove(native: NativeConnection): boolean {
+    const nowMs = this.context.clock.nowMs();
+    if (this.isClient || nowMs - this.triedMs < MOVE_INTERVAL_MS) return false;
+    this.triedMs = nowMs;
+    return takesNotices(native);
+  }
+
+  /** Passes a datagram from another address to quiche. Returns whether it had a new, authentic packet. @throws as `recv` */
+  receiveFrom(native: NativeConnection, datagram: Buffer, from: SocketAddress): boolean {
+    const { counters, random, clock } = this.context;
+    const before = native.stats().recv;
+    native.recv(datagram, this.addresses);
+    if (native.stats().recv === before) {
+      counters.droppedAddressMismatch += 1;
+      return false;
+    }
+    this.moving = new NewAddress(from, random, clock.nowMs());
+    this.moving.onReceived(datagram.length);
+    return true;
+  }
+
+  /** The client has answered a challenge. */
+  onResponse(native: NativeConnection, first: number, second: number): void {
+    if (this.moving?.isAnswer(first, second) !== true) return;
+    this.remote = this.moving.address;
+    this.moving = undefined;
+    // The acknowledgement of this packet shows quiche what was lost at the old address.
+    native.sendAckEliciting();
+  }
+
+  /** Call it now and then during a client's handshake. If the server is silent, this finds out whether it answers small datagrams. */
+  probeSilence(nowMs: number): void {
+    if (this.isAnswered || nowMs - this.startedMs < SILENCE_MS) return;
+    askForReset(this.outlet.socket, this.remote);
+  }
+
+  /** Names the cause of a handshake that was not complete after `timeoutMs`. */
+  whyNoHandshake(timeoutMs: number): string {
+    const late = `no connection within ${timeoutMs} ms`;
+    if (!this.isClient) return late;
+    if (this.isAnswered) return `${late}: the peer answers, but the handshake loses packets or the peer is overloaded`;
+    if (this.stray !== undefined) {
+      const stray = formatAddress(unmappedAddress(this.stray));
+      return `answers from another address: ${late}, because the answers come from ${stray}; a NAT or load balancer has to translate both directions`;
+    }
+    if (!this.answersSmall) return `no answer: ${late}; check the address, that the node runs, and that UDP passes`;
+    const needed = LIMITS.initialDatagramBytesMin;
+    return `packets too large: ${late}, but the peer answers small datagrams; the path has to carry ${needed} bytes of UDP payload (or the peer is at its connection limit)`;
+  }
+
+  private isPeer(host: string, port: number): boolean {
+    return port === this.remote.port && (host === this.remote.host || host === this.alias);
+  }
+
+  /** Only who has seen the client's first packet knows the connection id, and TLS proves who that is. */
+  private onHandshakeAnswer(host: string, port: number): void {
+    if (port !== this.remote.port) {
+      this.stray = { host, port };
+      return;
+    }
+    this.isAnswered = true;
+    if (host !== this.remote.host) this.alias = host;
+  }
+}
+
+/** What a path needs of its endpoint, whose main socket is the {@link Outlet}. */
+export interface PathContext extends Outlet {
+  readonly address: SocketAddress;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly counters: EndpointCounters;
+}
+
+const MOVE_INTERVAL_MS = 5;
+/** A server that has not answered after this time is asked with small datagrams. */
+const SILENCE_MS = 500;

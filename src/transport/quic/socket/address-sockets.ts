@@ -1,0 +1,81 @@
+import { networkInterfaces } from 'node:os';
+import { type Clock, canReach, isWildcard, type Logger, messageOf } from '../../../base/index.js';
+import type { DatagramSocket } from './datagram-socket.js';
+
+/**
+ * Lets a node on a wildcard address answer from the address at which it was called. The kernel chooses the source of a wildcard socket by
+ * the route, and a NAT or stateful firewall drops an answer from another address. Node.js does not report a datagram's destination
+ * (IP_PKTINFO), so each address of the machine gets a socket on the same port, to which the kernel delivers that address's datagrams.
+ *
+ * A machine with a single address has no such sockets, and neither has a system without {@link DatagramSocket.bindAddress}.
+ */
+export class AddressSockets {
+  private readonly wildcard: DatagramSocket;
+  private readonly context: { readonly clock: Clock; readonly logger: Logger };
+  private readonly onSocket: (socket: DatagramSocket) => void;
+  /** `undefined` for an address that could not be bound. */
+  private readonly sockets = new Map<string, DatagramSocket | undefined>();
+  private updatedMs = Number.NEGATIVE_INFINITY;
+  private updating: Promise<void> | undefined;
+  private isClosed = false;
+
+  /** @param onSocket is called for each new socket */
+  constructor(wildcard: DatagramSocket, context: AddressSockets['context'], onSocket: AddressSockets['onSocket']) {
+    this.wildcard = wildcard;
+    this.context = context;
+    this.onSocket = onSocket;
+  }
+
+  /** Follows the addresses of the machine, at most once a second. Call it when a client has arrived at the wildcard socket. */
+  update(): void {
+    const { clock, logger } = this.context;
+    if (this.isClosed || this.updating !== undefined || !isWildcard(this.wildcard.address.host)) return;
+    if (clock.nowMs() - this.updatedMs < UPDATE_MS) return;
+    this.updatedMs = clock.nowMs();
+    this.updating = this.bindAll()
+      .catch((error) => logger.debug({ error: messageOf(error) }, 'cannot list the addresses of this machine'))
+      .finally(() => {
+        this.updating = undefined;
+      });
+  }
+
+  isBlocked(): boolean {
+    if (this.sockets.size === 0) return false;
+    for (const socket of this.sockets.values()) if (socket?.isBlocked() === true) return true;
+    return false;
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    await this.updating;
+    await Promise.all([...this.sockets.values()].map((socket) => socket?.close()));
+  }
+
+  private async bindAll(): Promise<void> {
+    const hosts = ambiguousHosts(this.wildcard.address.host);
+    for (const [host, socket] of this.sockets) {
+      if (socket !== undefined && hosts.all.has(host)) continue;
+      this.sockets.delete(host);
+      await socket?.close();
+    }
+    for (const host of hosts.ambiguous) {
+      if (this.sockets.has(host) || this.sockets.size >= SOCKETS_MAX) continue;
+      // An IPv6 address cannot be bound during duplicate address detection. The next update tries again.
+      const socket = await this.wildcard.bindAddress(host).catch(() => undefined);
+      this.sockets.set(host, socket);
+      if (socket !== undefined) this.onSocket(socket);
+    }
+  }
+}
+
+/** The addresses that a wildcard covers, and those of them that the kernel may not choose as the source of an answer. */
+function ambiguousHosts(wildcard: string): { all: ReadonlySet<string>; ambiguous: string[] } {
+  const hosts = Object.values(networkInterfaces())
+    .flatMap((addresses = []) => addresses.map(({ address }) => address))
+    .filter((host) => canReach(wildcard, host) && !/^(?:127\.0\.0\.1$|::1$|fe80:)/.test(host));
+  const families = [hosts.filter((host) => !host.includes(':')), hosts.filter((host) => host.includes(':'))];
+  return { all: new Set(hosts), ambiguous: families.filter((family) => family.length > 1).flat() };
+}
+
+const UPDATE_MS = 1_000;
+const SOCKETS_MAX = 64;
