@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { formatAddress, nodeId, parseAddress, pause, RpcError } from '../base/index.js';
 import { NodeService } from '../node/index.js';
 import { type CallOptions, type Carrier, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
@@ -8,6 +9,11 @@ export interface Reach {
   readonly to: string;
   /** What did not work; empty when everything did. */
   readonly problems: readonly ReachProblem[];
+  /**
+   * The UDP payload of the datagrams that reach the node, and the size that would be used if the path carried everything. Missing if it was not
+   * measured, as by directors before 0.3.0.
+   */
+  readonly datagrams?: { readonly bytes: number; readonly bytesMax: number };
 }
 
 type TrafficClass = NonNullable<CallOptions['priority']>;
@@ -19,18 +25,48 @@ export interface ReachProblem {
   readonly why: string;
 }
 
-/** Asks other nodes for a sign of life in each traffic class, bulk on their second UDP port. Never rejects. */
+/** Asks other nodes for a sign of life in each traffic class, bulk on their second UDP port, and measures each path's size. Never rejects. */
 export async function reachAll(
   channels: ChannelPool,
   members: readonly Pick<ClusterMember, 'id' | 'role' | 'address'>[],
   timeoutMs: number,
 ): Promise<Reach[]> {
   return await Promise.all(
-    members.map(async (member) => ({
-      to: member.id,
-      problems: await problemsTo(channels, targetOf(member), timeoutMs),
-    })),
+    members.map(async (member) => {
+      const target = targetOf(member);
+      const problems = await problemsTo(channels, target, timeoutMs);
+      const isCut = problems.some(({ trafficClass }) => trafficClass !== 'bulk');
+      const datagrams = isCut ? undefined : await datagramsTo(channels, target, timeoutMs);
+      return { to: member.id, problems, ...(datagrams === undefined ? {} : { datagrams }) };
+    }),
   );
+}
+
+/** Sends messages that fill several datagrams until the connection has found their size, or the time is over. */
+async function datagramsTo(
+  channels: ChannelPool,
+  target: ChannelTarget,
+  timeoutMs: number,
+): Promise<Reach['datagrams']> {
+  const { clock } = channels;
+  const endMs = clock.nowMs() + timeoutMs;
+  let carrier: Carrier | undefined;
+  const onCarrier = (used: Carrier): void => {
+    carrier = used;
+  };
+  try {
+    for (;;) {
+      // Random bytes cannot be compressed.
+      const options = { priority: 'data', timeoutMs, onCarrier } as const;
+      await channels.ask(target, PING, { padding: randomBytes(PADDING_BYTES) }, options);
+      const size = carrier?.datagramSize;
+      if (size === undefined) return undefined;
+      if (size.isSettled || clock.nowMs() >= endMs) return { bytes: size.bytes, bytesMax: size.bytesMax };
+      await pause(clock, PROBE_PAUSE_MS);
+    }
+  } catch {
+    return undefined;
+  }
 }
 
 /** @throws FlotillaError `ADDRESS_INVALID`, `ID_INVALID` */
@@ -95,3 +131,6 @@ export async function reasonForSilence(
 const PING = methodRef(NodeService, 'ping');
 const BULK_POLL_MS = 250;
 const REASON_MS = 100;
+/** Three of the largest packets. */
+const PADDING_BYTES = 50_000;
+const PROBE_PAUSE_MS = 20;

@@ -10,7 +10,7 @@ import {
   type Reach,
   type Survey,
 } from '../../admin/index.js';
-import { formatDuration, messageOf } from '../../base/index.js';
+import { escapeText, formatDuration, messageOf } from '../../base/index.js';
 import { syncFileData } from '../../system/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, type Finish } from '../failure.js';
@@ -25,7 +25,7 @@ export function addDoctor(program: Command, finish: Finish): void {
   const command = program
     .command('doctor')
     .description(
-      'Check this machine and the cluster: directors, links in each traffic class, certificates, clocks, versions, disk, socket buffers, open files. Says for each what to do.',
+      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, disk, socket buffers, open files. Says for each what to do.',
     )
     .option('--data <DIR>', 'also measure the disk of this data directory (default: no disk)');
   addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
@@ -58,8 +58,8 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
 }
 
 function describe({ check, state, found, todo }: Finding): string {
-  const line = `${state.padEnd(7)}  ${check}: ${found}`;
-  return todo === undefined ? line : `${line}\n         ${todo}`;
+  const line = escapeText(`${state.padEnd(7)}  ${check}: ${found}`);
+  return todo === undefined ? line : `${line}\n         ${escapeText(todo)}`;
 }
 
 /** The result of one check of `flotilla doctor`. */
@@ -214,7 +214,7 @@ async function checkLinks(
   const here = client.reach(members, REACH_MS).then((reaches) => linksFrom('this machine', reaches));
   const there = directors.map(async ({ address, status: { id } }): Promise<Finding[]> => {
     try {
-      return linksFrom(id, await client.admin(address).reach({ timeoutMs: 5 * REACH_MS }));
+      return linksFrom(id, await client.admin(address).reach({ timeoutMs: 7 * REACH_MS }));
     } catch (error) {
       const todo = 'use the certificate of an operator (--as); older directors cannot tell';
       return [warning(`links from ${id}`, `unknown: ${messageOf(error)}`, todo)];
@@ -231,7 +231,20 @@ function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
       return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
     }),
   );
-  return cut.length > 0 ? cut : [ok(`links from ${from}`, `${reaches.length} nodes answer to control, data and bulk`)];
+  const whole = ok(`links from ${from}`, `${reaches.length} nodes answer to control, data and bulk`);
+  return [...(cut.length > 0 ? cut : [whole]), ...datagramSizes(from, reaches)];
+}
+
+/** One finding for each size, with the nodes whose paths have it. */
+function datagramSizes(from: string, reaches: readonly Reach[]): Finding[] {
+  const nodesBySize = new Map<string, string[]>();
+  for (const { to, datagrams } of reaches) {
+    if (datagrams === undefined) continue;
+    const { bytes, bytesMax } = datagrams;
+    const size = `${bytes} bytes (${bytes < bytesMax ? `the path drops those of ${bytesMax}` : 'full size'})`;
+    nodesBySize.set(size, [...(nodesBySize.get(size) ?? []), to]);
+  }
+  return [...nodesBySize].map(([size, nodes]) => ok(`datagrams from ${from}`, `${size} to ${nodes.join(', ')}`));
 }
 
 const BUFFER_BYTES = 4_194_304;

@@ -52,8 +52,8 @@ export const transportSchema = v.strictObject({
       ['auto'],
       { min: LIMITS.initialDatagramBytesMin, max: LIMITS.datagramBytesLoopback },
       {
-        what: 'Size of the largest datagram that is sent. `auto` means 65507 over loopback and 1350 elsewhere.',
-        larger: 'fewer packets, but above the path’s MTU they are lost or fragmented',
+        what: 'Maximum size of a datagram. `auto` means 65507 over loopback and 1350 elsewhere. A connection whose path carries less finds a smaller size, down to 1200.',
+        larger: 'fewer packets, but a connection over a narrower path loses some before it has found its size',
         smaller: 'more packets, and more processor time for each byte',
       },
     ),

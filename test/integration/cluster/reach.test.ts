@@ -4,6 +4,7 @@ import { Cluster, connectDirectors, formatAddress } from '../../../src/index.js'
 import { implementNodeService, type NodeReporter } from '../../../src/node/index.js';
 import { ChannelPool } from '../../../src/rpc/index.js';
 import { MemoryWorld } from '../rpc/world.js';
+import { RawProxy } from '../transport/quic/raw-peer.js';
 
 describe('reachability in each traffic class', () => {
   it('is known to clients and to directors, and names the port that does not answer', async () => {
@@ -14,7 +15,9 @@ describe('reachability in each traffic class', () => {
     const tls = await cluster.tls('client', 'operator');
     await using client = await connectDirectors({ directors: cluster.addresses, tls });
     const members = await client.members({ timeoutMs: 5_000 });
-    expect(await client.reach(members, 5_000)).to.deep.equal(members.map(({ id }) => ({ to: id, problems: [] })));
+    const found = await client.reach(members, 5_000);
+    expect(found.map(({ to, problems }) => [to, problems])).to.deep.equal(members.map(({ id }) => [id, []]));
+    expect(found.map(({ datagrams }) => datagrams?.bytesMax)).to.deep.equal(members.map(() => 16_383));
 
     const reaches = await client.admin(formatAddress(first.address)).reach({ timeoutMs: 20_000 });
     expect(reaches.find(({ to }) => to === second.id)?.problems).to.deep.equal([]);
@@ -25,6 +28,28 @@ describe('reachability in each traffic class', () => {
     const [lost] = await client.reach(gone, 300);
     expect(lost?.problems).to.have.lengthOf(1);
     expect(lost?.problems[0]).to.include({ trafficClass: 'control', address });
+  });
+
+  it('has the size of a path that drops large datagrams', async () => {
+    await using cluster = await Cluster.local({ directors: 1, workers: 1, services: [] });
+    const [worker] = cluster.workers;
+    if (worker === undefined) throw new Error('expected a worker');
+    const tls = await cluster.tls('client', 'operator');
+    await using client = await connectDirectors({
+      directors: cluster.addresses,
+      tls,
+      transport: { datagramBytesMax: 1_350 },
+    });
+    const proxy = await RawProxy.open(worker.address);
+    proxy.toServer = (datagram) => (datagram.length > 1_200 ? [] : [datagram]);
+    try {
+      const workers = (await client.members({ timeoutMs: 60_000 })).filter(({ id }) => id === worker.id);
+      const proxied = workers.map((member) => ({ ...member, address: formatAddress(proxy.address) }));
+      const [reach] = await client.reach(proxied, 60_000);
+      expect(reach).to.deep.equal({ to: worker.id, problems: [], datagrams: { bytes: 1_200, bytesMax: 1_350 } });
+    } finally {
+      proxy.close();
+    }
   });
 
   it('lacks bulk when the second UDP port of a node does not answer', async () => {
