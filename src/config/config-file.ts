@@ -49,8 +49,17 @@ function parseToml(text: string, path: string): Record<string, unknown> {
   } catch (error) {
     if (!(error instanceof TomlError)) throw new FlotillaError('OPTION_INVALID', `${path}: ${String(error)}`);
     const [message = 'not TOML'] = error.message.split('\n');
-    throw new FlotillaError('OPTION_INVALID', `${path}:${error.line}: ${message}`, { cause: error });
+    const hint = lookalikeIn(text.split('\n')[error.line - 1] ?? '');
+    throw new FlotillaError('OPTION_INVALID', `${path}:${error.line}: ${message}${hint}`, { cause: error });
   }
+}
+
+/** Text from a web page or a word processor has spaces and quotes that only look like those of TOML. */
+function lookalikeIn(line: string): string {
+  const found = /[^\S\t\r ]|[\u200B\u2018\u2019\u201C-\u201E]/.exec(line)?.[0];
+  if (found === undefined) return '';
+  const code = found.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0');
+  return `; the line has the character U+${code}, which is not an ASCII space or quote`;
 }
 
 function camelKeys(

@@ -35,6 +35,7 @@ export function parseJson(text: string, name: string, firstLine = 1): unknown {
   const json = text.replace(/^\uFEFF/, '');
   const at = (index: number): string =>
     name === ARGUMENT ? name : `${name}:${firstLine + json.slice(0, index).split('\n').length - 1}:`;
+  if (json.trim() === '') throw new UsageError(`${name} is empty; it has to be JSON`);
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -43,8 +44,16 @@ export function parseJson(text: string, name: string, firstLine = 1): unknown {
     const [line = ''] = json.slice(json.lastIndexOf('\n', index - 1) + 1).split('\n', 1);
     const shown = line.length > SHOWN_MAX ? `${line.slice(0, SHOWN_MAX)}...` : line;
     const advice = name === ARGUMENT ? `; write it in single quotes, such as '{"text":"a b"}'` : '';
-    throw new UsageError(`${at(index)} '${shown}' is not JSON (${messageOf(error)})${advice}`);
+    // V8 appends an excerpt of several lines.
+    const cause = messageOf(error).replace(/, (?:\.{3})?".*is not valid JSON$/s, '');
+    throw new UsageError(`${at(index)} '${shown}' is not JSON (${cause})${advice}`);
   }
+  checkLossless(json, at);
+  return value;
+}
+
+/** @param at names the place of an index in `json` */
+function checkLossless(json: string, at: (index: number) => string): void {
   const objects: Set<string>[] = [];
   for (const { 0: token, 1: string, 2: colon, index } of json.matchAll(TOKENS)) {
     if (token === '{') objects.push(new Set());
@@ -55,7 +64,6 @@ export function parseJson(text: string, name: string, firstLine = 1): unknown {
       if (problem !== undefined) throw new UsageError(`${at(index)} ${problem}`);
     }
   }
-  return value;
 }
 
 /** @param fields those of its object so far, if the string is the name of a field */

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect } from 'chai';
 import { loadConfigFile, parseConfig } from '../../../src/config/index.js';
 import { parseOptions } from '../../../src/config/parse-options.js';
+import { temporaryDirectory } from '../../support/certs.js';
 
 describe('loadConfigFile', () => {
   let dir: string;
@@ -29,6 +30,24 @@ describe('loadConfigFile', () => {
     expect(() => loadConfigFile(join(dir, 'none.toml')))
       .to.throw(/none\.toml cannot be read \(ENOENT\)$/)
       .with.property('code', 'FILE_UNUSABLE');
+  });
+});
+
+describe('a configuration file from Windows or a web page', () => {
+  function load(bytes: Buffer): unknown {
+    const file = join(temporaryDirectory(), 'f.toml');
+    writeFileSync(file, bytes);
+    return loadConfigFile(file).preset;
+  }
+
+  it('may be UTF-16, and have a comment in any encoding', () => {
+    expect(load(Buffer.from('\uFEFFpreset = "lan"\r\n', 'utf16le'))).to.equal('lan');
+    expect(load(Buffer.from('preset = "lan" # Jürgen\'s\r\n', 'latin1'))).to.equal('lan');
+  });
+
+  it('is rejected with the line of a value in another encoding, or of a no-break space', () => {
+    expect(() => load(Buffer.from('\npreset = "#ü"', 'latin1'))).to.throw(/f\.toml:2: .*not valid UTF-8/);
+    expect(() => load(Buffer.from('\npreset =\u00A0"lan"'))).to.throw(/f\.toml:2: .*U\+00A0/);
   });
 });
 

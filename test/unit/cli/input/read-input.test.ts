@@ -9,7 +9,8 @@ describe('JSON input', () => {
   });
 
   it('is rejected with the line of a syntax error, and without advice about the shell', () => {
-    expect(parse('{\n"do": [\n1,\n]\n}')).to.throw(/^txn\.json:4: '\]' is not JSON(?![\s\S]*quotes)/);
+    expect(parse('{\n"do": [\n1,\n]\n}')).to.throw(/^txn\.json:4: '\]' is not JSON \(Unexpected token '\]'\)$/);
+    expect(parse('\n')).to.throw('txn.json is empty');
     expect(parse('{\n"a": 1\n"b": 2\n}')).to.throw(/^txn\.json:3: /);
     expect(parse('{\n"a": [\n\n')).to.throw(/^txn\.json:2: /);
   });
