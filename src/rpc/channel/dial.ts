@@ -135,7 +135,7 @@ export class AddressRace implements Connection {
     }
   }
 
-  private handlerFor(host: string): ConnectionHandler {
+  private handlerFor(host: string): Required<ConnectionHandler> {
     return {
       onOpen: (connection) => {
         if (this.state === 'connecting') {
@@ -145,6 +145,7 @@ export class AddressRace implements Connection {
         if (connection === this.winner) this.handler.onOpen(connection);
       },
       onStream: (connection, stream) => this.handler.onStream(connection, stream),
+      onWornOut: (connection) => this.handler.onWornOut?.(connection),
       onClosed: (connection, reason) => {
         if (connection === this.winner) return this.handler.onClosed(connection, reason);
         this.running.delete(connection);
