@@ -4,15 +4,16 @@ import type { Metadata } from '../metadata/index.js';
 import type { Metric } from '../observability/index.js';
 import type { WorkerRecord } from '../registry/index.js';
 import {
+  beginCapture,
   CALL_OPTIONS,
   type Caller,
   type ClientInvoke,
   type ClientRequest,
   type ClusterCallOptions,
   captureInput,
-  captureMessage,
   capturingChain,
   copyInput,
+  endCapture,
   type MethodKind,
   type MethodRef,
   type Methods,
@@ -199,7 +200,10 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
       return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     try {
       const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      return this.call(method, captureMessage(input), checked);
+      const message = beginCapture(input);
+      const result = this.call(method, message, checked);
+      endCapture(message);
+      return result;
     } catch (error) {
       return Promise.reject(RpcError.from(error));
     }

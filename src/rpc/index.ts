@@ -76,5 +76,12 @@ export {
   SlotService,
 } from './slot-service.js';
 export { LANE_PAYLOAD_MAX } from './wire/frame.js';
-export { captureMessage, decodeMessage, encodeMessage, joinedMessage } from './wire/message.js';
+export {
+  beginCapture,
+  captureMessage,
+  decodeMessage,
+  encodeMessage,
+  endCapture,
+  joinedMessage,
+} from './wire/message.js';
 export { isBytes } from './wire/sendable.js';

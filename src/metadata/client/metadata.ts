@@ -1,4 +1,4 @@
-import { type Clock, type Logger, linkSignals, type Random } from '../../base/index.js';
+import { type AbortSource, type Clock, eitherSignal, type Logger, linkSignals, type Random } from '../../base/index.js';
 import { type CallContext, failedStream } from '../../rpc/index.js';
 import type { MetadataBackend } from '../backend.js';
 import type { KvCommand, PutOp, RangeOp } from '../protocol/command.js';
@@ -282,9 +282,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return Math.min(timeoutMs, Math.max(this.call?.remainingMs() ?? Number.POSITIVE_INFINITY, Number.EPSILON));
   }
 
-  private signalOf({ signal }: MetadataCallOptions): AbortSignal | undefined {
-    const outer = this.call?.signal;
-    return signal === undefined || outer === undefined ? (signal ?? outer) : AbortSignal.any([signal, outer]);
+  private signalOf({ signal }: MetadataCallOptions): AbortSource | undefined {
+    return eitherSignal(signal, this.call?.signal);
   }
 
   /** Runs `join` with a signal that the end of the outer call aborts too. */

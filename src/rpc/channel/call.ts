@@ -101,11 +101,8 @@ export class ClientCall implements PendingCall {
 const replyHead: { headers: Headers | undefined; payloadStart: number } = { headers: undefined, payloadStart: 0 };
 
 /** The signal that ends a call. It combines the caller's signal and that of the context in which the call is made. */
-export function watchSignals(options: CallOptions | undefined): AbortSignal | undefined {
-  const own = options?.signal;
-  const outer = options?.context?.signal;
-  if (own === undefined || outer === undefined) return own ?? outer;
-  return AbortSignal.any([own, outer]);
+export function watchSignals(options: CallOptions | undefined): AbortSource | undefined {
+  return eitherSignal(options?.signal, options?.context?.signal);
 }
 
 /** The error of an aborted call. An abort reason that is an `RpcError`, such as a context's deadline, is kept. */

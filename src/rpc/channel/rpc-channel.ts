@@ -7,7 +7,7 @@ import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
-import { captureMessage } from '../wire/message.js';
+import { beginCapture, captureMessage, endCapture } from '../wire/message.js';
 import { CallAdmission, usable } from './call-admission.js';
 import { type ClientConnection, connectError, targetName } from './connection.js';
 import {
@@ -199,7 +199,10 @@ export class RpcChannel implements Caller {
     if (this.hasInterceptors) return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
     try {
       const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
-      return this.unaryWithRetry(method, captureMessage(input), checked);
+      const message = beginCapture(input);
+      const result = this.unaryWithRetry(method, message, checked);
+      endCapture(message);
+      return result;
     } catch (error) {
       return Promise.reject(RpcError.from(error));
     }

@@ -15,8 +15,7 @@ export interface MessageReceiver {
   /** The maximum size of a message that it accepts. */
   readonly messageBytesMax: number;
   /** Which marks it decodes; `undefined` until its hello has arrived. */
-  readonly dialect?: Dialect | undefined;
-  readonly readsCollections?: boolean | undefined;
+  readonly dialect: Dialect | undefined;
 }
 
 /** Writes MESSAGE frames to a stream, and says when the producer of the messages has to wait. */
@@ -65,7 +64,7 @@ export class MessageWriter {
    * @throws RpcError `INPUT_INVALID`, `MESSAGE_TOO_LARGE`
    */
   write(value: unknown): boolean {
-    const dialect = this.receiver.dialect ?? this.receiver.readsCollections;
+    const { dialect } = this.receiver;
     const encoded = encodeMessage(value, this.name, dialect);
     if (dialect === undefined && encoded.needs !== DIALECT.PLAIN) return false;
     const size = encodedBytes(encoded);

@@ -13,17 +13,16 @@ export interface EncodedMessage {
   readonly tail: Uint8Array | undefined;
   /** The lowest dialect in which the message is sent without loss. Unless it is `PLAIN`, the encoding depends on the peer. */
   readonly needs: Dialect;
-  readonly hasCollections: boolean;
 }
 
-/** An encoded message that owns its bytes. It stands for its value wherever a message is sent, any number of times. */
+/** An encoded message that stands for its value wherever a message is sent, any number of times. */
 export class CapturedMessage implements EncodedMessage {
   readonly bytes: Buffer;
   readonly start: number;
-  readonly end: number;
-  readonly tail = undefined;
+  end: number;
+  /** The caller's bytes, until {@link detach}. A first attempt that leaves immediately copies these, which is faster than a range. */
+  tail: Uint8Array | undefined;
   readonly needs: Dialect;
-  readonly hasCollections: boolean;
 
   constructor({ bytes, start, end, tail, needs }: EncodedMessage) {
     const size = end - start + (tail === undefined ? 0 : tail.length);
@@ -39,16 +38,24 @@ export class CapturedMessage implements EncodedMessage {
       this.start = slabUsed;
       slabUsed += size;
     }
-    this.end = this.start + size;
+    this.end = this.start + end - start;
+    this.tail = tail;
     this.needs = needs;
-    this.hasCollections = needs !== 0;
     copyBytes(bytes, start, end, this.bytes, this.start);
-    if (tail !== undefined) this.bytes.set(tail, this.start + end - start);
+  }
+
+  /** Copies the caller's bytes. It must be called before control returns to the caller. */
+  detach(): void {
+    const { tail } = this;
+    if (tail === undefined) return;
+    this.bytes.set(tail, this.end);
+    this.end += tail.length;
+    this.tail = undefined;
   }
 }
 
-/** Small messages share a slab, because a `Buffer` for each would cost more than encoding it. A call keeps at most one slab alive. */
-const SLAB_BYTES = 16 * 1024;
+/** Small messages share a slab, because a `Buffer` for each would cost more than encoding it. A message keeps at most one slab alive. */
+const SLAB_BYTES = 32 * 1024;
 const SHARED_BYTES_MAX = 2 * 1024;
 let slab = Buffer.alloc(0);
 let slabUsed = 0;

@@ -16,12 +16,7 @@ import { DIALECT, type Dialect } from './marks.js';
 import { decodeMessage, type EncodedMessage, encodeMessage } from './message.js';
 
 /** @param dialect that of the receiver */
-export function writeErrorBody(
-  out: SendBuffer,
-  load: number,
-  error: RpcError,
-  dialect: Dialect | boolean = DIALECT.EXACT,
-): void {
+export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, dialect: Dialect = DIALECT.EXACT): void {
   const encoded = encodeError(error, dialect);
   const size = encoded.end - encoded.start;
   const at = out.reserve(3 + size);
@@ -55,7 +50,7 @@ export function readErrorBody(bytes: Buffer, start: number, end: number): RpcErr
 }
 
 /** Details that cannot be sent, or would make the frame too long for a lane, are replaced by `{ omitted }`, which says why. */
-function encodeError(error: RpcError, dialect: Dialect | boolean): EncodedMessage {
+function encodeError(error: RpcError, dialect: Dialect): EncodedMessage {
   const { message, details } = error;
   const fields = {
     reason: error.reason,

@@ -93,10 +93,6 @@ export function dialectOf({ features }: Pick<Hello, 'features'>): Dialect {
   return readsCollections ? DIALECT.COLLECTIONS : DIALECT.PLAIN;
 }
 
-export function readsCollections({ features }: Pick<Hello, 'features'>): boolean {
-  return features.includes(COLLECTIONS_FEATURE) || features.includes(HEARTBEAT_FEATURE);
-}
-
 function identity(fields: Readonly<Record<string, unknown>>): { id: NodeId; role: NodeRole } {
   const role = NODE_ROLES.find((known) => known === fields.role);
   if (role === undefined) throw invalid('role');

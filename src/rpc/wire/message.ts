@@ -45,7 +45,6 @@ export class MessageEncoder {
     end: 0,
     tail: undefined,
     needs: DIALECT.PLAIN,
-    hasCollections: false,
   };
   private scratch: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
 
@@ -59,8 +58,7 @@ export class MessageEncoder {
    */
   encode(value: unknown, name = 'input', dialect: Dialect = DIALECT.EXACT): EncodedMessage {
     if (value instanceof CapturedMessage) {
-      if (value.needs <= dialect) return value;
-      return this.encode(decodeMessage(value.bytes, value.start, value.end), name, dialect);
+      return value.needs <= dialect ? value : this.encode(decodeCaptured(value), name, dialect);
     }
     if (value instanceof Uint8Array) return this.encodeBytes(value);
     try {
@@ -99,7 +97,6 @@ export class MessageEncoder {
     result.start = target.start;
     result.end = target.end;
     result.needs = needs;
-    result.hasCollections = needs !== 0;
     if (target !== this.scratch && target.length <= SCRATCH_RETAIN_BYTES) this.scratch = target;
     return result;
   }
@@ -120,7 +117,7 @@ export class MessageEncoder {
       at = target.writeUInt32BE(size, 1);
     }
     // Not the reused object, so that a long message does not stay in memory.
-    return { bytes: target, start: 0, end: at, tail: value, needs: DIALECT.PLAIN, hasCollections: false };
+    return { bytes: target, start: 0, end: at, tail: value, needs: DIALECT.PLAIN };
   }
 }
 
@@ -132,8 +129,8 @@ const unpackr = new Unpackr({ ...OPTIONS, copyBuffers: true });
 const range = { start: 0, end: 0 };
 
 /** Encodes a payload as {@link MessageEncoder.encode} does, with an encoder that all payloads share. */
-export function encodeMessage(value: unknown, name?: string, dialect?: Dialect | boolean): EncodedMessage {
-  return messages.encode(value, name, typeof dialect === 'boolean' ? (Number(dialect) as Dialect) : dialect);
+export function encodeMessage(value: unknown, name?: string, dialect?: Dialect): EncodedMessage {
+  return messages.encode(value, name, dialect);
 }
 
 /**
@@ -142,6 +139,14 @@ export function encodeMessage(value: unknown, name?: string, dialect?: Dialect |
  * @throws RpcError as {@link MessageEncoder.encode}
  */
 export function captureMessage(value: unknown, name = 'input'): unknown {
+  const message = beginCapture(value, name);
+  // What was captured before is ended by whoever began it.
+  if (message !== value) endCapture(message);
+  return message;
+}
+
+/** The first half of {@link captureMessage}, for the hot path. The message may be sent before {@link endCapture}. */
+export function beginCapture(value: unknown, name = 'input'): unknown {
   if (typeof value !== 'object' || value === null || value instanceof CapturedMessage) return value;
   return new CapturedMessage(messages.encode(value, name));
 }
@@ -168,6 +173,17 @@ export function decodeMessage(bytes: Buffer, start: number, end: number): unknow
   } catch (error) {
     throw RpcError.of('MESSAGE_UNDECODABLE', `the message cannot be decoded: ${describe(error)}`);
   }
+}
+
+/** Must follow {@link beginCapture} synchronously. */
+export function endCapture(message: unknown): void {
+  if (message instanceof CapturedMessage) message.detach();
+}
+
+/** Decodes a captured message. */
+export function decodeCaptured(message: CapturedMessage): unknown {
+  const bytes = joinedMessage(message);
+  return decodeMessage(bytes, 0, bytes.length);
 }
 
 /** Returns the length of the header if the message is a single bin that fills it exactly, otherwise 0. */

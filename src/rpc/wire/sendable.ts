@@ -26,8 +26,8 @@ export function isPlain(value: unknown, depth = 0): boolean {
 function isPlainObject(value: object, depth: number): boolean {
   // msgpackr chooses by this property, even if it is a key of the data.
   const type = value.constructor;
-  // Iterators inherit it.
-  if (type === Object && Object.getPrototypeOf(value) === Object.prototype) {
+  // Iterators inherit the one of plain objects, but have a tag.
+  if (type === Object && (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag] === undefined) {
     let count = 0;
     for (const key in value) {
       if (key === '__proto__' || !isPlainString(key) || ++count > MAP_16_KEYS_MAX) return false;

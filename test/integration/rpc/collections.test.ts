@@ -31,18 +31,24 @@ const SENT = {
     [1.5, 'c'],
     [2 ** 40, 'd'],
   ]),
+  cents: 5n,
+  cut: 'a\ud83d',
+  words: { ['__proto__']: 1 },
 };
-const UNMARKED = { map: { a: [1, 2], 7: 'b', 1.5: 'c', [2 ** 40]: 'd' } };
+/** The test decodes a plain map as earlier versions do, which rename the key. */
+const INEXACT = { ...SENT, cents: 5, cut: 'a\ufffd', words: { __proto_: 1 } };
+const UNMARKED = { ...INEXACT, map: { a: [1, 2], 7: 'b', 1.5: 'c', [2 ** 40]: 'd' } };
 
 /** The features in the hellos of each kind of peer, and what it receives. */
 const PEERS = [
   ['version 0.1.0', ['deflate-raw', 'gzip'], UNMARKED],
   ['a peer without features', [], UNMARKED],
-  ['version 0.2.0', ['deflate-raw', 'gzip', 'heartbeat'], SENT],
-  ['a peer that names only `collections`', ['collections'], SENT],
+  ['version 0.2.0', ['deflate-raw', 'gzip', 'heartbeat'], INEXACT],
+  ['a peer that names only `collections`', ['collections'], INEXACT],
+  ['a peer that names only `exact`', ['exact'], SENT],
 ] as const;
 
-onBothTransports('a Map and a Set from a client', (world) => {
+onBothTransports('values with marks from a client', (world) => {
   for (const [peer, features, expected] of PEERS) {
     it(`reach ${peer} in a form that it decodes, also in calls made before its hello`, async () => {
       const server = new LateServer(world());
@@ -100,7 +106,7 @@ onBothTransports('a Map and a Set from a client', (world) => {
   });
 });
 
-onBothTransports('a Map and a Set from a server', (world) => {
+onBothTransports('values with marks from a server', (world) => {
   for (const [peer, features, expected] of PEERS) {
     it(`reach ${peer} in a form that it decodes, in replies, stream messages and error details`, async () => {
       const fail = (): never => {

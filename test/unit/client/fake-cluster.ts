@@ -15,13 +15,13 @@ import {
   type MethodRef,
 } from '../../../src/rpc/index.js';
 import { CapturedMessage } from '../../../src/rpc/wire/captured-message.js';
-import { decodeMessage } from '../../../src/rpc/wire/message.js';
+import { decodeCaptured } from '../../../src/rpc/wire/message.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import { seededRandom } from './workers/candidate.js';
 
 /** What the worker would get. A client passes on its inputs encoded. */
 function received(input: unknown): unknown {
-  return input instanceof CapturedMessage ? decodeMessage(input.bytes, input.start, input.end) : input;
+  return input instanceof CapturedMessage ? decodeCaptured(input) : input;
 }
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;

@@ -1,9 +1,10 @@
 import { expect } from 'chai';
 import { type Clock, SendBuffer } from '../../../../src/base/index.js';
 import { MessageWriter } from '../../../../src/rpc/messages/writer.js';
+import { DIALECT } from '../../../../src/rpc/wire/marks.js';
 import type { Stream } from '../../../../src/transport/index.js';
 
-const RECEIVER = { messageBytesMax: 4_000_000, readsCollections: true };
+const RECEIVER = { messageBytesMax: 4_000_000, dialect: DIALECT.EXACT };
 
 /** As much of a stream as a writer uses. */
 function fakeStream(): Stream {
