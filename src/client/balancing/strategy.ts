@@ -36,7 +36,7 @@ export const USABILITY = { failed: 0, suspected: 1, alive: 2 } as const satisfie
 /** What a pick depends on besides the candidates. A client reuses one object for all its picks. */
 export interface PickContext {
   readonly random: Random;
-  /** The key of the call, for `consistentHash`. */
+  /** The `hashKey` of the call. */
   hashKey: string | undefined;
   /** Workers that must not be picked, because this call has already failed there. */
   excluded: readonly Candidate[] | undefined;
@@ -202,10 +202,15 @@ const LATENCY_FLOOR_MS = 0.05;
  * one of n workers leaves, only its own keys move (1/n of all if all have the same capacity). When a worker joins, only the keys that it wins move.
  *
  * A worker gets keys in proportion to its capacity (logarithmic method, Schindelhauer and Schomaker 2005). The slow
- * start is ignored, because keys would move during it. A call without a key goes to the least loaded worker.
+ * start is ignored, because keys would move during it.
  */
 export class ConsistentHash implements Strategy {
-  private readonly withoutKey = new LeastConnections();
+  private readonly withoutKey: Strategy;
+
+  /** @param withoutKey picks for calls without a key; by default the least loaded worker */
+  constructor(withoutKey: Strategy = new LeastConnections()) {
+    this.withoutKey = withoutKey;
+  }
 
   pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
     if (context.hashKey === undefined) return this.withoutKey.pick(candidates, context);
@@ -300,9 +305,9 @@ export class ZonePreference implements Strategy {
 /** A zone with at most this many calls in progress per unit of weight is never overloaded. */
 const SPILL_LOAD_MIN = 8;
 
-/** Creates the strategy that the options name. Clients must not share an instance. */
+/** Creates the strategy that the options name. A call with a `hashKey` is hashed under each of them. Clients must not share an instance. */
 export function createStrategy({ strategy: name, zone, zoneSpillFactor }: BalancingSettings): Strategy {
-  const strategy = new CLASSES[name]();
+  const strategy = new ConsistentHash(new CLASSES[name]());
   return zone === undefined ? strategy : new ZonePreference(zone, strategy, zoneSpillFactor);
 }
 
@@ -311,5 +316,5 @@ const CLASSES: Readonly<Record<StrategyName, new () => Strategy>> = {
   roundRobin: RoundRobin,
   random: RandomChoice,
   p2c: PowerOfTwo,
-  consistentHash: ConsistentHash,
+  consistentHash: LeastConnections,
 };
