@@ -18,6 +18,7 @@ import { Router } from './balancing/router.js';
 import type { Strategy } from './balancing/strategy.js';
 import { createStrategy } from './balancing/strategy.js';
 import type { CallEnvironment } from './calls/environment.js';
+import { CallQueue } from './calls/queue/call-queue.js';
 import { WaitingCalls } from './calls/waiting-calls.js';
 import { ClientReporter } from './client-reporter.js';
 import type { CheckedOptions } from './options.js';
@@ -88,6 +89,7 @@ export function assembleClient(
   const reporter = new ClientReporter(watcher, clock);
   const waiting = new WaitingCalls(clock);
   const router = new Router<WorkerLink>(strategyOf(options), random, () => links.links());
+  const queue = new CallQueue({ router, waiting, clock, reporter, callsMax: settings.rpc.queuedCallsMax });
   const links: LinkSet = new LinkSet({
     table,
     open: ({ address, id }) => open({ address, role: 'worker', id }),
@@ -99,15 +101,16 @@ export function assembleClient(
     silenceMs: settings.rpc.silenceMs,
     onLinks: () => {
       router.invalidate();
-      waiting.wake();
+      queue.wake();
     },
     onEjected: (worker) => reporter.ejects(worker),
-    onUsable: () => waiting.wake(),
+    onUsable: () => queue.wake(),
   });
   const env: CallEnvironment = {
     router,
     links,
     waiting,
+    queue,
     budget: new RetryBudget(settings.retry.budget),
     clock,
     random,

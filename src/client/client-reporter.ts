@@ -2,10 +2,18 @@ import type { Clock, Timer } from '../base/index.js';
 import { RegistryService, type RegistryWatcher } from '../registry/index.js';
 import { methodRef } from '../rpc/index.js';
 
+/** The calls of one method in a client's queue. */
+export interface QueueReport {
+  readonly method: string;
+  readonly waiting: number;
+  readonly oldestWaitMs: number;
+  readonly busySlots: number;
+}
+
 /**
  * Tells the director about failures that only this client sees, so that operators can see them: calls of methods that no worker
  * serves, and workers that were ejected. It sends at most one small message in ten seconds, and none while there is nothing to
- * tell. A report that does not arrive is not repeated.
+ * tell. While calls are in the queue, it also reports them every second. A report that does not arrive is not repeated.
  */
 export class ClientReporter {
   private readonly watcher: Pick<RegistryWatcher, 'director' | 'isConnected'>;
@@ -14,6 +22,8 @@ export class ClientReporter {
   private readonly ejected = new Set<string>();
   private lastMs = Number.NEGATIVE_INFINITY;
   private timer: Timer | undefined;
+  private queueTimer: Timer | undefined;
+  private hasReportedQueues = false;
   private isClosed = false;
 
   constructor(watcher: Pick<RegistryWatcher, 'director' | 'isConnected'>, clock: Clock) {
@@ -34,12 +44,24 @@ export class ClientReporter {
     this.plan();
   }
 
+  /** Reports the queue until it is empty. */
+  followQueues(queue: { report(): readonly QueueReport[] }): void {
+    if (this.queueTimer !== undefined || this.isClosed) return;
+    const report = (): void => {
+      const queues = queue.report();
+      this.queueTimer = undefined;
+      if (queues.length > 0) this.followQueues(queue);
+      void this.sendQueues(queues, TIMEOUT_MS);
+    };
+    this.queueTimer = this.clock.setTimer(QUEUES_MS, report, { unref: true });
+  }
+
   /** Sends what was not told yet, and waits for a moment until it has arrived: many programs end after a failed call. */
   async close(): Promise<void> {
     this.isClosed = true;
-    if (this.timer === undefined) return;
-    this.timer.cancel();
-    await this.send(LAST_TIMEOUT_MS);
+    this.queueTimer?.cancel();
+    this.timer?.cancel();
+    await Promise.all([this.sendQueues([], LAST_TIMEOUT_MS), this.timer && this.send(LAST_TIMEOUT_MS)]);
   }
 
   private plan(): void {
@@ -55,6 +77,16 @@ export class ClientReporter {
     const report = { missing, ejected: [...this.ejected] };
     this.missing.clear();
     this.ejected.clear();
+    await this.deliver(report, timeoutMs);
+  }
+
+  private async sendQueues(queues: readonly QueueReport[], timeoutMs: number): Promise<void> {
+    if (queues.length === 0 && !this.hasReportedQueues) return;
+    this.hasReportedQueues = queues.length > 0;
+    await this.deliver({ missing: [], ejected: [], queues: queues.slice(0, QUEUES_MAX) }, timeoutMs);
+  }
+
+  private async deliver(report: unknown, timeoutMs: number): Promise<void> {
     const { director, isConnected } = this.watcher;
     if (!isConnected || director === undefined) return;
     // An older director does not know the method, and operators can do without the report.
@@ -69,3 +101,5 @@ const PAUSE_MS = 10_000;
 const TIMEOUT_MS = 5_000;
 const LAST_TIMEOUT_MS = 250;
 const ITEMS_MAX = 64;
+const QUEUES_MS = 1_000;
+const QUEUES_MAX = 256;

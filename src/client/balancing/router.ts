@@ -17,6 +17,8 @@ export interface Route<L extends RoutedWorker = RoutedWorker> {
   readonly filter: Filter;
   version: number;
   links: readonly L[];
+  /** Whether one of `links` advertises a `concurrency` for the method. */
+  isLimited: boolean;
   /** Until then, {@link Router.pickAlive} takes it that none of `links` is in good health. */
   noneAliveUntilMs: number;
 }
@@ -130,6 +132,9 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
         route.filter(record.tags) &&
         (route.method === '' || record.methods.some((method) => method.name === route.method)),
     );
+    route.isLimited = route.links.some(({ record }) =>
+      record.methods.some(({ name, concurrency }) => concurrency !== undefined && name === route.method),
+    );
     route.noneAliveUntilMs = 0;
     route.version = this.version;
   }
@@ -144,7 +149,15 @@ interface MethodRoutes<L extends RoutedWorker> {
 }
 
 function newRoute<L extends RoutedWorker>(method: string, filterText: string | undefined): Route<L> {
-  return { method, filterText, filter: parseFilter(filterText ?? ''), version: -1, links: [], noneAliveUntilMs: 0 };
+  return {
+    method,
+    filterText,
+    filter: parseFilter(filterText ?? ''),
+    version: -1,
+    links: [],
+    isLimited: false,
+    noneAliveUntilMs: 0,
+  };
 }
 
 /** The most methods that are cached, and the most filters per method. A cache that is full is cleared. */

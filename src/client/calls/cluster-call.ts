@@ -12,6 +12,7 @@ import { type ClusterCallOptions, MethodCalls, type MethodRef } from '../../rpc/
 import { isAnswer } from '../workers/health.js';
 import type { Attempt, WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
+import type { QueueTicket } from './queue/queue-ticket.js';
 import { type AttemptHandler, CallRetries } from './retries.js';
 
 /**
@@ -70,10 +71,12 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
       this.options = this.hedge.options;
     }
     const { options } = this;
-    if (!env.closed && !env.draining && options?.waitForReady !== true) {
+    const isDirect = options?.waitForReady !== true && this.method.definition.concurrency === undefined;
+    if (isDirect && !env.closed && !env.draining) {
       let link: WorkerLink | undefined;
       try {
-        link = env.router.pick(env.router.route(this.method.name, this.filter), options);
+        const route = env.router.route(this.method.name, this.filter);
+        link = route.isLimited ? undefined : env.router.pick(route, options);
       } catch (error) {
         this.fail(error);
         return;
@@ -91,6 +94,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     const link = this.link as WorkerLink;
     this.mainRuns = false;
     link.removeCall(this);
+    this.lazyRetries?.ticket?.release(false);
     recordSuccess(this.env, link);
     this.succeed(value, link);
   }
@@ -100,7 +104,9 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     const link = this.link as WorkerLink;
     this.mainRuns = false;
     link.removeCall(this);
-    recordFailure(this.env, link, error);
+    const ticket = this.lazyRetries?.ticket;
+    ticket?.release(true);
+    recordFailure(this.env, link, error, ticket);
     if (this.settled) return;
     if (this.extras.length === 0 || isFinal(error)) {
       this.retries().retry(error, link, true);
@@ -111,7 +117,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
   }
 
   attempt(link: WorkerLink): void {
-    this.send(link, this.retries().attemptOptions());
+    this.send(link, this.retries().attemptOptions(link));
   }
 
   giveUp(error: RpcError | FlotillaError): void {
@@ -160,7 +166,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     this.extras = [...this.extras, other];
     other.countStart();
     other.addCall(extra);
-    other.channel.begin(this.method, this.input, this.retries().attemptOptions(), extra);
+    other.channel.begin(this.method, this.input, this.retries().attemptOptions(other), extra);
   }
 
   private extraFailed(error: RpcError, link: WorkerLink): void {
@@ -257,12 +263,16 @@ export function recordSuccess(env: CallEnvironment, link: WorkerLink): void {
   env.budget.deposit();
 }
 
-/** Records that a call on `link` has failed. Errors that are the worker's fault count towards its ejection. */
-export function recordFailure(env: CallEnvironment, link: WorkerLink, error: RpcError): void {
+/**
+ * Records that a call on `link` has failed. Errors that are the worker's fault count towards its ejection. A call that was in
+ * the queue may have spent its time there, so its deadline does not count.
+ */
+export function recordFailure(env: CallEnvironment, link: WorkerLink, error: RpcError, ticket?: QueueTicket): void {
   const answered = isAnswer(error);
   if (answered) link.countAnswer();
   else link.countEnd();
-  if (REASONS[error.reason].againstPeer) env.links.countFailure(link);
+  const isLate = error.reason === 'DEADLINE' && ticket?.isGranted === true;
+  if (REASONS[error.reason].againstPeer && !isLate) env.links.countFailure(link);
   else if (answered) link.outlier.failures = 0;
   if (error.reason === 'DRAINING') link.refreshUsability();
 }

@@ -3,6 +3,7 @@ import type { ClusterCallOptions, MethodRef } from '../../rpc/index.js';
 import type { WorkerLink } from '../workers/link.js';
 import { recordFailure, recordSuccess } from './cluster-call.js';
 import type { CallEnvironment } from './environment.js';
+import type { QueueTicket } from './queue/queue-ticket.js';
 import { CallRetries } from './retries.js';
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
@@ -34,9 +35,9 @@ export async function clusterClientStream(
     } catch (error) {
       throw atCaller(error, clusterClientStream);
     }
-    const attempt = new StreamAttempt(env, link);
+    const attempt = new StreamAttempt(env, link, retries.ticket);
     try {
-      const value = await link.channel.clientStream(method, tracked, retries.attemptOptions());
+      const value = await link.channel.clientStream(method, tracked, retries.attemptOptions(link));
       attempt.succeeded();
       return value;
     } catch (thrown) {
@@ -78,9 +79,9 @@ async function* replies(
       throw atCaller(error, replies);
     }
     let delivered = false;
-    const attempt = new StreamAttempt(env, link);
+    const attempt = new StreamAttempt(env, link, retries.ticket);
     try {
-      for await (const message of open(link, retries.attemptOptions())) {
+      for await (const message of open(link, retries.attemptOptions(link))) {
         delivered = true;
         yield message;
       }
@@ -128,8 +129,12 @@ class StreamRetries {
     this.retries.retry(error, link, inputReusable);
   }
 
-  attemptOptions(): ClusterCallOptions {
-    return this.retries.attemptOptions();
+  get ticket(): QueueTicket | undefined {
+    return this.retries.ticket;
+  }
+
+  attemptOptions(link: WorkerLink): ClusterCallOptions {
+    return this.retries.attemptOptions(link);
   }
 
   private newDecision(): Promise<WorkerLink> {
@@ -144,30 +149,33 @@ class StreamRetries {
 class StreamAttempt {
   private readonly env: CallEnvironment;
   private readonly link: WorkerLink;
+  private readonly ticket: QueueTicket | undefined;
   private open = true;
 
-  constructor(env: CallEnvironment, link: WorkerLink) {
+  constructor(env: CallEnvironment, link: WorkerLink, ticket: QueueTicket | undefined) {
     this.env = env;
+    this.ticket = ticket;
     this.link = link;
     link.countStart();
   }
 
   succeeded(): void {
-    if (this.close()) recordSuccess(this.env, this.link);
+    if (this.close(false)) recordSuccess(this.env, this.link);
   }
 
   failed(error: RpcError): void {
-    if (this.close()) recordFailure(this.env, this.link, error);
+    if (this.close(true)) recordFailure(this.env, this.link, error, this.ticket);
   }
 
   /** The consumer has stopped reading before the end of the stream. */
   abandoned(): void {
-    if (this.close()) this.link.countEnd();
+    if (this.close(false)) this.link.countEnd();
   }
 
   /** Returns whether the attempt was still open. */
-  private close(): boolean {
+  private close(hasFailed: boolean): boolean {
     const { open } = this;
+    if (open) this.ticket?.release(hasFailed);
     this.open = false;
     return open;
   }

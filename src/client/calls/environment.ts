@@ -5,6 +5,7 @@ import type { Router } from '../balancing/router.js';
 import type { ClientReporter } from '../client-reporter.js';
 import type { WorkerLink } from '../workers/link.js';
 import type { LinkSet } from '../workers/link-set.js';
+import type { CallQueue } from './queue/call-queue.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
 /** The parts and settings that all calls of one client use. */
@@ -12,6 +13,7 @@ export interface CallEnvironment {
   readonly router: Router<WorkerLink>;
   readonly links: LinkSet;
   readonly waiting: WaitingCalls;
+  readonly queue: CallQueue;
   readonly budget: RetryBudget;
   readonly clock: Clock;
   readonly random: Random;

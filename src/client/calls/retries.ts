@@ -5,6 +5,7 @@ import { filterAdvice } from '../balancing/filter-advice.js';
 import type { Route } from '../balancing/router.js';
 import type { WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
+import { lacksSlot, QueueTicket } from './queue/queue-ticket.js';
 
 /** Carries out what {@link CallRetries} decides. Every `begin` and every `retry` leads to exactly one of the two. */
 export interface AttemptHandler {
@@ -20,10 +21,13 @@ export interface AttemptHandler {
  * node are repeated by `RetriedCall` in `src/rpc/channel/retried-call.ts`.
  */
 export class CallRetries {
+  /** Exists once the call has been in the queue. */
+  ticket: QueueTicket | undefined = undefined;
   private readonly env: CallEnvironment;
   private readonly method: MethodRef;
   private readonly options: ClusterCallOptions | undefined;
   private readonly filter: string | undefined;
+  private readonly startedAtMs: number;
   private readonly deadlineMs: number;
   private readonly handler: AttemptHandler;
   /** Whether the call began before the client was drained. Such a call may go on. */
@@ -54,13 +58,14 @@ export class CallRetries {
     this.options = options;
     this.filter = filter;
     this.handler = handler;
+    this.startedAtMs = startedAtMs;
     const timeoutMs = options?.timeoutMs ?? defaultTimeoutMs;
     const ownDeadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : startedAtMs + timeoutMs;
     this.deadlineMs = Math.min(ownDeadlineMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
     this.attempts = new Attempts(env, this.deadlineMs);
   }
 
-  /** Picks a worker for the call, and waits for one if the caller asked for that. */
+  /** Picks a worker for the call, or lets it wait in the queue for a slot or a worker. */
   begin(): void {
     const { env, options, handler } = this;
     if (env.closed || (env.draining && !this.begun)) {
@@ -75,13 +80,40 @@ export class CallRetries {
       handler.giveUp(error instanceof FlotillaError ? error : RpcError.from(error));
       return;
     }
-    const link = env.router.pick(route, options, this.failedAt);
+    if (route.links.length === 0) this.reportIfUnserved();
+    if (this.needsSlot(route)) {
+      this.queued().wait(true, this.failedAt);
+      return;
+    }
     const waits = options?.waitForReady === true;
-    if (link === undefined && route.links.length === 0) this.reportIfUnserved();
+    const isBehindOthers = waits && env.queue.hasWaiting(this.method.name);
+    const link = isBehindOthers ? undefined : env.router.pick(route, options, this.failedAt);
     if (link !== undefined && !(waits && link.channel.state === 'unavailable')) handler.attempt(link);
-    else if (waits) this.wait(undefined);
+    else if (waits) this.queued().wait(false, undefined);
     else if (!this.attempts.hasRetried) this.giveUp(noWorker(route, env.router.known));
     else this.retry(noWorker(route, env.router.known), undefined, true);
+  }
+
+  /** A stream of inputs cannot be sent again after a rejection, so with `waitForReady` it gets its slot first. */
+  private needsSlot(route: Route<WorkerLink>): boolean {
+    const { kind, concurrency } = this.method.definition;
+    if (route.isLimited || concurrency !== undefined || this.ticket?.needsSlot === true) return true;
+    return this.options?.waitForReady === true && (kind === 'clientStream' || kind === 'bidiStream');
+  }
+
+  private queued(): QueueTicket {
+    const { env, method, options, filter, startedAtMs, deadlineMs, handler } = this;
+    this.ticket ??= new QueueTicket(
+      env,
+      { method, options, filter, startedAtMs, deadlineMs },
+      { attempt: (link) => handler.attempt(link), giveUp: (error) => this.giveUp(error) },
+    );
+    return this.ticket;
+  }
+
+  /** Whether the call waits for capacity instead of failing. */
+  private isPatient(): boolean {
+    return this.options?.waitForReady === true || this.ticket?.needsSlot === true;
   }
 
   private reportIfUnserved(): void {
@@ -104,6 +136,12 @@ export class CallRetries {
       this.handler.attempt(link);
       return;
     }
+    const isAtCapacity = failure.reason === 'OVERLOADED' && !failure.maybeExecuted;
+    if (isAtCapacity && link !== undefined && inputReusable && (this.isPatient() || lacksSlot(failure))) {
+      // Waiting uses neither an attempt nor the budget.
+      this.queued().waitAgain(failure, link);
+      return;
+    }
     const error = env.closed || link === undefined ? failure : connectionLost(failure, link.record.id);
     if (!this.recorded.includes(failure)) this.record(error, link);
     const isRepeatable = inputReusable && this.isIdempotent();
@@ -112,8 +150,8 @@ export class CallRetries {
       this.giveUp(error.copy({ retryable: false }, `${error.message}; ${why}`));
       return;
     }
-    // With `waitForReady`, attempts that cost no worker anything are not limited.
-    const free = this.options?.waitForReady === true ? 'unlimited' : 'free';
+    // Attempts that cost no worker anything are not limited for a call that waits.
+    const free = this.isPatient() ? 'unlimited' : 'free';
     const verdict = inputReusable
       ? this.attempts.retry(error, isRepeatable, costNothing(error) ? free : 'token')
       : 'no';
@@ -159,21 +197,22 @@ export class CallRetries {
 
   /** An extra attempt has failed. */
   extraFailed(error: RpcError, link: WorkerLink): void {
-    if (costNothing(error)) this.attempts.countExtra(-1);
+    if (costNothing(error) || lacksSlot(error)) this.attempts.countExtra(-1);
     this.failedBesideOthers(error, link);
   }
 
   /**
    * Picks a worker that gets the call as well, because those of its attempts are silent or slow. Returns `undefined` when
-   * the call may not be executed twice or has had its attempts, no other worker is in good health, or the retry budget
-   * is used up.
+   * the call may not be executed twice or has had its attempts, no other worker is in good health, other calls wait for a
+   * slot, or the retry budget is used up.
    *
    * @param running the workers of the attempts that are running
    */
   pickExtraWorker(running: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
     const { env, options, failedAt } = this;
     if (!this.isIdempotent() || !this.attempts.hasLeft || env.budget.tokens < 1) return undefined;
-    if (!this.mayRiskAnother(running)) return undefined;
+    if (!this.mayRiskAnother(running) || (this.ticket?.isGranted && env.queue.hasWaiting(this.method.name)))
+      return undefined;
     const nowMs = env.clock.nowMs();
     const route = env.router.route(this.method.name, this.filter);
     let extra = env.router.pickAlive(route, options, [...running, ...(failedAt ?? [])], nowMs);
@@ -186,12 +225,13 @@ export class CallRetries {
   }
 
   /** Returns the caller's options for an attempt that is made now, with the time that the call has left. */
-  attemptOptions(): ClusterCallOptions {
+  attemptOptions(link: WorkerLink): ClusterCallOptions {
     const leftMs = this.deadlineMs - this.env.clock.nowMs();
     // A timeout of 0 would mean no deadline, so a call without time left gets the smallest positive number.
     const timeoutMs = leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(leftMs, Number.EPSILON);
     // The channel must not wait for its one worker: this class waits, for any worker.
     const options = { ...this.options, waitForReady: false, timeoutMs };
+    if (this.ticket !== undefined) options.headers = this.ticket.headersFor(link);
     return this.waitsForHandshake ? { ...options, idempotent: false } : options;
   }
 
@@ -199,9 +239,11 @@ export class CallRetries {
   private attemptAgain(error: RpcError): void {
     const { env } = this;
     if (error.reason !== 'OVERLOADED' && error.reason !== 'NO_WORKER' && env.clock.nowMs() < this.deadlineMs) {
-      const link = env.router.pick(env.router.route(this.method.name, this.filter), this.options, this.failedAt);
+      const route = env.router.route(this.method.name, this.filter);
+      const link = env.router.pick(route, this.options, this.failedAt);
       if (link !== undefined) {
-        this.handler.attempt(link);
+        if (this.needsSlot(route)) this.queued().wait(true, this.failedAt);
+        else this.handler.attempt(link);
         return;
       }
     }
@@ -211,12 +253,9 @@ export class CallRetries {
     else this.wait(pauseMs);
   }
 
-  /** @param pauseMs `undefined` to wait until a worker becomes usable */
-  private wait(pauseMs: number | undefined): void {
+  private wait(pauseMs: number): void {
     const { options, deadlineMs } = this;
-    const signals: AbortSignal[] = [];
-    if (options?.signal !== undefined) signals.push(options.signal);
-    if (options?.context !== undefined) signals.push(options.context.signal);
+    const signals = [options?.signal, options?.context?.signal];
     this.env.waiting.wait({ pauseMs, deadlineMs, signals }, (error) => {
       if (error === undefined) this.begin();
       else this.giveUp(error);

@@ -1,23 +1,22 @@
-import { type Clock, RpcError, type Timer } from '../../base/index.js';
+import { type AbortSource, type Clock, eitherSignal, offAbort, onAbort, RpcError } from '../../base/index.js';
 
-export interface WaitOptions {
-  /** The length of the pause; `undefined` to wait until a worker becomes usable. */
-  readonly pauseMs: number | undefined;
+export interface PauseOptions {
+  readonly pauseMs: number;
   /** The clock time at which the call's deadline passes; `Infinity` for none. */
   readonly deadlineMs: number;
-  readonly signals: readonly AbortSignal[];
+  /** The signal of the call and that of its context, as far as it has them. */
+  readonly signals: readonly (AbortSignal | undefined)[];
 }
 
 /**
- * Calls that pause before their next attempt or wait for a usable worker. Each wait ends exactly once: the call goes
- * on, its deadline passes, its caller cancels it, or the client is closed.
+ * Calls that pause before their next attempt or are in the queue. Each wait ends exactly once: the call goes on, its deadline
+ * passes, its caller cancels it, or the client is closed.
  */
 export class WaitingCalls {
   private readonly clock: Clock;
-  /** Ends each wait, with an error or without. */
-  private readonly waits = new Set<(error: RpcError | undefined) => void>();
-  /** Ends the waits of calls that need a usable worker. */
-  private readonly workerWaits = new Set<() => void>();
+  /** Ends each wait with an error. */
+  private readonly waits = new Set<(error: RpcError) => void>();
+  private isClosed = false;
 
   constructor(clock: Clock) {
     this.clock = clock;
@@ -27,45 +26,67 @@ export class WaitingCalls {
     return this.waits.size;
   }
 
-  /** @param done called once: with `undefined` when the call may go on, otherwise with the error that ends it */
-  wait(options: WaitOptions, done: (error: RpcError | undefined) => void): void {
-    const { pauseMs, deadlineMs, signals } = options;
-    if (signals.some((signal) => signal.aborted)) {
-      done(abortReason(signals));
-      return;
-    }
-    const end = (error: RpcError | undefined): void => {
-      if (!this.waits.delete(end)) return;
-      this.workerWaits.delete(goOn);
+  /** Pauses a call. @param done called once: with `undefined` when the call may go on, otherwise with the error that ends it */
+  wait({ pauseMs, deadlineMs, signals }: PauseOptions, done: (error: RpcError | undefined) => void): void {
+    const stop = this.hold(deadlineMs, eitherSignal(signals[0], signals[1]), pauseTimeout, (error) => {
       timer?.cancel();
-      for (const signal of signals) signal.removeEventListener('abort', cancel);
       done(error);
+    });
+    const goOn = (): void => {
+      stop?.();
+      done(undefined);
     };
-    const goOn = (): void => end(undefined);
-    const cancel = (): void => end(abortReason(signals));
-    const timeOut = (): void => end(RpcError.of('DEADLINE', 'the call’s time ran out while it waited for a worker'));
-    this.waits.add(end);
-    for (const signal of signals) signal.addEventListener('abort', cancel, { once: true });
-    if (pauseMs === undefined) this.workerWaits.add(goOn);
-    const leftMs = deadlineMs - this.clock.nowMs();
-    let timer: Timer | undefined;
-    if (pauseMs !== undefined && pauseMs < leftMs) timer = this.clock.setTimer(pauseMs, goOn);
-    else if (leftMs !== Number.POSITIVE_INFINITY) timer = this.clock.setTimer(Math.max(0, leftMs), timeOut);
+    const timer = stop === undefined ? undefined : this.clock.setTimer(pauseMs, goOn);
   }
 
-  /** Must be called when a worker has become usable: the calls that wait for one try again. */
-  wake(): void {
-    for (const goOn of [...this.workerWaits]) goOn();
+  /**
+   * Watches a call until the returned function is called. Returns `undefined` when the call has failed immediately.
+   *
+   * @param timeoutError creates the error for the deadline
+   */
+  hold(
+    deadlineMs: number,
+    signal: AbortSource | undefined,
+    timeoutError: () => RpcError,
+    fail: (error: RpcError) => void,
+  ): (() => void) | undefined {
+    if (this.isClosed || signal?.aborted === true) {
+      fail(this.isClosed ? closedError() : abortError(signal?.reason));
+      return undefined;
+    }
+    const stop = (): void => {
+      this.waits.delete(end);
+      timer?.cancel();
+      offAbort(signal, cancel);
+    };
+    const end = (error: RpcError): void => {
+      stop();
+      fail(error);
+    };
+    const cancel = (): void => end(abortError(signal?.reason));
+    const leftMs = Math.max(0, deadlineMs - this.clock.nowMs());
+    const timer = Number.isFinite(leftMs) ? this.clock.setTimer(leftMs, () => end(timeoutError())) : undefined;
+    this.waits.add(end);
+    onAbort(signal, cancel);
+    return stop;
   }
 
   close(): void {
-    for (const end of [...this.waits]) end(RpcError.of('CLOSED', 'the client was closed'));
+    this.isClosed = true;
+    for (const end of this.waits) end(closedError());
   }
 }
 
-/** Returns the error of a call whose caller has aborted one of `signals`. */
-function abortReason(signals: readonly AbortSignal[]): RpcError {
-  const reason: unknown = signals.find((signal) => signal.aborted)?.reason;
-  if (reason instanceof RpcError) return reason;
+function closedError(): RpcError {
+  return RpcError.of('CLOSED', 'the client was closed');
+}
+
+function pauseTimeout(): RpcError {
+  return RpcError.of('DEADLINE', 'the call’s time ran out while it waited for a worker', { maybeExecuted: false });
+}
+
+/** Returns the error of a waiting call whose signal was aborted. The reason may be the error of a handler's own call. */
+function abortError(reason: unknown): RpcError {
+  if (reason instanceof RpcError) return reason.maybeExecuted ? reason.copy({ maybeExecuted: false }) : reason;
   return RpcError.of('CANCELLED_BY_CALLER', 'the caller cancelled the call', { maybeExecuted: false, cause: reason });
 }

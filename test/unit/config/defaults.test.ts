@@ -36,7 +36,8 @@ describe('the documented default of an option is what reaches the part that it i
     const settings = parseOptions();
     const { classTimeoutsMs, reconnect, ...channel } = channelSettings(settings);
     expect(serverLimits(settings).messageBytesMax).to.equal(channel.messageBytesMax);
-    expectDefaults('rpc', { ...serverLimits(settings), ...channel, timeoutMs: classTimeoutsMs.data });
+    const { queuedCallsMax } = settings.rpc;
+    expectDefaults('rpc', { ...serverLimits(settings), ...channel, queuedCallsMax, timeoutMs: classTimeoutsMs.data });
     expectDefaults('reconnect', reconnect);
     expectDefaults('retry', settings.retry);
     expectDefaults('outlier', settings.outlier);

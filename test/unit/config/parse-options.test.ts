@@ -17,11 +17,12 @@ describe('parseOptions', () => {
       timeoutMs: 30_000,
       silenceMs: 5_000,
       concurrentCallsMax: 8_192,
+      queuedCallsMax: 100_000,
       connectionsPerPeerMax: 1_024,
       messageBytesMax: LIMITS.messageBytesDefault,
       lanes: 4,
     });
-    expect(settings.lease).to.deep.equal({ ttlMs: 3_000, renewRatio: 1 / 3 });
+    expect(settings.lease).to.deep.equal({ ttlMs: 3_000, renewRatio: 1 / 3, busyMsMax: 600_000 });
     expect(settings.balancing).to.deep.equal({ strategy: 'leastConnections', zoneSpillFactor: 2 });
     expect(settings.network.isolation).to.equal('sockets');
   });
@@ -102,7 +103,7 @@ describe('parseOptions', () => {
       [{ retry: { baseMs: 5 } }, 'unknown option retry.baseMs; did you mean retry.backoff.baseMs or reconnect.baseMs?'],
       [
         { rpc: { toString: 5 } },
-        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, connectionsPerPeerMax, messageBytesMax, lanes',
+        'unknown option rpc.toString; known here: timeoutMs, silenceMs, concurrentCallsMax, callsPerPeerMax, queuedCallsMax, connectionsPerPeerMax, messageBytesMax, lanes',
       ],
       [
         { 'a\nb': 5 },
