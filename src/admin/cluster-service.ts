@@ -45,6 +45,8 @@ export interface ClusterStatus {
   readonly longPackets?: LongPacketsStatus | undefined;
   /** Methods that clients call although no worker serves them, as they told this director in the last minute. */
   readonly missing?: readonly { readonly method: string; readonly calls: number }[] | undefined;
+  /** The methods that have slots or waiting calls, for the whole cluster. Missing when there are none. */
+  readonly queues?: readonly QueueStatus[] | undefined;
   /** Workers to which clients of this director send no calls for a while, because several in a row have failed there. */
   readonly ejections?:
     | readonly { readonly worker: string; readonly client: string; readonly atMs: number }[]
@@ -59,6 +61,18 @@ export interface ClusterStatus {
   readonly inFlight: number;
   /** Counters of the director's RPC server and endpoint, by name. */
   readonly counters: Readonly<Record<string, number>>;
+}
+
+/** The queue of a method, summed over all clients. The figures of clients are up to 2 s old. */
+export interface QueueStatus {
+  readonly method: string;
+  /** Calls that wait for a slot or a worker, and for how long the oldest of them has waited. */
+  readonly waiting: number;
+  readonly oldestWaitMs: number;
+  /** Slots in which calls of clients are running. */
+  readonly busySlots: number;
+  /** The sum of the method's `concurrency` over all active workers. */
+  readonly slots: number;
 }
 
 export interface MetadataStatus {

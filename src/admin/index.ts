@@ -19,6 +19,7 @@ export {
   type GroupMember,
   type GroupStatus,
   type MetadataStatus,
+  type QueueStatus,
   type WaitingGroup,
 } from './cluster-service.js';
 export { type DirectorAnswer, DirectorClient, type NodeAnswer, type NodeReport } from './director-client.js';

@@ -45,6 +45,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   const draining = workers.filter((worker) => worker.state === 'draining').length;
   const waitingGroups = cluster?.joiningGroups.waiting() ?? [];
   const backups = cluster?.backups.status;
+  const queues = cluster?.reports.queues.ofCluster(workers) ?? [];
   return {
     id: identity.id,
     version,
@@ -63,6 +64,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     groups: cluster === undefined ? [] : [...cluster.groups.all].map((entry) => groupStatus(cluster, entry, nowMs)),
     ...(waitingGroups.length === 0 ? {} : { waitingGroups }),
     ...noticedBy(cluster),
+    ...(queues.length === 0 ? {} : { queues }),
     ...(disk === undefined ? {} : { disk }),
     ...metadataOf(cluster),
     ...(backups === undefined ? {} : { backups }),
@@ -78,9 +80,12 @@ function noticedBy(
 ): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers'> {
   if (cluster === undefined) return {};
   const { reports, certificates, registry, gossip } = cluster;
-  const missing = reports.missing();
+  const { workers } = registry.snapshot();
+  const missing = reports.missing((method) =>
+    workers.some(({ methods }) => methods.some(({ name }) => name === method)),
+  );
   const { ejections } = reports;
-  const expiredWorkers = certificates.expired(registry.snapshot().workers);
+  const expiredWorkers = certificates.expired(workers);
   // A director that got a snapshot does not know from the registry who has left.
   const lostWorkers = cluster.lostWorkers.list().filter(({ id }) => gossip.node?.member(id)?.state !== 'left');
   return {

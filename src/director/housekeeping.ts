@@ -1,17 +1,16 @@
 import type { Clock, Logger, NodeId } from '../base/index.js';
 import type { RaftSettings } from '../config/index.js';
 import { levelPut, type MetadataStore } from '../metadata/index.js';
-import type { DirectorDirectory } from '../registry/index.js';
 import type { DirectorGroups } from './groups/director-groups.js';
 import { startGroupFounder } from './groups/founding.js';
 import type { GroupRecords } from './groups/records.js';
 import { startMemberKeeper } from './members/member-keeper.js';
+import { type SharingCluster, startQueueSharing } from './queue-sharing.js';
 import { RecurringTask } from './recurring-task.js';
 
-export interface KeptCluster {
+export interface KeptCluster extends SharingCluster {
   readonly groups: DirectorGroups;
   readonly metadata: MetadataStore;
-  readonly directory: DirectorDirectory;
   readonly groupRecords: GroupRecords;
 }
 
@@ -23,8 +22,8 @@ export interface HousekeepingDependencies {
   readonly raft: RaftSettings;
 }
 
-/** Starts the tasks that a director runs while it is the leader. The caller closes them. */
-export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDependencies): RecurringTask[] {
+/** Starts the tasks that a director runs in the background, most of them only while it is the leader. The caller closes them. */
+export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDependencies): { close(): void }[] {
   const { groups, directory, groupRecords: records } = cluster;
   const { node, raft } = deps;
   const { clock, logger } = deps.runtime;
@@ -50,6 +49,7 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
   return [
     levelRaiser,
     directoryCleaner,
+    startQueueSharing(cluster, node, clock),
     startGroupFounder({ group, status: () => group.status(), records, clock, logger }),
     startMemberKeeper({ node, groups: () => groups.all.values(), directory, raft, clock, logger }),
   ];

@@ -1,4 +1,11 @@
-import type { BackupStatus, ClusterStatus, GroupStatus, MetadataStatus, WaitingGroup } from '../admin/index.js';
+import type {
+  BackupStatus,
+  ClusterStatus,
+  GroupStatus,
+  MetadataStatus,
+  QueueStatus,
+  WaitingGroup,
+} from '../admin/index.js';
 import { LIMITS } from '../base/index.js';
 import { gossipMetrics, pathsOf } from '../gossip/index.js';
 import {
@@ -40,7 +47,22 @@ export function directorMetrics(status: ClusterStatus): Metric[] {
       'Clients that watch the worker registry at this director.',
       status.registry.watchers,
     ),
+    ...queueMetrics(status.queues ?? []),
     ...groupMetrics(status.groups, status.waitingGroups ?? []),
+  ];
+}
+
+function queueMetrics(queues: readonly QueueStatus[]): Metric[] {
+  if (queues.length === 0) return [];
+  const of = (name: string, help: string, read: (queue: QueueStatus) => number): Metric => {
+    const samples = queues.map((queue) => ({ labels: { method: queue.method }, value: read(queue) }));
+    return { name: `queue_${name}`, type: 'gauge', help, samples };
+  };
+  return [
+    of('waiting_calls', 'Calls that wait for a slot or a worker, in all clients.', ({ waiting }) => waiting),
+    of('oldest_wait_seconds', 'How long the oldest waiting call has waited.', (queue) => queue.oldestWaitMs / 1_000),
+    of('busy_slots', 'Slots in which calls are running, at all workers.', ({ busySlots }) => busySlots),
+    of('slots', 'Sum of the concurrency of all active workers.', ({ slots }) => slots),
   ];
 }
 

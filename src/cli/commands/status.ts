@@ -9,10 +9,11 @@ import {
   groupViews,
   type MetadataStatus,
   problemsOf,
+  type QueueStatus,
   type Survey,
   type WaitingGroup,
 } from '../../admin/index.js';
-import { formatDuration } from '../../base/index.js';
+import { escapeText, formatDuration } from '../../base/index.js';
 import { surveyCluster, withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
 import { addConnect, type ConnectFlags } from '../input/shared-options.js';
@@ -43,7 +44,8 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   if (flags.json) printJson({ ...status, problems, directors: directorsJson(survey) });
   else {
     const details = flags.verbose ? counters(status) : [];
-    print([formatVerdict(problems, survey), formatStatus(status), ...groups(survey), ...details].join('\n\n'));
+    const parts = [formatVerdict(problems, survey), formatStatus(status), ...formatQueues(status.queues)];
+    print([...parts, ...groups(survey), ...details].join('\n\n'));
   }
   return EXIT_OK;
 }
@@ -67,6 +69,11 @@ function formatStatus(status: ClusterStatus): string {
     ...(segmentation === undefined ? [] : [['datagrams', formatSegmentation(segmentation)] as const]),
     ...(longPackets === undefined ? [] : [['long packets', formatLongPackets(longPackets)] as const]),
   ]);
+}
+
+/** A table of the methods with slots or waiting calls, if there are any. */
+export function formatQueues(queues: readonly QueueStatus[] = []): string[] {
+  return queues.length === 0 ? [] : [formatTable(QUEUE_COLUMNS, queues)];
 }
 
 function formatDisk({ freeBytes, sizeBytes }: NonNullable<ClusterStatus['disk']>): string {
@@ -153,7 +160,7 @@ export function formatGroup({ group, leader }: GroupView, { answering, silent }:
   const full = rows
     .filter(({ own }) => own?.isDiskFull === true)
     .map(({ member }) => `the disk of ${member.node} is full: free space in its data directory, or delete keys`);
-  return [head, formatTable(MEMBER_COLUMNS, rows), ...full, ...notes].join('\n');
+  return [escapeText(head), formatTable(MEMBER_COLUMNS, rows), ...[...full, ...notes].map(escapeText)].join('\n');
 }
 
 function leaderText({ leader }: GroupStatus, answered: boolean): string {
@@ -186,7 +193,7 @@ export function formatWaitingGroups({ answering }: Survey): string[] {
     const named = reports.find(({ group }) => group.name !== `group-${id}`) ?? reports[0];
     if (named === undefined) return [];
     const lines = reports.flatMap(({ director, group }) => stateAt(director, group));
-    return [[`group ${id} (${named.group.name})`, ...new Set(lines)].join('\n')];
+    return [[`group ${id} (${named.group.name})`, ...new Set(lines)].map(escapeText).join('\n')];
   });
 }
 
@@ -197,6 +204,18 @@ function stateAt(director: string, { hasBegun, missing, problem }: WaitingGroup)
   if (missing.length === 0) return ['is about to start'];
   return [`waits until these directors are restarted with the group in their options: ${missing.join(', ')}`];
 }
+
+const QUEUE_COLUMNS: readonly Column<QueueStatus>[] = [
+  { title: 'METHOD', value: ({ method }) => method },
+  { title: 'WAITING', value: ({ waiting }) => formatCount(waiting), align: 'right' },
+  {
+    title: 'OLDEST WAIT',
+    value: ({ waiting, oldestWaitMs }) => (waiting === 0 ? '-' : formatDuration(oldestWaitMs)),
+    align: 'right',
+  },
+  { title: 'BUSY SLOTS', value: ({ busySlots }) => formatCount(busySlots), align: 'right' },
+  { title: 'SLOTS', value: ({ slots }) => formatCount(slots), align: 'right' },
+];
 
 const MEMBER_COLUMNS: readonly Column<MemberRow>[] = [
   { title: 'DIRECTOR', value: ({ member }) => member.node },

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Command } from 'commander';
-import { type DirectorClient, type NodeAnswer, noDirectorAnswered } from '../../admin/index.js';
+import { type DirectorClient, type NodeAnswer, noDirectorAnswered, type QueueStatus } from '../../admin/index.js';
 import { formatDuration } from '../../base/index.js';
 import type { NodeStats } from '../../node/index.js';
 import { withDirectors } from '../connect-client.js';
@@ -11,6 +11,7 @@ import { type Column, formatCount, formatTable } from '../output/format.js';
 import { print, printJson } from '../output/print.js';
 import type { ProgressOutput } from '../output/progress-line.js';
 import { StopRequest } from '../serving/stop-request.js';
+import { formatQueues } from './status.js';
 
 interface TopFlags extends ConnectFlags {
   readonly interval: number;
@@ -20,7 +21,7 @@ interface TopFlags extends ConnectFlags {
 export function addTop(program: Command, finish: Finish): void {
   const command = program
     .command('top')
-    .description('Show calls, handler times and health of every node, refreshed until Ctrl-C.')
+    .description('Show calls, handler times and health of every node, and the queues, refreshed until Ctrl-C.')
     .option(
       '--interval <SECONDS>',
       'time between two updates; rates are averages over this time',
@@ -44,7 +45,8 @@ async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSi
   const rows = new NodeRows();
   const measure = async (): Promise<NodeRow[]> => {
     try {
-      return rows.next(await directors.nodes({ timeoutMs: ANSWER_TIMEOUT_MS }));
+      const answers = await directors.nodes({ timeoutMs: ANSWER_TIMEOUT_MS });
+      return await withQueues(rows.next(answers), directors);
     } catch (error) {
       throw noDirectorAnswered(error, flags.connect);
     }
@@ -79,6 +81,18 @@ async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSi
   return EXIT_OK;
 }
 
+/** Adds the queues to the row of the first director that answers. Every director knows those of the whole cluster. */
+async function withQueues(rows: NodeRow[], directors: DirectorClient): Promise<NodeRow[]> {
+  for (const row of rows) {
+    if (row.role !== 'director' || row.state === 'silent') continue;
+    const status = await directors.status(row.address, { timeoutMs: ANSWER_TIMEOUT_MS }).catch(() => undefined);
+    if (status === undefined) continue;
+    const { queues } = status;
+    return queues === undefined ? rows : rows.map((each) => (each === row ? { ...row, queues } : each));
+  }
+  return rows;
+}
+
 function show({ json }: TopFlags, rows: readonly NodeRow[]): void {
   if (json) printJson(rows);
   else print(formatTop(rows));
@@ -108,6 +122,8 @@ export interface NodeRow {
   /** Delay of the event loop. */
   readonly loopP99Ms?: number;
   readonly uptimeMs?: number;
+  /** The queues of the whole cluster, in the row of one director. */
+  readonly queues?: readonly QueueStatus[];
   /** The reason why the node is `silent`. */
   readonly error?: { readonly code: string; readonly reason: string; readonly message: string };
 }
@@ -167,9 +183,10 @@ function ratesOf(stats: NodeStats, before: NodeStats | undefined) {
   };
 }
 
-/** The rows as text: a summary of the cluster, and a table with a line for each node. */
+/** The rows as text: a summary of the cluster, its queues, and a table with a line for each node. */
 export function formatTop(rows: readonly NodeRow[]): string {
-  return `${summaryOf(rows)}\n\n${formatTable(COLUMNS, rows)}`;
+  const queues = formatQueues(rows.flatMap((row) => row.queues ?? []));
+  return [summaryOf(rows), ...queues, formatTable(COLUMNS, rows)].join('\n\n');
 }
 
 function summaryOf(rows: readonly NodeRow[]): string {

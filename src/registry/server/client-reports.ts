@@ -1,5 +1,7 @@
-import type { Clock, NodeId } from '../../base/index.js';
+import { type Clock, formatAddress, type NodeId } from '../../base/index.js';
+import type { CallContext } from '../../rpc/index.js';
 import type { ClientReport } from '../messages.js';
+import { QueueReports } from './queue-reports.js';
 
 /** A method that clients call although no worker serves it. */
 export interface MissedMethod {
@@ -16,26 +18,33 @@ export interface Ejection {
   readonly atMs: number;
 }
 
-/** What clients tell this director about calls that fail at their side. No worker can know of them. */
+/** What clients tell this director about calls that fail or wait at their side. No worker can know of them. */
 export class ClientReports {
   /** The last ejections, the newest at the end. */
   ejections: readonly Ejection[] = [];
+  readonly queues: QueueReports;
   private readonly clock: Pick<Clock, 'nowMs' | 'wallMs'>;
   private readonly missed = new Map<string, { calls: number; lastMs: number }>();
 
   constructor(clock: Pick<Clock, 'nowMs' | 'wallMs'>) {
     this.clock = clock;
+    this.queues = new QueueReports(clock);
   }
 
-  /** The methods that were reported within the last minute. */
-  missing(): readonly MissedMethod[] {
+  /** The methods that were reported within the last minute. Those that are served by now are forgotten. */
+  missing(isServed: (method: string) => boolean = () => false): readonly MissedMethod[] {
+    for (const method of this.missed.keys()) if (isServed(method)) this.missed.delete(method);
     const nowMs = this.clock.nowMs();
     return [...this.missed].flatMap(([method, { calls, lastMs }]) => {
       return nowMs - lastMs > RECENT_MS ? [] : [{ method, calls }];
     });
   }
 
-  add({ missing, ejected }: ClientReport, client: string): void {
+  /** @param sender tells apart the processes that share a certificate */
+  add({ missing, ejected, queues }: ClientReport, client: string, sender?: Pick<CallContext, 'peer' | 'remote'>): void {
+    if (queues !== undefined && sender !== undefined) {
+      this.queues.set(`${client} ${formatAddress(sender.remote)}`, sender.peer.role === 'director', queues);
+    }
     const nowMs = this.clock.nowMs();
     for (const { method, calls } of missing) {
       const before = this.missed.get(method);

@@ -89,7 +89,7 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       return {};
     },
     report: (request, context) => {
-      deps.reports.add(request, context.peer.id);
+      deps.reports.add(request, context.peer.id, context);
       return {};
     },
     watch: (request, context) => watch(deps, request, context),

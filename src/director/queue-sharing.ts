@@ -1,0 +1,43 @@
+import type { Clock, NodeId, Timer } from '../base/index.js';
+import { type ClientReports, type DirectorDirectory, RegistryService } from '../registry/index.js';
+import { type ChannelPool, methodRef } from '../rpc/index.js';
+
+export interface SharingCluster {
+  readonly reports: ClientReports;
+  readonly directory: DirectorDirectory;
+  readonly channels: ChannelPool;
+}
+
+/**
+ * Sends the sums of this director's clients' queues to the other directors, so that each knows those of the whole cluster. It
+ * sends once a second, and nothing while no call is in a queue.
+ */
+export function startQueueSharing(
+  { reports, directory, channels }: SharingCluster,
+  node: NodeId,
+  clock: Clock,
+): { close(): void } {
+  let timer: Timer | undefined;
+  const share = (): void => {
+    const queues = reports.queues.ofOwnClients();
+    timer = queues.length === 0 ? undefined : clock.setTimer(INTERVAL_MS, share, { unref: true });
+    for (const { id, address } of directory.list()) {
+      if (id === node) continue;
+      const report = { missing: [], ejected: [], queues };
+      // The next report replaces one that is lost.
+      channels.ask({ address, role: 'director', id }, REPORT, report, OPTIONS).catch(() => undefined);
+    }
+  };
+  const stop = reports.queues.onClientReport(() => {
+    timer ??= clock.setTimer(0, share, { unref: true });
+  });
+  const close = (): void => {
+    stop();
+    timer?.cancel();
+  };
+  return { close };
+}
+
+const REPORT = methodRef(RegistryService, 'report');
+const INTERVAL_MS = 1_000;
+const OPTIONS = { priority: 'control', timeoutMs: INTERVAL_MS } as const;
