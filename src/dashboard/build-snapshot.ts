@@ -45,6 +45,7 @@ export function buildSnapshot(
     nodesLeftOut: answers.length - shown.length,
     paths: pathsOf(reports.filter(({ member }) => ids.has(member.id))),
     methods: methodsOf(answers, reports),
+    queues: (own.queues ?? []).slice(0, METHODS_MAX),
     groups: groupsOf(recent),
     events: eventsOf(source.events(), answers),
   };
@@ -95,11 +96,12 @@ function verdictOf(
 
 function nodeView(answer: NodeAnswer, leader: string | undefined, nowMs: number): NodeView {
   const { member, activity, previous } = answer;
-  const { id, role, address, version } = member;
+  const { id, role, address, version, tags } = member;
   const common = {
     id,
     address,
     version,
+    tags,
     role: role as NodeView['role'],
     isLeader: role === 'director' && id === leader,
   };

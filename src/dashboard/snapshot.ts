@@ -17,6 +17,7 @@ export interface ClusterSnapshot {
   readonly nodesLeftOut: number;
   readonly paths: readonly PathView[];
   readonly methods: readonly MethodView[];
+  readonly queues: readonly QueueView[];
   readonly groups: readonly GroupView[];
   /** The newest first. */
   readonly events: readonly EventView[];
@@ -40,6 +41,7 @@ export interface NodeView {
   readonly role: 'director' | 'worker';
   readonly address: string;
   readonly version?: string | undefined;
+  readonly tags: Readonly<Record<string, string>>;
   /** `silent` when it did not answer this director; `starved` when its event loop is late; the others are what the directors and the failure detector say. */
   readonly state: 'well' | 'draining' | 'starved' | 'suspected' | 'failed' | 'silent';
   /** Leads the metadata group. */
@@ -78,6 +80,15 @@ export interface MethodView {
   readonly p99Ms?: number | undefined;
   /** Calls that clients have reported because no worker serves the method. */
   readonly missed: number;
+}
+
+/** The queue of a method in the whole cluster. */
+export interface QueueView {
+  readonly method: string;
+  readonly waiting: number;
+  readonly oldestWaitMs: number;
+  readonly busySlots: number;
+  readonly slots: number;
 }
 
 export interface GroupView {

@@ -1,11 +1,13 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { ClusterMap } from './cluster-map.js';
+import { escapeAllText } from './escape.js';
 import { Events } from './events.js';
 import { Groups } from './groups.js';
 import { Keys } from './keys.js';
 import { follow, type LiveState, session } from './live.js';
 import { Methods } from './methods.js';
+import { Queues } from './queues.js';
 import { Traffic } from './traffic.js';
 import { VerdictLine } from './verdict.js';
 import { Workers } from './workers.js';
@@ -49,6 +51,7 @@ function Page() {
           </div>
           <div class="column">
             <Workers nodes={snapshot.nodes} nodesLeftOut={snapshot.nodesLeftOut} history={history} />
+            <Queues queues={snapshot.queues} />
             <Methods methods={snapshot.methods} />
             <Traffic history={history} />
             <Keys access={snapshot.metadata} />
@@ -59,4 +62,5 @@ function Page() {
   );
 }
 
+escapeAllText();
 render(<Page />, document.body);

@@ -73,6 +73,9 @@ function Row(props: {
 }) {
   const { worker, history, isOpen, onOpen } = props;
   const trouble = troubleOf(worker);
+  const tags = Object.entries(worker.tags)
+    .map(([name, value]) => `${name}=${value}`)
+    .join(', ');
   return (
     <tr class={trouble === undefined ? '' : 'trouble'}>
       <th scope="row">
@@ -81,15 +84,16 @@ function Row(props: {
         </button>
         {trouble !== undefined && <Mark level="bad">{trouble}</Mark>}
         {worker.state === 'draining' && <span class="note"> draining</span>}
+        {tags !== '' && <span class={isOpen ? 'note tags open' : 'note tags'}>{tags}</span>}
       </th>
       {FIGURES.map((figure) => (
         <td key={figure.column}>
-          <span class="figure">{figure.now(worker)}</span>
           <Sparkline
             values={history?.[figure.column]}
             {...('top' in figure ? { top: figure.top } : {})}
             label={`${figure.title} of ${worker.id} in the last hour`}
           />
+          <span class="figure">{figure.now(worker)}</span>
         </td>
       ))}
     </tr>
