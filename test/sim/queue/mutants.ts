@@ -1,0 +1,81 @@
+import type { RpcError } from '../../../src/base/index.js';
+import { Entry } from '../../../src/client/calls/queue/line.js';
+import type { QueueTicket } from '../../../src/client/calls/queue/queue-ticket.js';
+import { CallRetries } from '../../../src/client/calls/retries.js';
+import type { WorkerLink } from '../../../src/client/workers/link.js';
+import type { SlotRequest } from '../../../src/rpc/index.js';
+import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
+import { SlotGrants } from '../../../src/rpc/server/slot-grants.js';
+
+/** A fault in the queue, and the invariant that must notice it. */
+export interface QueueMutant {
+  readonly name: string;
+  readonly breaks: string;
+  /** Returns a function that removes the fault again. */
+  install(): () => void;
+}
+
+export const QUEUE_MUTANTS: readonly QueueMutant[] = [
+  {
+    name: 'frees the slot of a cancelled call while its handler runs',
+    breaks: 'limits hold',
+    install: () =>
+      around(ConnectionCalls, 'cancel', (calls: ConnectionCalls, proceed, callId: number) => {
+        const { watched } = calls as unknown as { watched: Map<number, { call: ServerCall }> };
+        const call = watched.get(callId)?.call;
+        proceed();
+        if (call !== undefined) calls.finish(call);
+      }),
+  },
+  {
+    name: 'keeps slots reserved for a paused client',
+    breaks: 'nothing starves',
+    install: () => {
+      const restores = ['expire', 'remove'].map((name) => around(SlotGrants, name, () => undefined));
+      return () => {
+        for (const restore of restores) restore();
+      };
+    },
+  },
+  {
+    name: 'ignores how long the calls of a client have waited',
+    breaks: 'order holds',
+    install: () =>
+      around(SlotGrants, 'onRequest', (_grants, proceed, _client: unknown, request: SlotRequest) => {
+        request.waitedMs = 0;
+        proceed();
+      }),
+  },
+  {
+    name: 'serves the newest call first',
+    breaks: 'order holds',
+    install: () => around(Entry, 'precedes', (_entry, proceed) => !proceed()),
+  },
+  {
+    name: 'queues a call again whose worker was lost',
+    breaks: 'nothing runs twice',
+    install: () =>
+      around(CallRetries, 'retry', (retries: CallRetries, proceed, error: RpcError, link: WorkerLink) => {
+        const { ticket } = retries as unknown as { ticket: QueueTicket };
+        if (error.reason === 'CONNECTION_LOST' || error.reason === 'CLOSED') ticket.wait(true, [link]);
+        else proceed();
+      }),
+  },
+];
+
+/** Wraps a method of a class, also a private one. `proceed` calls the original with the same arguments. */
+function around<Self>(
+  { prototype }: { readonly prototype: Self },
+  name: string,
+  wrapper: (self: Self, proceed: () => unknown, ...values: never[]) => unknown,
+): () => void {
+  const methods = prototype as Record<string, ((...values: never[]) => unknown) | undefined>;
+  const original = methods[name];
+  if (original === undefined) throw new Error(`there is no ${name} any more: adapt the mutant`);
+  methods[name] = function wrapped(this: Self, ...values: never[]) {
+    return wrapper(this, () => original.apply(this, values), ...values);
+  };
+  return () => {
+    methods[name] = original;
+  };
+}

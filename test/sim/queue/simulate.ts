@@ -1,0 +1,114 @@
+import { Prng } from '../../../src/base/index.js';
+import type { ClusterClient } from '../../../src/client/index.js';
+import { TRAFFIC_CLASSES } from '../../../src/transport/index.js';
+import type { Worker } from '../../../src/worker/index.js';
+import { type Job, KINDS, Pool } from './pool.js';
+
+/**
+ * Runs random jobs from several clients through one method of a changing pool, and checks the invariants of the queue. In runs with
+ * an even seed, workers and clients are also killed and paused.
+ *
+ * @throws Error that names the invariant and the seed
+ */
+export async function simulateQueue(seed: number): Promise<void> {
+  const random = new Prng(`queue ${seed}`);
+  const hasFaults = seed % 2 === 0;
+  const kind = KINDS[(seed >> 1) % KINDS.length]!;
+  const pool = await Pool.start(`queue ${seed}`);
+  const { cluster } = pool;
+  const workers: Worker[] = await pool.workers(random.int(3), 1 + random.int(SLOTS_MAX));
+  const clients: ClusterClient[] = [];
+  for (let count = 0; count < 4; count += 1) clients.push(await pool.client());
+  const gone = new Set<ClusterClient>();
+  const takeWorker = (): Worker | undefined => workers.splice(random.int(workers.length + 1), 1)[0];
+  const changes = [
+    () => void workers.push(pool.addWorker(1 + random.int(SLOTS_MAX))),
+    () => void takeWorker()?.drain({ timeoutMs: 10_000 }),
+    () => {
+      const worker = takeWorker();
+      if (worker !== undefined) cluster.kill(worker);
+    },
+    () => {
+      // A paused client keeps its connections, and never uses the slots that it is granted.
+      const client = clients.length > 2 ? clients.pop() : undefined;
+      if (client === undefined) return;
+      gone.add(client);
+      if (random.int(2) === 0) cluster.kill(client);
+      else cluster.process(client).pause();
+    },
+  ];
+  for (let step = 0; step < STEPS; step += 1) {
+    // Clients fail when the pool has its last workers, so that no new one makes up for slots that they block.
+    if (step === LAST_WORKER_STEP) pool.addWorker(SLOTS_MAX);
+    else if (step < LAST_WORKER_STEP && random.int(8) === 0) changes[random.int(hasFaults ? 3 : 2)]!();
+    else if (step > LAST_WORKER_STEP && hasFaults && random.int(8) === 0) changes[3]!();
+    // The first client submits bursts, which must not keep the others waiting for longer than their turn.
+    const client = clients[random.int(clients.length)]!;
+    for (let left = client === clients[0] ? 4 : 1; left > 0; left -= 1) submitRandom(pool, client, kind, random);
+    await cluster.clock.advance(random.float() * 60);
+  }
+  const jobs = pool.jobs.filter(({ client }) => !gone.has(client));
+  await pool.finish(jobs);
+  const rivals = withoutFirstCalls(jobs);
+  const broken = [
+    ...pool.excesses.map((what) => `limits hold: ${what}`),
+    ...pool.jobs.flatMap(repetitions),
+    ...jobs.flatMap((job) => starvation(job, hasFaults)),
+    ...(hasFaults ? [] : jobs.flatMap((job) => overtakings(job, rivals))),
+  ];
+  if (broken.length > 0) throw new Error(`${broken[0]} (seed ${seed})`);
+}
+
+function submitRandom(pool: Pool, client: ClusterClient, kind: Job['kind'], random: Prng): void {
+  const priority = TRAFFIC_CLASSES[[1, 1, 1, 1, 0, 2][random.int(6)]!];
+  const workMs = 40 + random.float() ** 4 * 800;
+  const endMs = random.float() * 1_000;
+  const end = random.int(10);
+  const cancel = new AbortController();
+  if (end === 0) pool.cluster.clock.setTimer(endMs, () => cancel.abort());
+  const timeoutMs = end === 1 ? 1 + endMs : PATIENT_MS;
+  pool.submit(client, workMs, { priority, timeoutMs, signal: cancel.signal }, kind);
+}
+
+function repetitions({ id, runs, error }: Job): string[] {
+  if (runs.length > 1) return [`nothing runs twice: job ${id} ran ${runs.length} times`];
+  const isDenied = runs.length === 1 && error?.maybeExecuted === false;
+  return isDenied ? [`nothing runs twice: job ${id} ran, but ${error.reason} has maybeExecuted false`] : [];
+}
+
+/** A call fails only because its caller has given up, or because its worker was lost. */
+function starvation({ id, error, options }: Job, hasFaults: boolean): string[] {
+  const isGivenUp =
+    error?.reason === 'CANCELLED_BY_CALLER' || (error?.reason === 'DEADLINE' && options.timeoutMs !== PATIENT_MS);
+  if (error === undefined || isGivenUp || (hasFaults && error.reason === 'CONNECTION_LOST')) return [];
+  return [`nothing starves: job ${id} failed with ${error.reason}: ${error.message}`];
+}
+
+/** A new worker gives its slots to the client that connects first, so the calls with which it begins are in no order. */
+function withoutFirstCalls(jobs: readonly Job[]): Job[] {
+  const firstMs = new Map<string, number>();
+  for (const { worker, atMs } of jobs.flatMap(({ runs }) => runs)) {
+    firstMs.set(worker, Math.min(atMs, firstMs.get(worker) ?? atMs));
+  }
+  return jobs.filter(({ runs: [run] }) => run !== undefined && run.atMs > firstMs.get(run.worker)! + DELAY_MS);
+}
+
+/** Workers learn of a client's first waiting call with a delay, so a few calls may start before one that precedes them. */
+function overtakings(job: Job, jobs: readonly Job[]): string[] {
+  const startMs = job.runs[0]?.atMs;
+  if (startMs === undefined) return [];
+  const rank = ({ options }: Job): number => TRAFFIC_CLASSES.indexOf(options.priority ?? 'data');
+  const { length } = jobs.filter((other) => {
+    const otherMs = other.runs[0]?.atMs ?? Number.POSITIVE_INFINITY;
+    const isBehind = rank(other) > rank(job) || (rank(other) === rank(job) && other.submittedMs > job.submittedMs);
+    return isBehind && otherMs > job.submittedMs + DELAY_MS && otherMs < startMs - DELAY_MS;
+  });
+  return length > OVERTAKINGS_MAX ? [`order holds: ${length} calls overtook job ${job.id}`] : [];
+}
+
+const STEPS = 60;
+const LAST_WORKER_STEP = 40;
+const SLOTS_MAX = 3;
+const PATIENT_MS = 120_000;
+const DELAY_MS = 5;
+const OVERTAKINGS_MAX = 2 * SLOTS_MAX;
