@@ -90,12 +90,18 @@ const APPLICATION_REASONS: Partial<Record<number, Reason>> = {
 
 /** The TLS alerts (RFC 8446, section 6.2) that a wrong configuration causes, with a description. */
 const TLS_ALERTS: Partial<Record<number, readonly [Reason, string]>> = {
-  40: ['CONNECT_FAILED', 'no common TLS parameters (handshake_failure)'],
+  40: [
+    'CONNECT_FAILED',
+    'no common TLS parameters; a certificate with an Ed25519 or P-521 key needs Flotilla 0.3.0 on both sides (handshake_failure)',
+  ],
   42: ['UNAUTHENTICATED', 'the certificate is not acceptable (bad_certificate)'],
   43: ['UNAUTHENTICATED', 'the certificate is of a wrong kind (unsupported_certificate)'],
   44: ['UNAUTHENTICATED', 'the certificate is revoked (certificate_revoked)'],
   45: ['UNAUTHENTICATED', 'the certificate has expired or is not valid yet (certificate_expired)'],
-  46: ['UNAUTHENTICATED', 'the certificate is not for this name or role (certificate_unknown)'],
+  46: [
+    'UNAUTHENTICATED',
+    'the certificate is not for this name or role, or has an unsupported critical extension (certificate_unknown)',
+  ],
   48: ['UNAUTHENTICATED', 'the certificate is not signed by a known authority (unknown_ca)'],
   49: ['UNAUTHENTICATED', 'access denied (access_denied)'],
   51: ['UNAUTHENTICATED', 'the certificate’s signature does not verify (decrypt_error)'],
