@@ -17,7 +17,7 @@ export class StallGuard {
   private answers = 0;
   private firstAnswerMs = 0;
 
-  /** No bytes wait. */
+  /** quiche has accepted all bytes that waited. */
   onDrained(): void {
     this.sentBytes = Number.NEGATIVE_INFINITY;
     this.isAsking = false;

@@ -87,8 +87,10 @@ export class StreamSet {
     const { writer, aborts } = this;
     this.notices.flush(native);
     aborts.flush(native);
+    const { sentBytes } = writer;
     const isTurnLimited = writer.fill(native, hasBacklog, receivedBytes);
-    if (writer.unsentBytes === 0) this.guard.onDrained();
+    // Bytes that were dropped do not count, or callers with short deadlines would hide a stall.
+    if (writer.unsentBytes === 0 && writer.sentBytes > sentBytes) this.guard.onDrained();
     if (this.timer === undefined && (writer.unsentBytes > 0 || aborts.isWaiting)) this.checkLater();
     return isTurnLimited;
   }

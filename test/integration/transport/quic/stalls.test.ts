@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { CLOSE_CODES, silentLogger } from '../../../../src/base/index.js';
 import { UdpProxy } from '../../../../src/testing/index.js';
-import type { Connection } from '../../../../src/transport/index.js';
+import { type Connection, SILENT_STREAM_HANDLER } from '../../../../src/transport/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { packetsPerKeyMax } from '../../../../src/transport/quic/connection/timers.js';
 import { type NativeConnection, SHUTDOWN_WRITE } from '../../../../src/transport/quic/native.js';
@@ -146,7 +146,15 @@ describe('flow control of a QUIC connection', () => {
     nativeOf(stalled.connection).streamShutdown(writer.stream?.id ?? 0, SHUTDOWN_WRITE, 0);
     writer.stream?.reset(0);
     await until('the reset', () => reader.resetCode !== undefined);
-    write(openStream(stalled.connection), Buffer.alloc(512 * KiB));
+    // Each writer gives up long before the connection counts as stalled.
+    for (let attempt = 0; attempt < 200 && stalled.near.closed === undefined; attempt += 1) {
+      const stream = stalled.connection.openStream('data', SILENT_STREAM_HANDLER, { unidirectional: true });
+      stream?.out.append(Buffer.alloc(512 * KiB));
+      stream?.flush();
+      await pause(500);
+      stream?.reset(CLOSE_CODES.DEADLINE_EXCEEDED);
+      await pause(10);
+    }
     expect(await stalled.near.end()).to.include({ by: 'local', reason: 'CONNECTION_LOST' });
     expect((await stalled.far.end()).message).to.match(/^the connection has stalled: \d+ bytes could not be sent/);
     expect(stalled.warnings.join()).to.include('a connection has stalled');
