@@ -13,6 +13,7 @@ export {
   type MembershipChange,
   type MetadataStatus,
   type NodeAnswer,
+  type QueueStatus,
   type WaitingGroup,
 } from '../admin/index.js';
 export { connectDirectors } from '../client/index.js';
