@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
 import { freeTcpPorts } from '../raft/free-port.js';
@@ -29,12 +30,18 @@ export class Pool {
     for (let n = 1; n <= shape.clients; n += 1) this.clients.push(await start('client', `c${n}`));
   }
 
-  /** Deals the jobs to the clients, which submit them all. Resolves to the milliseconds until each has its results. */
+  /**
+   * Each client submits an equal part of the jobs, shortly after the previous client, so that the order of arrival is that of
+   * `durationsMs`. Resolves to the milliseconds until all have their results.
+   */
   async run(durationsMs: readonly number[]): Promise<number> {
-    const { clients } = this;
-    const shares = clients.map((_, own) => durationsMs.filter((_, job) => job % clients.length === own));
+    const share = Math.ceil(durationsMs.length / this.clients.length);
     const startMs = performance.now();
-    await Promise.all(clients.map((client, own) => client.request('run', shares[own])));
+    const running = this.clients.map(async (client, own) => {
+      if (own > 0) await sleep(own * STAGGER_MS);
+      await client.request('run', durationsMs.slice(own * share, (own + 1) * share));
+    });
+    await Promise.all(running);
     return performance.now() - startMs;
   }
 
@@ -77,3 +84,5 @@ export class Pool {
 }
 
 type MemberOf<Member> = (role: 'worker' | 'client', id: string) => Promise<Member>;
+
+const STAGGER_MS = 100;
