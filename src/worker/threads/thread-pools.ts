@@ -1,3 +1,4 @@
+import { createRequire } from 'node:module';
 import type { Piscina } from 'piscina';
 import { type Clock, FlotillaError, type Logger, messageOf, pause } from '../../base/index.js';
 import {
@@ -70,7 +71,8 @@ export class ThreadPools {
 
   private async startPool({ module, graceMs, threads = usableCores() }: ThreadSettings): Promise<Pool> {
     const { clock, logger } = this.runtime;
-    const { Piscina } = await import('piscina');
+    // Not `import()`: bundlers would follow that into the optional addon of piscina, also for programs without threads.
+    const { Piscina } = createRequire(import.meta.url)('piscina') as typeof import('piscina');
     const readyIds = new Set<number>();
     const piscina = new Piscina({
       // Also from the CommonJS copy of the library: threads use the loader of Node.js, which takes the ES modules.

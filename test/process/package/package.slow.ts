@@ -107,6 +107,28 @@ describe('the npm package', () => {
     expect(await installed.node('common.cjs')).to.equal('hello\ntrue\n');
   });
 
+  it('runs handlers in threads, also from its CommonJS copy', async () => {
+    installed.write(
+      'handlers.mjs',
+      `import ${NAMES} from 'flotilla-rpc';
+      const S = defineService('s', { hi: unary() });
+      export const s = implement(S, { hi: () => { throw new RpcError('NOT_FOUND', 'nobody'); } });`,
+    );
+    for (const library of ['flotilla-rpc', './node_modules/flotilla-rpc/lib/index.cjs']) {
+      installed.write(
+        'threads.cjs',
+        `const { Cluster, defineService, inThreads, unary } = require('${library}');
+        const S = defineService('s', { hi: unary() });
+        const services = [inThreads(S, require.resolve('./handlers.mjs'), { threads: 1 })];
+        Cluster.local({ workers: 1, services }).then(async (cluster) => {
+          await (await cluster.client()).service(S).hi({}).catch((error) => console.log(error.code));
+          await cluster.close();
+        });`,
+      );
+      expect(await installed.node('threads.cjs')).to.equal('NOT_FOUND\n');
+    }
+  });
+
   it('works in the default setup of Jest, also for two test files in one process', async function () {
     this.timeout(INSTALL_TIMEOUT_MS);
     const project = new Project();
