@@ -67,6 +67,19 @@ describe('a pool of threads', () => {
     expect(await pool.run('thread')).not.to.equal(thread);
   });
 
+  it('leaves calls of all its methods to other workers while its threads are busy', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 600_000 });
+    const cancel = new AbortController();
+    const busy = errorOf(pool.run('compute', null, { signal: cancel.signal }));
+    await pool.sees('computing');
+    // These begin while the only worker is busy.
+    const waiting = Array.from({ length: 6 }, () => pool.jobs.parse('https://a.example/b', { timeoutMs: 150_000 }));
+    await pool.addWorker({ threads: 1 });
+    expect(await Promise.all(waiting)).to.deep.equal(Array(6).fill('b'));
+    cancel.abort();
+    expect((await busy).reason).to.equal('CANCELLED_BY_CALLER');
+  });
+
   it('prevents the start of a worker when its module does not load or lacks a handler', async () => {
     const start = (...args: Parameters<typeof inThreads>) => pool.cluster.addWorker({ services: [inThreads(...args)] });
     const broken = join(temporaryDirectory(), 'broken.mjs');
