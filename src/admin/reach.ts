@@ -131,6 +131,6 @@ export async function reasonForSilence(
 const PING = methodRef(NodeService, 'ping');
 const BULK_POLL_MS = 250;
 const REASON_MS = 100;
-/** Three of the largest packets. */
-const PADDING_BYTES = 50_000;
+/** Two of the largest packets, and small enough for a lane of the main connection. */
+const PADDING_BYTES = 33_000;
 const PROBE_PAUSE_MS = 20;
