@@ -373,6 +373,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       this.counters.droppedMalformed += 1;
       return undefined;
     }
+    if (from.socket === this.socket && this.isServing) this.addressSockets.update();
     const known = this.routes.get(header.dcid.toString('latin1'));
     if (known !== undefined) return known;
     if (!this.isServing) {
@@ -380,7 +381,6 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       else this.counters.droppedUnknownConnection += 1;
       return undefined;
     }
-    if (from.socket === this.socket) this.addressSockets.update();
     const admission = this.acceptor.admit(datagram, header, from, this.live.size);
     return admission === undefined
       ? undefined

@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os';
-import { type Clock, canReach, isWildcard, type Logger, messageOf } from '../../../base/index.js';
+import { type Clock, canReach, isWildcard, type Logger, messageOf, type Timer } from '../../../base/index.js';
 import type { DatagramSocket } from './datagram-socket.js';
 
 /**
@@ -17,6 +17,7 @@ export class AddressSockets {
   private readonly sockets = new Map<string, DatagramSocket | undefined>();
   private updatedMs = Number.NEGATIVE_INFINITY;
   private updating: Promise<void> | undefined;
+  private timer: Timer | undefined;
   private isClosed = false;
 
   /** @param onSocket is called for each new socket */
@@ -26,11 +27,15 @@ export class AddressSockets {
     this.onSocket = onSocket;
   }
 
-  /** Follows the addresses of the machine, at most once a second. Call it when a client has arrived at the wildcard socket. */
+  /** Follows the addresses of the machine, at most twice a second. Call it when a client has arrived at the wildcard socket. */
   update(): void {
     const { clock, logger } = this.context;
     if (this.isClosed || this.updating !== undefined || !isWildcard(this.wildcard.address.host)) return;
-    if (clock.nowMs() - this.updatedMs < UPDATE_MS) return;
+    const waitMs = this.updatedMs + UPDATE_MS - clock.nowMs();
+    if (waitMs > 0) {
+      this.timer ??= clock.setTimer(waitMs, this.updateLater, { unref: true });
+      return;
+    }
     this.updatedMs = clock.nowMs();
     this.updating = this.bindAll()
       .catch((error) => logger.debug({ error: messageOf(error) }, 'cannot list the addresses of this machine'))
@@ -38,6 +43,11 @@ export class AddressSockets {
         this.updating = undefined;
       });
   }
+
+  private readonly updateLater = (): void => {
+    this.timer = undefined;
+    this.update();
+  };
 
   isBlocked(): boolean {
     if (this.sockets.size === 0) return false;
@@ -47,6 +57,7 @@ export class AddressSockets {
 
   async close(): Promise<void> {
     this.isClosed = true;
+    this.timer?.cancel();
     await this.updating;
     await Promise.all([...this.sockets.values()].map((socket) => socket?.close()));
   }
@@ -77,5 +88,6 @@ function ambiguousHosts(wildcard: string): { all: ReadonlySet<string>; ambiguous
   return { all: new Set(hosts), ambiguous: families.filter((family) => family.length > 1).flat() };
 }
 
-const UPDATE_MS = 1_000;
+/** A client repeats its first packet after a second, and should find the new socket then. */
+const UPDATE_MS = 500;
 const SOCKETS_MAX = 64;
