@@ -1,5 +1,7 @@
 import { expect } from 'chai';
+import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { Cluster, formatAddress } from '../../../src/index.js';
+import { skip } from '../../support/skip.js';
 import { Probe, probeService } from './support.js';
 
 /** Waits for a condition; the test's own timeout bounds it. */
@@ -34,6 +36,19 @@ describe('gossip in a cluster', () => {
     await newcomer.drain({ timeoutMs: 60_000 });
     await until(() => events.includes('left w9'));
     expect(events).to.not.include('failed w9');
+  });
+
+  it('probes a worker on a wildcard address at a second address of its machine', async function () {
+    if (process.platform !== 'linux') skip(this, 'only Linux has all of 127.0.0.0/8 without configuration');
+    await using cluster = await Cluster.local({ directors: 1, workers: 0, services: [probeService('w')] });
+    const [port] = await freePorts('0.0.0.0', 1);
+    await cluster.addWorker({ id: 'w9', listen: `0.0.0.0:${port}`, advertise: `127.0.1.1:${port}` });
+    const membership = await cluster.directors[0]?.membership();
+    const seen = () => membership?.members().find(({ id }) => id === 'w9');
+    await until(() => seen()?.roundTripMs !== undefined);
+    expect(seen()).to.deep.include({ state: 'alive', address: { host: '127.0.1.1', port } });
+    const client = await cluster.client();
+    expect(await client.service(Probe).whoami({})).to.equal('w');
   });
 
   it('rotates its keys while everybody goes on', async () => {

@@ -189,7 +189,7 @@ describe('a gossip core', () => {
         for (const [sender, messages, waitMs] of steps) {
           nowMs += waitMs;
           core.step({ sender: w(sender), messages }, at(sender), nowMs);
-          for (const { sizeBytes } of runTo(core, nowMs).datagrams) expect(sizeBytes).to.be.at.most(1_350);
+          for (const { sizeBytes } of runTo(core, nowMs).datagrams) expect(sizeBytes).to.be.at.most(1_200);
           for (const member of core.members()) {
             expect(member.incarnation).to.be.at.least(seen.get(member.id) ?? 0);
             seen.set(member.id, member.incarnation);
