@@ -57,6 +57,8 @@ export interface Connection {
   streamsLeft?(): StreamsLeft;
   /** The size of the datagrams to the peer, once the handshake is complete. Only transports over a network have it. */
   readonly datagramSize?: DatagramSize | undefined;
+  /** Names the probable cause of a handshake that is not complete after `waitedMs`. */
+  whyNotOpen?(waitedMs: number): string;
   /** Closes with an application error code (0: none) and a short reason. Both reach the peer. Idempotent. */
   close(code: number, reason: string): void;
 }

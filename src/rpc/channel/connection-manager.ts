@@ -3,7 +3,7 @@ import type { CloseReason, StreamEndpoint } from '../../transport/index.js';
 import { backoffMs } from '../retry.js';
 import type { HelloAck } from '../wire/hello.js';
 import { ClientConnection, type ConnectionOwner } from './connection.js';
-import { AddressRace, dial } from './dial.js';
+import { dial } from './dial.js';
 import type { ChannelOptions } from './options.js';
 
 /**
@@ -123,7 +123,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (latest === undefined || latest.heardMs > sinceMs) return;
     if (latest !== current || current.ack === undefined) {
       // The peer has never answered here. After a cut of the network, a new handshake is sooner complete than an old one.
-      if (this.isOverdue(latest)) this.drop(latest);
+      if (this.isOverdue(latest)) this.dropHandshake(latest);
       if (this.doubted !== undefined && this.state === 'idle') this.startNow(); // Its calls wait for a new connection.
       return;
     }
@@ -381,9 +381,17 @@ export class ConnectionManager implements ConnectionOwner {
     if (old !== undefined) this.listener.onReplaced();
   }
 
+  /** The handshake does not reach its timeout, which would name the cause, so the cause is taken now. */
+  private dropHandshake(handshake: ClientConnection): void {
+    const message = handshake.connection?.whyNotOpen?.(Math.round(this.options.clock.nowMs() - handshake.readMs));
+    if (message !== undefined) {
+      this.lastFailure = { by: 'timeout', code: 0, reason: 'CONNECT_FAILED', wasOpen: false, message };
+    }
+    this.drop(handshake);
+  }
+
   private drop(connection: ClientConnection): void {
     if (connection.ack === undefined) this.attempt += 1;
-    if (connection.connection instanceof AddressRace) this.lastFailure = connection.connection.failure;
     const isMain = connection === this.current || connection === this.dialing;
     if (connection === this.current) this.current = undefined;
     if (connection === this.dialing) this.dialing = undefined;

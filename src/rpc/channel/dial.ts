@@ -48,7 +48,7 @@ export function dial(
  * Handshakes with the addresses of one name (Happy Eyeballs, RFC 8305). Each starts when the previous one has failed or has had
  * `ATTEMPT_DELAY_MS`. The first that completes wins, and the others are closed.
  */
-export class AddressRace implements Connection {
+class AddressRace implements Connection {
   readonly initiator = true;
   readonly local: SocketAddress;
   readonly remote: SocketAddress;
@@ -64,7 +64,7 @@ export class AddressRace implements Connection {
   private readonly handler: ConnectionHandler;
   /** The addresses that are not tried yet. */
   private waiting: string[] = [];
-  private readonly running = new Set<Connection>();
+  private readonly running = new Map<string, Connection>();
   /** Why each address has not given a connection, so far. */
   private readonly causes = new Map<string, string>();
   /** The first failure that is not a timeout. */
@@ -83,14 +83,16 @@ export class AddressRace implements Connection {
   }
 
   get heardMs(): number {
-    return Math.max(this.startedMs, ...[...this.running].map(({ heardMs }) => heardMs ?? this.startedMs));
+    return Math.max(this.startedMs, ...[...this.running.values()].map(({ heardMs }) => heardMs ?? this.startedMs));
   }
 
-  /** Why there is no connection yet, with the cause for each address. */
-  get failure(): CloseReason {
-    const causes = [...this.causes].map(([host, cause]) => (host === this.remote.host ? cause : `${host}: ${cause}`));
-    const message = causes.join('; ') || 'name not found: the resolver has not answered yet';
-    return { by: 'timeout', code: 0, reason: 'CONNECT_FAILED', wasOpen: false, ...this.refusal, message };
+  /** Gives the cause for each address. */
+  whyNotOpen(waitedMs: number): string {
+    const causes = [...this.causes].map(([host, known]) => {
+      const cause = this.running.get(host)?.whyNotOpen?.(waitedMs) ?? known;
+      return host === this.remote.host ? cause : `${host}: ${cause}`;
+    });
+    return causes.join('; ') || 'name not found: the resolver has not answered yet';
   }
 
   async run(resolving: Promise<readonly string[]>, preferred: string | undefined): Promise<void> {
@@ -126,12 +128,12 @@ export class AddressRace implements Connection {
     if (host !== undefined) {
       this.causes.set(host, 'no answer');
       const address = { host, port: this.remote.port };
-      this.running.add(this.endpoint.connect({ ...this.target, address, earlyData }, this.handlerFor(host)));
+      this.running.set(host, this.endpoint.connect({ ...this.target, address, earlyData }, this.handlerFor(host)));
       this.timer = this.clock.setTimer(ATTEMPT_DELAY_MS, () => this.tryNext());
-    } else if (this.running.size === 0) this.fail(this.failure);
+    } else if (this.running.size === 0) this.giveUp();
     // A rejected certificate must not stay hidden until the handshakes with silent addresses time out.
     else if (this.refusal?.reason === 'UNAUTHENTICATED') {
-      this.timer = this.clock.setTimer(ATTEMPT_DELAY_MS, () => this.fail(this.failure));
+      this.timer = this.clock.setTimer(ATTEMPT_DELAY_MS, () => this.giveUp());
     }
   }
 
@@ -148,12 +150,17 @@ export class AddressRace implements Connection {
       onWornOut: (connection) => this.handler.onWornOut?.(connection),
       onClosed: (connection, reason) => {
         if (connection === this.winner) return this.handler.onClosed(connection, reason);
-        this.running.delete(connection);
+        this.running.delete(host);
         this.causes.set(host, reason.message);
         if (reason.by !== 'timeout') this.refusal ??= reason;
         this.tryNext();
       },
     };
+  }
+
+  private giveUp(): void {
+    const message = this.whyNotOpen(Math.round(this.clock.nowMs() - this.startedMs));
+    this.fail({ by: 'timeout', code: 0, reason: 'CONNECT_FAILED', wasOpen: false, ...this.refusal, message });
   }
 
   private fail(reason: CloseReason): void {
@@ -165,7 +172,7 @@ export class AddressRace implements Connection {
   private end(state: ConnectionState): void {
     this.state = state;
     this.timer?.cancel();
-    for (const connection of this.running) {
+    for (const connection of this.running.values()) {
       if (connection !== this.winner) connection.close(0, 'the connection is not needed');
     }
   }

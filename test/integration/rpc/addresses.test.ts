@@ -42,7 +42,9 @@ class Site extends MemoryWorld {
     const { clock, random, clientEndpoint } = this;
     const connect: Endpoint['connect'] = (target: ConnectTarget, handler) => {
       if (target.address.port === PORT) this.dialled.push(`${target.address.host} at ${clock.nowMs()}`);
-      return clientEndpoint.connect(target, handler);
+      return Object.assign(clientEndpoint.connect(target, handler), {
+        whyNotOpen: (ms: number) => `silent for ${ms} ms`,
+      });
     };
     const address: SocketAddress = { host: bound, port: 1 };
     const settings = parseOptions();
@@ -130,7 +132,9 @@ describe('a channel to a name', () => {
     const failure = failureOf(who(null, { timeoutMs: 2_000 }));
     await site.pass(1_000);
     channel.onSilence(site.clock.nowMs());
-    expect((await site.run(failure)).message).to.match(/10\.9\.0\.1: no answer; fd00::1: wrong address family.*listen/);
+    expect((await site.run(failure)).message).to.match(
+      /10\.9\.0\.1: silent for 1000 ms; fd00::1: wrong address family.*listen/,
+    );
   });
 
   it('stops its handshakes when it is closed', async () => {
@@ -146,6 +150,15 @@ describe('a channel to a name', () => {
 });
 
 describe('a channel to an IP address', () => {
+  it('reports what the transport knows of a handshake that was given up before its timeout', async () => {
+    const site = new Site();
+    const { channel, who } = site.client('10.9.0.1');
+    const failure = failureOf(who(null, { timeoutMs: 2_000 }));
+    await site.pass(1_500);
+    channel.onSilence(site.clock.nowMs());
+    expect((await site.run(failure)).message).to.match(/: silent for 1500 ms$/);
+  });
+
   it('reaches an IPv4-mapped address over IPv4, and fails immediately for the other family', async () => {
     const site = new Site();
     site.director('d1', '10.9.0.1');

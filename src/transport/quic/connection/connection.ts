@@ -190,6 +190,10 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.streams.open(native, trafficClass, handler, options?.unidirectional === true);
   }
 
+  whyNotOpen(waitedMs: number): string {
+    return this.path.whyNoHandshake(waitedMs);
+  }
+
   close(code: number, reason: string): void {
     this.refuse({ by: 'local', code, message: reason, reason: 'CLOSED', wasOpen: this.wasOpen });
   }
