@@ -109,7 +109,9 @@ describe('the message model, over calls', () => {
   });
 
   it('rejects anything else at its sender, with its path', async () => {
-    const steps = fc.array(fc.oneof(fc.nat(3), fc.constantFrom(...AWKWARD)), { minLength: 1, maxLength: 6 });
+    // A function named `toJSON` is a method.
+    const keys = AWKWARD.filter((key) => key !== 'toJSON');
+    const steps = fc.array(fc.oneof(fc.nat(3), fc.constantFrom(...keys)), { minLength: 1, maxLength: 6 });
     const kinds = fc.constantFrom(...UNSENDABLE);
     const isRejected = fc.asyncProperty(
       kinds,
