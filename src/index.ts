@@ -121,7 +121,8 @@ export type { Filter, Tags } from './client/index.js';
 export type { StrategyName } from './config/index.js';
 
 // Options.
-export type { Duration, Options, PresetName, Size } from './config/index.js';
+export type { Duration, Size } from './base/index.js';
+export type { Options, PresetName } from './config/index.js';
 
 // Certificates.
 export { ensureNodeCertificate, type NodeCertificateFiles, type NodeCertificateOptions } from './certs/index.js';

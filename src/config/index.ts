@@ -1,4 +1,3 @@
-export type { Duration, Size } from '../base/index.js';
 export { mistakesIn } from './check-combinations.js';
 export { type ConfigFile, loadConfigFile, parseConfig } from './config-file.js';
 export {
