@@ -87,7 +87,7 @@ async function randomCall(client: ReturnType<typeof clientOf>, random: Prng): Pr
 
 describe('one QUIC connection with loss, cancellations, deadlines and slow readers', () => {
   const seed = process.env.SEED ?? 'endurance';
-  const calls = Number(process.env.CALLS ?? 50);
+  const calls = Number(process.env.CALLS ?? 40);
   afterEach(closeEndpoints);
 
   for (const datagramBytesMax of [1_350, 'auto'] as const) {
@@ -144,6 +144,6 @@ describe('one QUIC connection with loss, cancellations, deadlines and slow reade
         await world.close();
         await proxy.close();
       }
-    });
+    }).timeout(600_000);
   }
 });

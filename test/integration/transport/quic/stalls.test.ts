@@ -175,6 +175,7 @@ describe('flow control of a QUIC connection', () => {
     proxy.setPath({ lossRate: 0.5 }, 'toTarget');
     await until('a smaller window', () => {
       write(near, 'x', true);
+      housekeepAfter(connection, 0);
       return path().cwnd < initialBytes;
     });
     proxy.setPath({ lossRate: 0 });
@@ -194,7 +195,7 @@ describe('flow control of a QUIC connection', () => {
       const stats = native.stats();
       Object.defineProperty(native, 'stats', { value: () => stats });
       stats.sent = limit / 4;
-      housekeepAfter(connection, 6_000);
+      housekeepAfter(connection, 100_000);
       await until('the report', () => reports.length > 0);
       await upload(both.connection, KiB);
       stats.sent = limit * 0.9;
