@@ -230,8 +230,9 @@ export class CallRetries {
     // A timeout of 0 would mean no deadline, so a call without time left gets the smallest positive number.
     const timeoutMs = leftMs === Number.POSITIVE_INFINITY ? 0 : Math.max(leftMs, Number.EPSILON);
     // The channel must not wait for its one worker: this class waits, for any worker.
-    const options = { ...this.options, waitForReady: false, timeoutMs };
-    if (this.ticket !== undefined) options.headers = this.ticket.headersFor(link);
+    const headers = this.ticket === undefined ? this.options?.headers : this.ticket.headersFor(link);
+    const own = { waitForReady: false, timeoutMs, headers };
+    const options = this.options === undefined ? own : Object.assign({}, this.options, own);
     return this.waitsForHandshake ? { ...options, idempotent: false } : options;
   }
 

@@ -12,6 +12,7 @@ import type { ClassLatency } from '../latency.js';
 import { type CompressionPolicy, messageBytes, readPayload } from '../messages/payload.js';
 import type { MessageReceiver } from '../messages/writer.js';
 import type { CallContext, Headers } from '../service.js';
+import { SLOT_HEADER } from '../slot-service.js';
 import type { CallHead } from '../wire/frame.js';
 import { dialectOf, type Hello } from '../wire/hello.js';
 import type { Dialect } from '../wire/marks.js';
@@ -21,7 +22,7 @@ import { endedByCaller } from './handler-error.js';
 import type { Heartbeats } from './heartbeats.js';
 import type { MethodSlots, MethodTable, ServedMethod } from './method-table.js';
 import type { ServerCounters, ServerOptions } from './options.js';
-import type { SlotGrants } from './slot-grants.js';
+import { type SlotGrants, withoutSlot } from './slot-grants.js';
 
 /**
  * The calls of one connection whose hello was accepted. It decides which may start, counts the slots, streams and memory that they
@@ -106,7 +107,8 @@ export class ConnectionCalls implements MessageReceiver {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and came in 0-RTT data`);
     }
-    const isGranted = headers !== undefined && server.grants.redeem(headers, served, this.peerCalls);
+    const slotId = headers?.[SLOT_HEADER];
+    const isGranted = slotId !== undefined && server.grants.redeem(slotId, served, this.peerCalls);
     const { slots } = served;
     if (slots !== undefined && slots.taken >= slots.limit) {
       server.counters.refusedOverload++;
@@ -114,7 +116,8 @@ export class ConnectionCalls implements MessageReceiver {
       throw overloaded(message, server.limits.retryAfterMs, { concurrency: slots.limit });
     }
     this.demandSlot(served, trafficClass);
-    const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, headers);
+    const ownHeaders = slotId === undefined ? headers : withoutSlot(headers as Headers);
+    const call = new ServerCall(this, served, callId, trafficClass, timeoutMs, ownHeaders);
     if (slots !== undefined) {
       slots.taken += 1;
       call.methodSlots = slots;

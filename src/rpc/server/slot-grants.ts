@@ -36,13 +36,10 @@ export class SlotGrants {
   }
 
   /**
-   * Removes the slot's id from the headers of a call, and returns whether that slot was reserved for it. The slot is then free,
-   * and the caller must take it or call {@link grantFree} before anything else runs.
+   * Returns whether the slot that a call names was reserved for it. The slot is then free, and the caller
+   * must take it or call {@link grantFree} before anything else runs.
    */
-  redeem(headers: Headers, served: ServedMethod, peer: PeerCalls): boolean {
-    const id = headers[SLOT_HEADER];
-    if (id === undefined) return false;
-    delete (headers as Record<string, string>)[SLOT_HEADER];
+  redeem(id: string, served: ServedMethod, peer: PeerCalls): boolean {
     const reservation = this.reservations.get(Number(id));
     if (reservation?.demand.served !== served || reservation.demand.client.peer !== peer) return false;
     this.release(reservation);
@@ -160,6 +157,13 @@ export class SlotGrants {
     }
     this.grantFree();
   }
+}
+
+/** Returns the headers of a call without that of its slot; `undefined` if it has no others. */
+export function withoutSlot(headers: Headers): Headers | undefined {
+  if (Object.keys(headers).length === 1) return undefined;
+  const { [SLOT_HEADER]: _slot, ...others } = headers;
+  return others;
 }
 
 /** The other end of one exchange. */

@@ -84,7 +84,9 @@ export class QueueTicket implements QueuedCall {
   headersFor(link: WorkerLink): ClusterCallOptions['headers'] {
     const headers = this.options?.headers;
     if (this.slot === undefined || link !== this.link) return headers;
-    return { [SLOT_HEADER]: String(this.slot.id), ...headers };
+    const own: Record<string, string> = headers === undefined ? {} : { ...headers };
+    own[SLOT_HEADER] = String(this.slot.id);
+    return own;
   }
 
   /** Must be called when the attempt that {@link send} has started ends. */
