@@ -142,6 +142,7 @@ export class DatagramSocket {
    * the path for such datagrams, so IP may fragment those above the size that every path carries.
    */
   sendBytes(bytes: Uint8Array, host: string, port: number, sent: (error: Error | null) => void): void {
+    if (this.isClosed) return;
     const isLarge = bytes.length > LIMITS.initialDatagramBytesMin;
     // With GSO, the kernel neither fragments a datagram nor sends it on every path.
     if (!this.isBlocked()) this.kernel?.cutAt(0);
