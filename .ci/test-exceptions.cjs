@@ -19,6 +19,21 @@ exports.skips = [
     when: !isLinuxRoot,
     reason: 'Only root can create named network namespaces.',
   },
+  ...[
+    { file: 'test/process/cli/data-dir-lock.slow.ts' },
+    { file: 'test/process/cli/watchdog.slow.ts', title: 'process 1' },
+    { file: 'test/process/network/address-matrix.slow.ts' },
+    { file: 'test/process/network/paths.slow.ts' },
+  ].map((test) => ({ ...test, when: !isLinuxRoot, reason: 'Only root can create namespaces.' })),
+  {
+    file: 'test/unit/storage/disk/data-dir-lock.test.ts',
+    when: !isLinux,
+    reason: 'It needs the file systems of Linux.',
+  },
+  ...[
+    { file: 'test/integration/transport/quic/paths.test.ts' },
+    { file: 'test/integration/cluster/gossip.test.ts', title: 'wildcard address' },
+  ].map((test) => ({ ...test, when: !isLinux, reason: 'Only Linux routes all of 127.0.0.0/8 to loopback.' })),
   {
     file: 'test/process/benches/rpc-suite.slow.ts',
     title: 'lossy link',

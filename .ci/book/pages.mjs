@@ -81,9 +81,20 @@ export function limitsPage(limits, source) {
 Source: \`src/base/limits.ts\`.
 
 These limits of the wire protocol and of memory are fixed. You can change [options](options.md), which stay within them.
-The [etcd API](../guide/etcd.md) and the [dashboard](../guide/dashboard.md) have further limits, which their pages state.
 
 ${table(['Limit', 'Value', 'Meaning'], rows)}
+
+## Limits of single features
+
+| Feature | Limit |
+|---|---|
+| [Messages](../guide/services.md) | \`messageElementsMax\` allows fewer than 500,000 strings and numbers, 125,000 dates or entries of a \`Map\`, or 50,000 byte arrays or keys of objects that have more than 1,024. They share that budget. |
+| [Worker pools](../guide/worker-pools.md) | 1,024 threads in a pool. A slot stays reserved for a client for 2 s. Queue metrics cover 256 methods. |
+| [Retries](../guide/errors.md) | A call may cost 2 workers, or half of those that serve its method. \`RpcError.attempts\` has 10 entries at most. |
+| [Draining](../guide/deploying.md) | It waits 3 s for its locks to be released; then they expire. |
+| [Connections](../internals/transport.md) | One call or stream ends with \`CONNECTION_LOST\` near the packet limit of its connection's keys: after about 300 GB in packets of 1,350 bytes. |
+| [Addresses](../guide/networking.md) | A node on a wildcard address answers from up to 64 addresses. A certificate chain has up to 4 intermediates. |
+| [etcd API](../guide/etcd.md), [dashboard](../guide/dashboard.md) | Their pages state them. |
 `;
 }
 
@@ -106,8 +117,8 @@ Every option has a default. A wrong value fails at once with \`OPTION_INVALID\`;
 the allowed values. Options are given in code (\`{ transport: { idleTimeoutMs: '10s' } }\`) or in a TOML file, where names may
 be in snake case (\`[transport]\`, \`idle_timeout_ms = "10s"\`).
 
-A duration is a number of milliseconds or text with a unit: \`250\`, \`'250ms'\`, \`'30s'\`, \`'5m'\`, \`'1h'\`. A size is a number of
-bytes or text with a unit: \`65536\`, \`'64KiB'\`, \`'4MiB'\`, \`'1GiB'\`.
+A duration is a number of milliseconds or text with units: \`250\`, \`'250ms'\`, \`'30s'\`, \`'1m30s'\`, \`'30d'\`. A size is a number of
+bytes or text with a unit: \`65536\`, \`'64KiB'\`, \`'8MB'\`. \`MB\` is decimal and \`MiB\` binary. Flags take the same forms, and a number may be quoted.
 
 One file can serve a whole cluster, because each node reads only its own options. Workers and directors also read those of
 clients, for \`context.client\`. In code, TypeScript refuses groups that the role does not read.
