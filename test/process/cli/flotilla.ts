@@ -42,7 +42,7 @@ export class Sandbox {
 
   /** Starts a command that goes on. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Started {
-    const { FLOTILLA_CONNECT: _unused, ...inherited } = process.env;
+    const { FLOTILLA_CONNECT: _address, FLOTILLA_LOG: _level, ...inherited } = process.env;
     const child = spawn(process.execPath, [this.main, ...args], {
       cwd: this.dir,
       // What a killed process leaves behind goes with the sandbox.
