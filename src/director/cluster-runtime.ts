@@ -53,6 +53,7 @@ import { implementAccess } from './access/handlers.js';
 import { AccessRecords } from './access/records.js';
 import { Backup } from './backup/backup.js';
 import { ScheduledBackups } from './backup/scheduled-backups.js';
+import { BusyWorkers } from './busy-workers.js';
 import { EventLog } from './dashboard/event-log.js';
 import { DirectorCalls } from './director-calls.js';
 import { DirectorGossip } from './gossip.js';
@@ -152,6 +153,7 @@ export class ClusterRuntime {
   readonly channels: ChannelPool;
   private readonly deps: ClusterRuntimeDependencies;
   readonly guard: RequestGuard;
+  private readonly busyWorkers: BusyWorkers;
   private readonly contact: LeaderContact;
   private readonly calls: DirectorCalls;
   private readonly housekeeping: readonly { close(): void }[];
@@ -201,6 +203,7 @@ export class ClusterRuntime {
     };
     const { ticketRotationMs: rotationMs } = deps;
     this.ticketKeys = new TicketKeys({ node, metadata, rotationMs, onKey, clock, random, logger });
+    this.busyWorkers = this.makeBusyWorkers();
     this.gossip = this.makeGossip();
     const onKeys = (keys: GossipKeySet): void => this.gossip.useKeys(keys);
     const stepMs = KEY_STEP_LEASES * deps.leaseMs;
@@ -346,6 +349,7 @@ export class ClusterRuntime {
   async close(): Promise<void> {
     this.gossip.close();
     this.gossipKeys.close();
+    this.busyWorkers.close();
     this.liveness.close();
     await this.userMetadata.close();
     this.ticketKeys.close();
@@ -396,10 +400,18 @@ export class ClusterRuntime {
     return this.directory.allKnow(level) ?? (isNew && join.length === 0 && commandLevel >= level);
   }
 
+  private makeBusyWorkers(): BusyWorkers {
+    const { registry, liveness, ticketKeys } = this;
+    const { endpoint, clock } = this.deps.runtime;
+    const { clockToleranceMs } = this.deps.gossip;
+    return new BusyWorkers({ endpoint, registry, liveness, ticketKeys, clockToleranceMs, clock });
+  }
+
   private makeGossip(): DirectorGossip {
     const { runtime, address, channels, gossip, access } = this.deps;
     return new DirectorGossip({
       runtime,
+      endpoint: this.busyWorkers,
       address,
       clusterId: this.clusterId,
       liveness: this.liveness,

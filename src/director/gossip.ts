@@ -8,6 +8,8 @@ import type { GossipKeySet } from './keys/gossip-keys.js';
 
 export interface DirectorGossipDependencies {
   readonly runtime: NodeRuntime;
+  /** The director's port, as far as gossip may use it. */
+  readonly endpoint: Pick<NodeRuntime['endpoint'], 'datagrams'>;
   readonly address: SocketAddress;
   readonly clusterId: string;
   readonly channels: ChannelPool;
@@ -87,6 +89,7 @@ export class DirectorGossip {
     const { runtime, address, clusterId, channels, settings, liveness, onDirector } = this.deps;
     this.gossip = new GossipNode({
       ...runtime,
+      endpoint: this.deps.endpoint,
       id: runtime.identity.id,
       role: 'director',
       address,
@@ -100,6 +103,7 @@ export class DirectorGossip {
       if (!('member' in event) || event.member.role !== 'director') return;
       if (event.type === 'joined' || event.type === 'recovered') onDirector(event.member.id, event.member.address);
     });
+    this.gossip.vouchFor((id) => liveness.isBusy(id));
     liveness.follow(this.gossip);
     this.join();
     this.startedOrClosed.resolve();

@@ -199,6 +199,15 @@ export class GossipNode {
     this.pump();
   }
 
+  /**
+   * Refutes suspicions on behalf of the members for which `isAlive` returns true: those that cannot answer, but are known to live.
+   *
+   * @internal
+   */
+  vouchFor(isAlive: (id: NodeId) => boolean): void {
+    this.core.vouchFor(isAlive);
+  }
+
   /** All known members in no particular order, including this node and those that failed or left. O(N). */
   members(): ClusterMember[] {
     return this.core.members().map((member) => this.toClusterMember(member));

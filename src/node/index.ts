@@ -2,6 +2,7 @@ export { decodeNodeActivity, type NodeActivity, type NodeHistory } from './activ
 export type { GroupWork } from './activity-log.js';
 export { listenAddress, warnOfAdvertised } from './addresses.js';
 export { type AuditEntry, AuditLog } from './audit-log.js';
+export { BusyReporter } from './busy-reporter.js';
 export { certificateProblem } from './certificate-expiry.js';
 export { forgottenClients } from './forgotten-clients.js';
 export { type HttpOption, serveHttp } from './http.js';

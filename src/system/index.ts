@@ -1,3 +1,5 @@
+export type { Blockage, WatchedWorker } from './busy-detector.js';
+export { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from './busy-notice.js';
 export { systemClock } from './clock.js';
 export { systemCrc32 } from './crc32.js';
 export { listenOn } from './listen.js';
@@ -17,4 +19,4 @@ export {
 } from './standard-logger.js';
 export { syncFile, syncFileData, syncNameOf, syncNameOfSync } from './sync-directory.js';
 export { isMissingFile, readLines, readText, readTextSync, type TextFormat } from './text-file.js';
-export { startWatchdog, type WatchdogOptions } from './watchdog.js';
+export { startWatchdog, type Watch, type WatchdogOptions, type WatchHandlers, watchHandlers } from './watchdog.js';

@@ -5,7 +5,7 @@
  * process that is stopped.
  */
 export class StallDetector {
-  private readonly stallMs: number;
+  readonly stallMs: number;
   private lastBeat = 0;
   private last: Usage;
   private busyMs = 0;
@@ -16,12 +16,16 @@ export class StallDetector {
     this.last = now;
   }
 
-  /** Returns whether the watched thread is stuck. `beat` is its counter. */
-  look(beat: number, now: Usage): boolean {
+  /**
+   * Returns whether the watched thread is stuck. `beat` is its counter.
+   *
+   * @param isExcused whether the time since the last look went into legitimate work, and does not count
+   */
+  look(beat: number, now: Usage, isExcused = false): boolean {
     const { last } = this;
     this.last = now;
     // Other threads of the process use processor time too, but one thread cannot use more than the time that has passed.
-    const busyMs = Math.min(now.processorMs - last.processorMs, now.atMs - last.atMs);
+    const busyMs = isExcused ? 0 : Math.min(now.processorMs - last.processorMs, now.atMs - last.atMs);
     this.busyMs = beat === this.lastBeat ? this.busyMs + busyMs : 0;
     this.lastBeat = beat;
     return this.busyMs >= this.stallMs;

@@ -1,30 +1,90 @@
 /** Runs in the thread that watches the main thread; see `watchdog.ts`. */
+import { createSocket, type Socket } from 'node:dgram';
+import { lookup } from 'node:dns';
 import { writeSync } from 'node:fs';
-import { workerData } from 'node:worker_threads';
+import { setFlagsFromString } from 'node:v8';
+import { runInThisContext } from 'node:vm';
+import { parentPort, workerData } from 'node:worker_threads';
+import type { SocketAddress } from '../base/index.js';
+import { BusyDetector } from './busy-detector.js';
 import { StallDetector, type Usage } from './stall-detector.js';
-import type { WatchdogThreadData } from './watchdog.js';
+import type { WatchdogOrders, WatchdogReport, WatchdogThreadData } from './watchdog.js';
 
-const { heartbeat, intervalMs, stallMs } = workerData as WatchdogThreadData;
-const counter = new Int32Array(heartbeat);
-const detector = new StallDetector(stallMs, usage());
+const { heartbeat, transportMark } = workerData as WatchdogThreadData;
+const workers = new Map<number, BusyDetector>();
+const stalls = new Map<number, StallDetector>();
+const sockets = new Map<number, Socket>();
+/** The addresses of the directors' hosts during one blockage. */
+const hosts = new Map<string, Promise<{ readonly address: string; readonly family: number }[]>>();
+let timer: NodeJS.Timeout | undefined;
 
-setInterval(() => {
-  if (detector.look(Atomics.load(counter, 0), usage())) endProcess();
-}, intervalMs);
+parentPort?.on('message', ({ subjects, intervalMs }: WatchdogOrders) => {
+  for (const detectors of [workers, stalls]) {
+    for (const watch of detectors.keys()) if (!subjects.has(watch)) detectors.delete(watch);
+  }
+  for (const [watch, subject] of subjects) {
+    const known = workers.get(watch);
+    if ('stallMs' in subject) stalls.set(watch, new StallDetector(subject.stallMs, usage()));
+    else if (known !== undefined) known.worker = subject;
+    else {
+      const report = (blockage: WatchdogReport['blockage']): void => parentPort?.postMessage({ watch, blockage });
+      workers.set(watch, new BusyDetector(subject, { send, report }));
+    }
+  }
+  clearInterval(timer);
+  if (subjects.size > 0) timer = setInterval(look, intervalMs);
+});
+
+function look(): void {
+  const beat = Atomics.load(heartbeat, 0);
+  const isInTransport = Atomics.load(transportMark, 0) === 1;
+  let isBusy = false;
+  for (const detector of workers.values()) isBusy = detector.look(beat, isInTransport, Date.now()) || isBusy;
+  if (!isBusy) hosts.clear();
+  for (const detector of stalls.values()) {
+    if (detector.look(beat, usage(), isBusy)) endProcess(detector.stallMs, isInTransport);
+  }
+}
 
 function usage(): Usage {
   const { user, system } = process.cpuUsage();
   return { atMs: performance.now(), processorMs: (user + system) / 1_000 };
 }
 
-function endProcess(): void {
+/** The worker's own socket belongs to the blocked event loop. A notice that cannot be sent is lost like any datagram. */
+function send(notice: Uint8Array, { host, port }: SocketAddress): void {
+  const found =
+    hosts.get(host) ?? new Promise((resolve) => lookup(host, { all: true }, (error, all) => resolve(error ? [] : all)));
+  hosts.set(host, found);
+  found
+    .then((addresses) => {
+      for (const { address, family } of addresses) socketOf(family).send(notice, port, address, ignore);
+    })
+    .catch(ignore);
+}
+
+function socketOf(family: number): Socket {
+  const socket = sockets.get(family) ?? createSocket(family === 6 ? 'udp6' : 'udp4').on('error', ignore);
+  sockets.set(family, socket);
+  return socket;
+}
+
+function ignore(): void {}
+
+function endProcess(stallMs: number, isInTransport: boolean): void {
+  const method = [...workers.values()].find(({ culprit }) => culprit !== undefined)?.culprit;
+  const handler = method === undefined ? '' : ` beyond lease.busyMsMax, in a handler of ${method}`;
+  const where = isInTransport ? ', in the transport' : handler;
+  const what = `the event loop has been blocked for ${stallMs / 1_000} s of CPU time${where}`;
   try {
-    writeSync(
-      2,
-      `flotilla: the event loop has not turned for ${stallMs / 1_000} s of processor time; the watchdog ends the process\n`,
-    );
+    writeSync(2, `flotilla: ${what}; the watchdog ends the process\n`);
   } catch {
     // stderr may be closed. The process has to end anyway.
   }
   process.kill(process.pid, 'SIGKILL');
+  // Linux drops the signals that process 1 of a container sends itself, but not one that a faulting instruction raises. V8's abort
+  // ends in such an instruction, whereas `process.abort` and `process.exit` cannot end a process from a thread.
+  if (process.pid !== 1) return;
+  setFlagsFromString('--allow-natives-syntax');
+  runInThisContext('%AbortJS("the watchdog ends process 1")');
 }

@@ -1,54 +1,143 @@
 import { url as inspectorUrl } from 'node:inspector';
 import { Worker } from 'node:worker_threads';
+import { transportMark } from '../base/index.js';
+import { type Blockage, BUSY_LOOK_MS, type WatchedWorker } from './busy-detector.js';
 
 export interface WatchdogOptions {
-  /** Processor time without a turn of the event loop after which the process is ended, in milliseconds. At least 500. */
+  /** CPU time without an event-loop iteration after which the process is ended, in milliseconds. At least 500. */
   readonly stallMs: number;
   /** Called when the watching thread could not be started or has failed. The process is not watched any more. */
   readonly onFailure: (error: Error) => void;
 }
 
-/** The data that the watching thread is started with. */
-export interface WatchdogThreadData {
-  /** A 32-bit counter that grows while the event loop turns. */
-  readonly heartbeat: SharedArrayBuffer;
-  readonly intervalMs: number;
-  readonly stallMs: number;
-}
-
 /**
- * Ends this process with SIGKILL when its event loop has run for `stallMs` without a turn, after a line on stderr. This
- * protects against endless loops in native code, for which QUIC libraries have had security advisories.
+ * Ends this process with SIGKILL when its event loop has been blocked for `stallMs`, after a line on stderr. This protects against
+ * endless loops in native code, for which QUIC libraries have had security advisories. Process 1 of a container cannot send
+ * itself SIGKILL, and aborts instead.
  *
- * A separate thread watches, which takes about 5 MB, so nothing in the main thread can prevent it. It counts
- * processor time, so a process that is stopped (SIGSTOP, a suspended machine), waits for a free core or a disk, or stands in
- * a debugger is not ended.
+ * A separate thread watches, which takes about 5 MB, so nothing in the main thread can prevent it. It counts CPU time, so a
+ * process that is stopped (SIGSTOP, a suspended machine), waits for a free core or a disk, or stands in a debugger is not ended.
+ * The time in which a handler of a worker blocks the event loop counts only beyond that worker's `lease.busyMsMax`.
  *
  * @returns a function that stops the watchdog
  */
 export function startWatchdog({ stallMs, onFailure }: WatchdogOptions): () => void {
-  const intervalMs = Math.min(1_000, stallMs / LOOKS_PER_STALL);
-  const heartbeat = new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT);
-  const counter = new Int32Array(heartbeat);
-  const workerData: WatchdogThreadData = { heartbeat, intervalMs, stallMs };
-  const file = new URL(`./watchdog-thread${import.meta.url.slice(-3)}`, import.meta.url);
-  const thread = new Worker(file, {
-    workerData,
-    resourceLimits: { maxOldGenerationSizeMb: 16, maxYoungGenerationSizeMb: 2 },
-  });
-  thread.on('error', onFailure);
-  thread.unref();
-  const stop = (): void => {
-    clearInterval(timer);
-    void thread.terminate();
-  };
-  const timer = setInterval(() => {
-    Atomics.add(counter, 0, 1);
-    // A debugger stops the event loop on purpose.
-    if (inspectorUrl() !== undefined) stop();
-  }, intervalMs);
-  timer.unref();
-  return stop;
+  const watch = thread.open({ onFailure });
+  watch.update({ stallMs });
+  return watch.close;
 }
 
+/** Watches the handlers of one worker from outside the event loop. A simulation has its own. */
+export type WatchHandlers = (listener: WatchListener) => Watch<WatchedWorker>;
+
+export const watchHandlers: WatchHandlers = (listener) => thread.open(listener);
+
+export interface WatchListener {
+  readonly onFailure: (error: Error) => void;
+  readonly onBlockage?: (blockage: Blockage) => void;
+}
+
+export interface Watch<Subject> {
+  /** Starts the watch, or replaces what it knows. */
+  update(subject: Subject): void;
+  readonly close: () => void;
+}
+
+/** The data that the watching thread is started with. Both are single cells of shared memory. */
+export interface WatchdogThreadData {
+  /** A counter that grows while the event loop runs. */
+  readonly heartbeat: Int32Array;
+  readonly transportMark: Int32Array;
+}
+
+type Subject = WatchedWorker | { readonly stallMs: number };
+
+/** A message to the thread: all that it has to watch, by the numbers of the watches. */
+export interface WatchdogOrders {
+  readonly subjects: ReadonlyMap<number, Subject>;
+  readonly intervalMs: number;
+}
+
+/** A message from the thread. */
+export interface WatchdogReport {
+  readonly watch: number;
+  readonly blockage: Blockage;
+}
+
+/** The one thread that serves all watches of the process. It starts with the first, and sleeps while there is none. */
+class WatchdogThread {
+  private readonly heartbeat = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
+  private readonly listeners = new Map<number, WatchListener>();
+  private readonly subjects = new Map<number, Subject>();
+  private worker: Worker | undefined;
+  private timer: NodeJS.Timeout | undefined;
+  private opened = 0;
+
+  open(listener: WatchListener): Watch<Subject> {
+    const watch = ++this.opened;
+    this.listeners.set(watch, listener);
+    return {
+      update: (subject) => {
+        if (!this.listeners.has(watch)) return;
+        this.subjects.set(watch, subject);
+        this.sendOrders();
+      },
+      close: () => this.close(watch),
+    };
+  }
+
+  private close(watch: number): void {
+    this.listeners.delete(watch);
+    if (this.subjects.delete(watch)) this.sendOrders();
+  }
+
+  private sendOrders(): void {
+    const { subjects } = this;
+    const intervalsMs = [...subjects.values()].map((each) =>
+      'stallMs' in each ? each.stallMs / LOOKS_PER_STALL : BUSY_LOOK_MS,
+    );
+    const intervalMs = Math.min(1_000, ...intervalsMs);
+    clearInterval(this.timer);
+    Atomics.add(this.heartbeat, 0, 1);
+    if (subjects.size > 0) this.timer = setInterval(() => this.beat(), intervalMs).unref();
+    try {
+      this.worker ??= this.start();
+      this.worker.postMessage({ subjects, intervalMs } satisfies WatchdogOrders);
+    } catch (error) {
+      this.fail(error as Error);
+    }
+  }
+
+  private beat(): void {
+    Atomics.add(this.heartbeat, 0, 1);
+    if (inspectorUrl() === undefined) return;
+    // A debugger stops the event loop on purpose.
+    for (const [watch, subject] of this.subjects) if ('stallMs' in subject) this.close(watch);
+  }
+
+  private start(): Worker {
+    const worker = new Worker(new URL(`./watchdog-thread${import.meta.url.slice(-3)}`, import.meta.url), {
+      workerData: { heartbeat: this.heartbeat, transportMark } satisfies WatchdogThreadData,
+      resourceLimits: { maxOldGenerationSizeMb: 16, maxYoungGenerationSizeMb: 2 },
+      // Modules that the program preloads would not fit into this heap.
+      execArgv: [],
+      env: {},
+    });
+    worker.on('error', (error: Error) => this.fail(error));
+    worker.on('message', ({ watch, blockage }: WatchdogReport) => this.listeners.get(watch)?.onBlockage?.(blockage));
+    worker.unref();
+    return worker;
+  }
+
+  private fail(error: Error): void {
+    const listeners = [...this.listeners.values()];
+    clearInterval(this.timer);
+    this.worker = undefined;
+    this.listeners.clear();
+    this.subjects.clear();
+    for (const { onFailure } of listeners) onFailure(error);
+  }
+}
+
+const thread = new WatchdogThread();
 const LOOKS_PER_STALL = 5;

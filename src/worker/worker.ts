@@ -6,6 +6,7 @@ import { type GossipNode, GossipService, gossipMetrics, pathsOf } from '../gossi
 import {
   AuditLog,
   advertisedBulkPort,
+  BusyReporter,
   certificateProblem,
   channelPool,
   closeSockets,
@@ -37,6 +38,7 @@ import {
   RpcServer,
   type ServerCounters,
 } from '../rpc/index.js';
+import { type WatchHandlers, watchHandlers } from '../system/index.js';
 import type { EndpointCounters } from '../transport/index.js';
 import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
@@ -73,6 +75,7 @@ export class Worker implements AsyncDisposable {
   private readonly self: WorkerRegistration;
   private readonly server: RpcServer;
   private readonly reporter: NodeReporter;
+  private readonly busy: BusyReporter;
   private readonly registration: Registration;
   private readonly gossip: WorkerGossip | undefined;
   /** Who may call the worker. Calls are refused with `STARTING` until a director has told it. */
@@ -86,7 +89,7 @@ export class Worker implements AsyncDisposable {
   private closing: Promise<void> | undefined;
 
   /** @throws FlotillaError `ADDRESS_INVALID` for `advertise`, `SERVICE_INVALID` when two services define the same method */
-  private constructor(options: CheckedOptions, runtime: NodeRuntime, gossips: boolean) {
+  private constructor(options: CheckedOptions, runtime: NodeRuntime, { gossips = true, watch }: Assembly) {
     const { given, settings } = options;
     const { services, tags = {}, interceptors = [] } = given;
     const { clock, random, logger, identity, endpoint, bulkEndpoint } = runtime;
@@ -114,6 +117,7 @@ export class Worker implements AsyncDisposable {
     this.access = new AccessControl((call) => this.audit.denied(call));
     const directors = () => this.registration.directors.list();
     this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors });
+    this.busy = new BusyReporter({ runtime, self: this.self, busyMsMax: settings.lease.busyMsMax, directors, watch });
     this.server = new RpcServer({
       identity,
       services: [
@@ -131,6 +135,7 @@ export class Worker implements AsyncDisposable {
       limits: serverLimits(settings),
       ...runtime.forCalls,
       access: this.access,
+      runningOf: this.busy.runningOf,
       interceptors,
       clientFor: (context) => this.nodeClient.within(context),
       bulkPort: () => this.self.bulkPort,
@@ -169,7 +174,8 @@ export class Worker implements AsyncDisposable {
     const threads = new ThreadPools(runtime);
     try {
       const services = await threads.start(options.services);
-      worker = new Worker({ ...checked, given: { ...options, services } }, runtime, true);
+      worker = new Worker({ ...checked, given: { ...options, services } }, runtime, { watch: watchHandlers });
+      worker.busy.start();
       worker.threads = threads;
       worker.http = await serveHttp(options.http, worker, options.tls, runtime.logger);
       if (checked.registerTimeoutMs > 0) await worker.firstRegistration(checked.registerTimeoutMs);
@@ -187,8 +193,8 @@ export class Worker implements AsyncDisposable {
    *
    * @internal
    */
-  static assemble(options: CheckedOptions, runtime: NodeRuntime, { gossips = true } = {}): Worker {
-    return new Worker(options, runtime, gossips);
+  static assemble(options: CheckedOptions, runtime: NodeRuntime, assembly: Assembly = {}): Worker {
+    return new Worker(options, runtime, assembly);
   }
 
   get id(): NodeId {
@@ -338,6 +344,7 @@ export class Worker implements AsyncDisposable {
     await this.threads?.close();
     await this.nodeClient.close();
     this.audit.close();
+    this.busy.close();
     this.reporter.close();
     await this.channels.close();
     await closeSockets(this.runtime, 'the worker is shutting down');
@@ -394,6 +401,7 @@ export class Worker implements AsyncDisposable {
       onGossipKeys: (version) => this.gossip?.onKeysVersion(version),
       prepare: (timeoutMs) => this.accessFollower.known(timeoutMs),
       onTicketKey: (key) => {
+        this.busy.useKey(key);
         endpoint.setTicketKey(key);
         bulkEndpoint?.setTicketKey(key);
       },
@@ -402,6 +410,12 @@ export class Worker implements AsyncDisposable {
       logger,
     });
   }
+}
+
+interface Assembly {
+  readonly gossips?: boolean;
+  /** Default: nothing watches the handlers. */
+  readonly watch?: WatchHandlers;
 }
 
 /** Returns the methods of a service for the registration. Services of the framework itself are not registered. */

@@ -211,6 +211,8 @@ export class CallRetries {
   pickExtraWorker(running: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
     const { env, options, failedAt } = this;
     if (!this.isIdempotent() || !this.attempts.hasLeft || env.budget.tokens < 1) return undefined;
+    // A worker that is busy with this method may be computing the answer.
+    if (why === 'rescues' && running.some(({ busyWith }) => busyWith?.includes(this.method.name))) return undefined;
     if (!this.mayRiskAnother(running) || (this.ticket?.isGranted && env.queue.hasWaiting(this.method.name)))
       return undefined;
     const nowMs = env.clock.nowMs();

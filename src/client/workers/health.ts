@@ -8,7 +8,8 @@ import type { WorkerLink } from './link.js';
  * Detects a worker that has stopped answering although its connection is open. When calls are in progress and none is
  * answered for a while, the worker is pinged on the control lane. If it does not answer the ping it is `suspected`: new
  * calls prefer other workers, and idempotent calls in progress are sent to another worker as well. If it stays silent
- * it has `failed`, unless packets still arrive from it: then it only lacks processor time. This class also forgets the load that a worker reported when that report is outdated.
+ * it has `failed`, unless packets still arrive from it (CPU starvation) or the directors report it as busy.
+ * This class also forgets the load that a worker reported when that report is outdated.
  */
 export class WorkerHealth implements Settle {
   private readonly link: WorkerLink;
@@ -51,7 +52,7 @@ export class WorkerHealth implements Settle {
     }
     this.unansweredMs += stepMs;
     const { heardMs } = link.channel;
-    this.silentMs = heardMs === this.heardMs ? this.silentMs + stepMs : 0;
+    this.silentMs = heardMs === this.heardMs && link.busyWith === undefined ? this.silentMs + stepMs : 0;
     this.heardMs = heardMs;
     if (this.unansweredMs >= PING_AFTER_MS && !this.isPinging) this.ping();
     if (!link.suspected) return 'alive';

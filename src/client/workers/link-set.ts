@@ -53,7 +53,9 @@ export class LinkSet {
         this.readmitLast();
       }),
       table.onLiveness((id, liveness) => {
-        this.linksById.get(id)?.setLiveness(liveness);
+        const link = this.linksById.get(id);
+        if (link !== undefined) this.followBusy(link);
+        link?.setLiveness(liveness);
         this.readmitLast();
       }),
     ];
@@ -218,7 +220,15 @@ export class LinkSet {
     }
   }
 
+  /** The connections of a busy worker have to last until it can answer. */
+  private followBusy(link: WorkerLink): void {
+    const { table, clock, silenceMs } = this.deps;
+    link.busyWith = table.busyWith(link.record);
+    if (link.busyWith !== undefined) link.channel.keepOpen?.(clock.nowMs() + silenceMs);
+  }
+
   private check(link: WorkerLink, nowMs: number): void {
+    this.followBusy(link);
     this.setWeight(link, nowMs);
     if (this.deps.outliers.readmitWhenDue(link.outlier, nowMs)) link.refreshUsability();
     if (this.health.get(link)?.check(nowMs) !== 'failed') return;
@@ -229,6 +239,7 @@ export class LinkSet {
   }
 
   private checkRetired(link: WorkerLink, nowMs: number): void {
+    this.followBusy(link);
     // The lease of a worker that lacks processor time may expire, but its answers still come.
     const liveness = this.health.get(link)?.check(nowMs);
     if (link.outstanding === 0 || liveness === 'failed') this.drop(link);

@@ -38,6 +38,8 @@ export class WorkerLink implements Candidate {
   suspected = false;
   /** The verdict of the cluster's failure detector. */
   liveness: Liveness = 'alive';
+  /** The methods that have a running handler while one of them blocks the worker's event loop; otherwise `undefined`. */
+  busyWith: readonly string[] | undefined = undefined;
   /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */
   readonly knownSinceMs: number;
   /** The unary calls in progress, in no particular order. */

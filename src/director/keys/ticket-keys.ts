@@ -40,7 +40,7 @@ export interface TicketKeysDependencies {
  *
  * All keys are derived from one master key, which is stored in the metadata under `\0ticketKeys/master` and never
  * leaves the directors. Workers receive their keys with their leases. The leader replaces the master key from time to
- * time, so that a stolen key opens only recent 0-RTT data. The previous one is not kept, because an endpoint can use
+ * time, so that a stolen key opens only recent 0-RTT data. The previous one is not stored, because an endpoint can use
  * only one key.
  */
 export class TicketKeys implements WorkerTicketKeys {
@@ -52,6 +52,8 @@ export class TicketKeys implements WorkerTicketKeys {
   /** The cluster time while this director leads. */
   private time: ClusterTime | undefined;
   private timer: Timer | undefined;
+  /** The last two master keys that this process has seen, the current one first. */
+  private recent: readonly MasterKey[] = [];
   private isMaking = false;
   private isClosed = false;
 
@@ -70,8 +72,12 @@ export class TicketKeys implements WorkerTicketKeys {
   }
 
   forWorker(id: NodeId, certificate: NodeId): TicketKey | undefined {
-    // No id contains a slash.
-    return this.derive('worker', id === certificate ? id : `${certificate}/${id}`);
+    return this.derive('worker', workerName(id, certificate));
+  }
+
+  /** The keys that a worker may have: the current one, or the previous one if it has not renewed its lease since. */
+  heldByWorker(id: NodeId, certificate: NodeId): Uint8Array[] {
+    return this.recent.flatMap((master) => this.derive('worker', workerName(id, certificate), master)?.key ?? []);
   }
 
   /**
@@ -97,14 +103,15 @@ export class TicketKeys implements WorkerTicketKeys {
     return this.watched.records.get(MASTER);
   }
 
-  private derive(role: NodeRole, id: string): TicketKey | undefined {
-    const { master } = this;
+  private derive(role: NodeRole, id: string, master = this.master): TicketKey | undefined {
     if (master === undefined) return undefined;
     // HMAC-SHA-384 returns exactly the 48 bytes that a ticket key has.
     return { id: master.id, key: createHmac('sha384', master.key).update(`${role}/${id}`).digest() };
   }
 
   private useOwn(): void {
+    const { master, recent } = this;
+    if (master !== undefined && master.id !== recent[0]?.id) this.recent = [master, ...recent.slice(0, 1)];
     const own = this.derive('director', this.deps.node);
     if (own !== undefined) this.deps.onKey(own);
   }
@@ -167,6 +174,11 @@ interface MasterKey extends TicketKey {
   readonly revision: number;
   /** The cluster time at which the key was created. */
   readonly madeAtMs: number;
+}
+
+/** No id contains a slash. */
+function workerName(id: NodeId, certificate: NodeId): string {
+  return id === certificate ? id : `${certificate}/${id}`;
 }
 
 function decodeKey(item: KeyValue): MasterKey | undefined {

@@ -216,6 +216,11 @@ export class GossipCore {
     if (!this.context.isLeaving) this.membership.refutation.raiseIncarnation(this.context.self.incarnation, tags);
   }
 
+  /** Refutes suspicions on behalf of the members for which `isAlive` returns true, and does not probe them. */
+  vouchFor(isAlive: (id: NodeId) => boolean): void {
+    this.membership.isVouchedFor = isAlive;
+  }
+
   /** All known members in no particular order, including this node and those that failed or left. O(N). */
   members(): Member[] {
     const members: Member[] = [];

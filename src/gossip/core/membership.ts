@@ -29,6 +29,8 @@ export class Membership {
   readonly goneSinceMs = new Map<number, number>();
   /** Number of members in the state `dead`. */
   failedCount = 0;
+  /** Whether this node knows by other means that a member lives. */
+  isVouchedFor: (id: NodeId) => boolean = () => false;
   private readonly context: GossipContext;
   private readonly partition: PartitionDetector;
   /** When a probe by this node last failed with a phi of `phiThreshold` or more. */
@@ -269,6 +271,7 @@ export class Membership {
     const { table } = context;
     const slot = table.find(news.id);
     if (slot < 0 || !table.isLive(slot) || news.incarnation < table.factsOf(slot).incarnation) return;
+    if (this.refutesFor(slot, news)) return;
     const isRefuted = news.incarnation > table.factsOf(slot).incarnation;
     table.raiseIncarnation(slot, news.incarnation);
     if (table.stateOf(slot) === STATE.suspect && !isRefuted) {
@@ -291,6 +294,7 @@ export class Membership {
     const { table } = context;
     const slot = table.find(news.id);
     if (slot < 0 || !table.isLive(slot) || news.incarnation < table.factsOf(slot).incarnation) return;
+    if (this.refutesFor(slot, news)) return;
     this.checkForPartition();
     if (this.isHoldingFailures()) {
       this.applySuspect({ type: 'suspect', id: news.id, incarnation: news.incarnation, by: news.by });
@@ -301,6 +305,19 @@ export class Membership {
     context.announce(news, true);
     this.emit('failed', slot);
     this.reportPartition(this.partition.memberLost(news.id, table.liveCount, context.activeMs));
+  }
+
+  /** Overrides the accusation of a member that this node vouches for, as the member would. Returns whether it has. */
+  private refutesFor(slot: number, { id, incarnation }: Suspect | Dead): boolean {
+    if (!this.isVouchedFor(id)) return false;
+    const { context } = this;
+    const known = context.table.factsOf(slot);
+    const alive = { ...known, incarnation: incarnation + 1 };
+    this.acceptNewIncarnation(slot, known, alive);
+    context.announce(alive, true);
+    // The member reads this when it runs again. With its own lower incarnation, nobody would accept its next news.
+    context.sendTo(slot, [alive]);
+    return true;
   }
 
   private applyLeft(news: Left): void {

@@ -47,6 +47,8 @@ export class RegistryWatcher {
   private connected = false;
   private error: RpcError | undefined;
   /** Ends when the director that is followed knows all live workers. */
+  /** Set while no director confirms which workers are busy. */
+  private busyEnd: Timer | undefined;
   private settling: Timer | undefined;
 
   constructor(deps: RegistryWatcherDependencies) {
@@ -124,12 +126,14 @@ export class RegistryWatcher {
         logger.debug({ directors: String(directors), error: this.error.message }, 'registry watch ended');
       }
       this.connected = false;
+      this.busyEnd ??= clock.setTimer(BUSY_KEPT_MS, () => this.deps.table.setBusy([]), { unref: true });
       // The pause only grows once all directors have been tried.
       const round = Math.floor(this.failures / this.directors.size);
       this.failures += 1;
       await pause(clock, backoffMs(reconnect, round, random.float()), this.ended.signal);
     }
     this.connected = false;
+    this.busyEnd?.cancel();
     this.settling?.cancel();
   }
 
@@ -208,6 +212,9 @@ export class RegistryWatcher {
         this.learn(message.directors);
         break;
       case 'liveness':
+        this.busyEnd?.cancel();
+        this.busyEnd = undefined;
+        table.setBusy(message.busy ?? []);
         table.setDoubted(message.suspected, message.failed);
         break;
     }
@@ -234,3 +241,5 @@ const WATCH = methodRef(RegistryService, 'watch');
 /** Longest time for connecting to a director and receiving its first message, before the next one is tried. */
 const CONNECT_TIMEOUT_MS = 3_000;
 const ROUND_TIMEOUT_MS = 1_000;
+/** Long enough to find another director. After that, a busy worker cannot be told from a dead one. */
+const BUSY_KEPT_MS = 10_000;

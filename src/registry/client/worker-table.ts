@@ -32,6 +32,7 @@ export class WorkerTable {
   private settledAtMs = 0;
   /** The workers that are suspected or failed. */
   private readonly doubted = new Map<NodeId, Exclude<Liveness, 'alive'>>();
+  private busy = new Map<NodeId, { readonly instance: string; readonly methods: readonly string[] }>();
   private readonly livenessListeners = new Listeners<[id: NodeId, liveness: Liveness]>();
 
   get size(): number {
@@ -74,6 +75,23 @@ export class WorkerTable {
     for (const id of [...this.doubted.keys()]) if (!named.has(id)) this.setLiveness(id, 'alive');
     for (const id of suspected) this.setLiveness(id, 'suspected');
     for (const id of failed) this.setLiveness(id, 'failed');
+  }
+
+  /** Sets the workers whose event loop a handler blocks. `methods` are indexes into their records. */
+  setBusy(busy: readonly { readonly id: NodeId; readonly methods: readonly number[] }[]): void {
+    this.busy = new Map();
+    for (const { id, methods } of busy) {
+      const worker = this.workersById.get(id);
+      if (worker === undefined) continue;
+      const names = methods.flatMap((index) => worker.methods[index]?.name ?? []);
+      this.busy.set(id, { instance: worker.instance, methods: names });
+    }
+  }
+
+  /** The methods that have a running handler at a busy process of a worker; `undefined` when it is not busy. */
+  busyWith({ id, instance }: WorkerRecord): readonly string[] | undefined {
+    const busy = this.busy.get(id);
+    return busy?.instance === instance ? busy.methods : undefined;
   }
 
   /** Calls `listener` whenever the liveness of a worker changes. Returns a function that stops that. */

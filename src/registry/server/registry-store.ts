@@ -158,6 +158,11 @@ export class RegistryStore {
     throw changedTooOften(key.id);
   }
 
+  /** The record of a worker in this director's copy. */
+  get(id: NodeId): WorkerRecord | undefined {
+    return this.workers.get(id)?.record;
+  }
+
   snapshot(): RegistrySnapshot {
     const { revision } = this.workers;
     return { epoch: this.epoch, revision, workers: this.workers.list() };

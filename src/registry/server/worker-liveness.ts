@@ -13,15 +13,18 @@ interface Registered {
 export interface Doubted {
   readonly suspected: readonly NodeId[];
   readonly failed: readonly NodeId[];
+  /** Workers whose event loop a handler blocks; missing when there are none. They count as suspected, and never as failed. */
+  readonly busy?: readonly { readonly id: NodeId; readonly methods: readonly number[] }[];
 }
 
 /**
- * What gossip says about the workers. Clients learn it by their watches, and avoid doubted workers even while their
+ * What gossip says about the workers, and which of them are busy. Clients learn it by their watches, and avoid doubted workers even while their
  * leases hold. Without gossip no worker is doubted.
  */
 export class WorkerLiveness {
   private readonly registrations = new Map<NodeId, Registered>();
   private readonly doubts = new Map<NodeId, 'suspected' | 'failed'>();
+  private readonly busy = new Map<NodeId, readonly number[]>();
   private readonly listeners = new Listeners();
   private gossip: Gossip | undefined;
   private stopListening: () => void = () => undefined;
@@ -33,6 +36,18 @@ export class WorkerLiveness {
 
   of(id: NodeId): 'alive' | 'suspected' | 'failed' {
     return this.doubts.get(id) ?? 'alive';
+  }
+
+  isBusy(id: NodeId): boolean {
+    return this.busy.has(id);
+  }
+
+  /** @param methods those with a running handler, as indexes into the worker's record; `undefined` when it is not busy */
+  setBusy(id: NodeId, methods: readonly number[] | undefined): void {
+    if (this.busy.get(id)?.join() === methods?.join()) return;
+    if (methods === undefined) this.busy.delete(id);
+    else this.busy.set(id, methods);
+    this.publish();
   }
 
   /** Follows this member of the gossip from now on, instead of the one before. */
@@ -59,13 +74,13 @@ export class WorkerLiveness {
     const before = this.registrations.get(id);
     this.registrations.set(id, { instance, address });
     if (before === undefined) this.ask(id);
-    else if (before.instance !== instance) this.setDoubt(id, undefined);
+    else if (before.instance !== instance) this.forget(id);
   }
 
   /** Called when a registration has ended. */
   removed(id: NodeId): void {
     this.registrations.delete(id);
-    this.setDoubt(id, undefined);
+    this.forget(id);
   }
 
   /** Calls `listener` after each change. Returns a function that stops that. */
@@ -97,11 +112,22 @@ export class WorkerLiveness {
     if (this.doubts.get(id) === doubt) return;
     if (doubt === undefined) this.doubts.delete(id);
     else this.doubts.set(id, doubt);
-    this.lastDoubted = { suspected: this.ids('suspected'), failed: this.ids('failed') };
+    this.publish();
+  }
+
+  private forget(id: NodeId): void {
+    this.setBusy(id, undefined);
+    this.setDoubt(id, undefined);
+  }
+
+  private publish(): void {
+    const doubted = { suspected: [...this.ids('suspected'), ...this.busy.keys()], failed: this.ids('failed') };
+    const busy = [...this.busy].map(([id, methods]) => ({ id, methods }));
+    this.lastDoubted = busy.length === 0 ? doubted : { busy, ...doubted };
     this.listeners.emit();
   }
 
   private ids(liveness: 'suspected' | 'failed'): NodeId[] {
-    return [...this.doubts].filter(([, found]) => found === liveness).map(([id]) => id);
+    return [...this.doubts].filter(([id, found]) => found === liveness && !this.busy.has(id)).map(([id]) => id);
   }
 }

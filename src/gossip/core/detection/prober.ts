@@ -112,7 +112,8 @@ export class Prober {
     const { factor } = context.awareness;
     this.probe = undefined;
     this.startMs = nowMs + options.probeIntervalMs * factor;
-    const slot = context.probeOrder.next(context.random, (candidate) => table.isLive(candidate));
+    const isProbed = (each: number) => table.isLive(each) && !this.membership.isVouchedFor(table.factsOf(each).id);
+    const slot = context.probeOrder.next(context.random, isProbed);
     if (slot < 0) return;
     const { id, incarnation, address } = table.factsOf(slot);
     const seq = context.nextSeq();

@@ -1,0 +1,91 @@
+import { type Clock, IdleTimer, type NodeId, sameAddress } from '../base/index.js';
+import type { RegistryStore, WorkerLiveness, WorkerRecord } from '../registry/index.js';
+import { BUSY_NOTICE_BYTE, isAuthenticNotice, readBusyNotice } from '../system/index.js';
+import type { Endpoint } from '../transport/index.js';
+import type { TicketKeys } from './keys/ticket-keys.js';
+
+export interface BusyWorkersDependencies {
+  readonly endpoint: Pick<Endpoint, 'datagrams' | 'connections'>;
+  readonly registry: Pick<RegistryStore, 'get' | 'renew'>;
+  readonly liveness: Pick<WorkerLiveness, 'setBusy'>;
+  readonly ticketKeys: Pick<TicketKeys, 'heldByWorker'>;
+  /** The option `gossip.clockToleranceMs`. */
+  readonly clockToleranceMs: number;
+  readonly clock: Clock;
+}
+
+/**
+ * Receives the notices of workers whose event loop a handler blocks. While they arrive, it renews the worker's lease and marks the
+ * worker as busy, which clients and gossip learn from `liveness`.
+ */
+export class BusyWorkers {
+  private readonly deps: BusyWorkersDependencies;
+  private readonly busy = new Map<NodeId, { readonly silence: IdleTimer; renewedMs: number }>();
+  /** The latest notice of each worker, for as long as a replay of it would pass the check of its time. */
+  private readonly latest = new Map<NodeId, { instance: string; sequence: number; wallMs: number }>();
+  private isClosed = false;
+
+  constructor(deps: BusyWorkersDependencies) {
+    this.deps = deps;
+  }
+
+  /** Like that of the endpoint, which has one receiver for all datagrams. `receive` gets those that are no notices. */
+  readonly datagrams: Endpoint['datagrams'] = (receive, options) =>
+    this.deps.endpoint.datagrams(
+      (bytes, from) => (bytes[0] === BUSY_NOTICE_BYTE ? this.receive(bytes) : receive(bytes, from)),
+      options,
+    );
+
+  close(): void {
+    this.isClosed = true;
+    for (const { silence } of this.busy.values()) silence.stop();
+  }
+
+  private receive(bytes: Uint8Array): void {
+    const { registry, ticketKeys, liveness, clock, clockToleranceMs } = this.deps;
+    const notice = this.isClosed ? undefined : readBusyNotice(bytes);
+    const worker = notice && registry.get(notice.id as NodeId);
+    if (notice === undefined || worker === undefined) return;
+    const { id, instance, certificate = id } = worker;
+    const { sequence, wallMs, methods } = notice;
+    const latest = this.latest.get(id);
+    if (latest?.instance === instance && sequence <= latest.sequence) return;
+    if (!(Math.abs(clock.wallMs() - wallMs) <= clockToleranceMs)) return;
+    if (!ticketKeys.heldByWorker(id, certificate).some((key) => isAuthenticNotice(bytes, instance, key))) return;
+    this.latest.set(id, { instance, sequence, wallMs });
+    liveness.setBusy(id, methods);
+    this.keepAlive(worker);
+  }
+
+  private keepAlive(worker: WorkerRecord): void {
+    const { clock, registry, endpoint } = this.deps;
+    const { id, address, leaseMs } = worker;
+    const busy = this.busy.get(id) ?? {
+      silence: new IdleTimer(clock, SILENCE_MS, () => this.end(id)),
+      renewedMs: Number.NEGATIVE_INFINITY,
+    };
+    this.busy.set(id, busy);
+    busy.silence.restart();
+    const nowMs = clock.nowMs();
+    if (nowMs - busy.renewedMs < leaseMs / RENEWALS_PER_LEASE) return;
+    busy.renewedMs = nowMs;
+    // A renewal fails without a leader, and no lease ages then.
+    registry.renew(worker).catch(() => undefined);
+    for (const connection of endpoint.connections()) {
+      if (sameAddress(connection.remote, address)) connection.keepOpen?.(nowMs + leaseMs);
+    }
+  }
+
+  private end(id: NodeId): void {
+    const { liveness, clock, clockToleranceMs } = this.deps;
+    this.busy.delete(id);
+    liveness.setBusy(id, undefined);
+    for (const [other, { wallMs }] of this.latest) {
+      if (clock.wallMs() - wallMs > clockToleranceMs) this.latest.delete(other);
+    }
+  }
+}
+
+/** Six notices may be lost. A worker that is killed while busy loses its calls as soon as any other does, after 800 ms. */
+const SILENCE_MS = 650;
+const RENEWALS_PER_LEASE = 3;

@@ -1,0 +1,99 @@
+import { type Clock, type Logger, type SocketAddress, type Timer, transportMark } from '../base/index.js';
+import type { Blockage, Watch, WatchedWorker, WatchHandlers } from '../system/index.js';
+
+export interface BusyReporterDependencies {
+  readonly runtime: { readonly clock: Clock; readonly logger: Logger };
+  /** What the worker registers. */
+  readonly self: { readonly id: string; readonly instance: string; readonly methods: readonly { name: string }[] };
+  /** The option `lease.busyMsMax`. */
+  readonly busyMsMax: number;
+  readonly directors: () => readonly SocketAddress[];
+  /** `undefined` when nothing watches from outside the event loop. */
+  readonly watch: WatchHandlers | undefined;
+}
+
+/**
+ * Gives the watchdog thread what it needs to speak for a worker whose event loop a handler blocks: which handlers are running,
+ * the directors, and the key. Afterwards it warns, once for each method.
+ */
+export class BusyReporter {
+  private readonly deps: BusyReporterDependencies;
+  private readonly watch: Watch<WatchedWorker> | undefined;
+  private readonly warned = new Set<string>();
+  private worker: WatchedWorker;
+  private starts = 0;
+  private timer: Timer | undefined;
+  private isClosed = false;
+
+  constructor(deps: BusyReporterDependencies) {
+    const { self, busyMsMax, runtime } = deps;
+    this.deps = deps;
+    const methods = self.methods.map(({ name }) => name);
+    const cells = () => new Float64Array(new SharedArrayBuffer(methods.length * Float64Array.BYTES_PER_ELEMENT));
+    const { id, instance } = self;
+    const [running, started] = [cells(), cells()];
+    this.worker = { id, instance, methods, running, started, busyMsMax, ticketKey: undefined, directors: [] };
+    this.watch = deps.watch?.({
+      onBlockage: (blockage) => this.warn(blockage),
+      onFailure: (error) =>
+        runtime.logger.warn({ error }, 'the watchdog thread is not running: a blocked event loop looks like a crash'),
+    });
+  }
+
+  /** Starts the thread, which takes a moment. */
+  start(): void {
+    this.watch?.update(this.worker);
+  }
+
+  /** The option `runningOf` of the worker's server. */
+  readonly runningOf = (method: string): { count(by: 1 | -1): void } | undefined => {
+    const { methods, running, started } = this.worker;
+    const index = methods.indexOf(method);
+    if (index < 0) return undefined;
+    return {
+      count: (by) => {
+        running[index] = (running[index] as number) + by;
+        if (by === -1) return;
+        started[index] = ++this.starts;
+        transportMark[0] = 0;
+      },
+    };
+  };
+
+  /** A director has sent a new ticket key. */
+  useKey(ticketKey: Uint8Array): void {
+    if (this.watch === undefined || this.isClosed) return;
+    // The key may be a view of a large buffer, all of which would be copied to the thread.
+    this.refresh(Uint8Array.from(ticketKey));
+  }
+
+  close(): void {
+    this.isClosed = true;
+    this.timer?.cancel();
+    this.watch?.close();
+  }
+
+  private refresh(ticketKey: Uint8Array): void {
+    const directors = [...this.deps.directors()];
+    if (ticketKey !== this.worker.ticketKey || JSON.stringify(directors) !== JSON.stringify(this.worker.directors)) {
+      this.worker = { ...this.worker, ticketKey, directors };
+      this.watch?.update(this.worker);
+    }
+    this.timer?.cancel();
+    this.timer = this.deps.runtime.clock.setTimer(REFRESH_MS, () => this.refresh(ticketKey), { unref: true });
+  }
+
+  private warn({ methods, blockedMs }: Blockage): void {
+    const [method = '', ...alsoRunning] = methods;
+    if (this.warned.has(method)) return;
+    this.warned.add(method);
+    this.deps.runtime.logger.warn(
+      alsoRunning.length === 0 ? { method, blockedMs } : { method, blockedMs, alsoRunning },
+      `a handler of ${method} blocked the event loop, so all other calls to this worker waited: ` +
+        'run its service in threads (`threads`, or `flotilla worker --threads N`)',
+    );
+  }
+}
+
+/** How often the list of directors is compared with the thread's. */
+const REFRESH_MS = 1_000;

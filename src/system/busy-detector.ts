@@ -1,0 +1,86 @@
+import type { SocketAddress } from '../base/index.js';
+import { sealBusyNotice } from './busy-notice.js';
+
+/** What the watchdog thread knows about one worker of its process. */
+export interface WatchedWorker {
+  readonly id: string;
+  readonly instance: string;
+  /** The names of its methods, in the order of its registration. */
+  readonly methods: readonly string[];
+  /** Shared memory: the number of running handlers of each method. */
+  readonly running: Float64Array;
+  /** Shared memory: for each method, a number that is higher the later one of its handlers started. */
+  readonly started: Float64Array;
+  /** The option `lease.busyMsMax`. */
+  readonly busyMsMax: number;
+  /** `undefined` until a director has sent it. */
+  readonly ticketKey: Uint8Array | undefined;
+  readonly directors: readonly SocketAddress[];
+}
+
+/** A time in which handlers have blocked the event loop. */
+export interface Blockage {
+  /** The methods that had a running handler. The one that started last comes first, and is the likely cause. */
+  readonly methods: readonly string[];
+  readonly blockedMs: number;
+}
+
+export interface BusyOutput {
+  send(notice: Uint8Array, to: SocketAddress): void;
+  /** Called when the event loop runs again after a blockage of a second or more. */
+  report(blockage: Blockage): void;
+}
+
+/** How often the event loop raises its counter, and {@link BusyDetector.look} is called, in milliseconds. */
+export const BUSY_LOOK_MS = 100;
+
+/**
+ * Decides from outside the event loop whether a worker is busy, and tells the directors. A worker is busy while its event loop is
+ * blocked outside the transport and a handler is running, for `busyMsMax` at most.
+ */
+export class BusyDetector {
+  worker: WatchedWorker;
+  /** The method that was last found to block the event loop; `undefined` while it runs. */
+  culprit: string | undefined;
+  private readonly output: BusyOutput;
+  private lastBeat: number | undefined;
+  /** Looks are counted instead of time, so that the time in which the whole process is suspended is left out. */
+  private blockedMs = 0;
+  private methods: readonly string[] = [];
+  private sequence = 0;
+
+  constructor(worker: WatchedWorker, output: BusyOutput) {
+    this.worker = worker;
+    this.output = output;
+  }
+
+  /** Returns whether a handler accounts for the event loop's time. `beat` is the counter that the event loop raises. */
+  look(beat: number, isInTransport: boolean, wallMs: number): boolean {
+    const { id, instance, methods: names, running, started, busyMsMax, ticketKey, directors } = this.worker;
+    if (beat !== this.lastBeat) {
+      const { methods, blockedMs } = this;
+      if (this.culprit !== undefined && blockedMs >= REPORTED_MS) this.output.report({ methods, blockedMs });
+      this.lastBeat = beat;
+      this.blockedMs = 0;
+      this.culprit = undefined;
+      return false;
+    }
+    this.blockedMs += BUSY_LOOK_MS;
+    const methods = [...running.keys()].filter((index) => running[index] !== 0);
+    if (isInTransport || methods.length === 0) return false;
+    methods.sort((a, b) => (started[b] as number) - (started[a] as number));
+    this.methods = methods.map((index) => names[index] as string);
+    this.culprit = this.methods[0];
+    if (this.blockedMs > busyMsMax) return false;
+    if (this.blockedMs >= NOTICED_MS && ticketKey !== undefined) {
+      this.sequence += 1;
+      const notice = sealBusyNotice({ id, sequence: this.sequence, wallMs, methods }, instance, ticketKey);
+      for (const director of directors) this.output.send(notice, director);
+    }
+    return true;
+  }
+}
+
+/** Early enough for clients to know it before they suspect the worker, after 800 ms. One look may miss a beat by chance. */
+const NOTICED_MS = 2 * BUSY_LOOK_MS;
+const REPORTED_MS = 1_000;
