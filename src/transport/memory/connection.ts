@@ -46,6 +46,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
   readonly path: Path;
   /** The idle timeout. It runs while the peer cannot be heard. */
   private silence: Timer | undefined;
+  private keptOpenUntilMs = Number.NEGATIVE_INFINITY;
   /** The next transmission of a packet to which there is no answer. */
   private resend: Timer | undefined;
   private readonly silentBecause = new Set<Silence>();
@@ -172,10 +173,19 @@ export class MemoryConnection implements Connection, StreamCarrier {
   peerFellSilent(because: Silence): void {
     if (this.state === 'closed') return;
     this.silentBecause.add(because);
-    const { clock, options } = this.endpoint;
-    const message = `nothing heard from the peer for ${options.idleTimeoutMs} ms`;
-    this.silence ??= clock.setTimer(options.idleTimeoutMs, () => this.fail('timeout', message), { unref: true });
+    this.silence ??= this.endpoint.clock.setTimer(this.endpoint.options.idleTimeoutMs, this.onIdle, { unref: true });
   }
+
+  keepOpen(untilMs: number): void {
+    this.keptOpenUntilMs = untilMs;
+  }
+
+  private readonly onIdle = (): void => {
+    const { clock, options } = this.endpoint;
+    const leftMs = this.keptOpenUntilMs - clock.nowMs();
+    if (leftMs > 0) this.silence = clock.setTimer(Math.max(1, leftMs), this.onIdle, { unref: true });
+    else this.fail('timeout', `nothing heard from the peer for ${options.idleTimeoutMs} ms`);
+  };
 
   peerIsBack(from: Exclude<Silence, 'gone'>): void {
     this.silentBecause.delete(from);

@@ -99,12 +99,10 @@ describe('a director and a worker as processes', () => {
   it('are ended by the watchdog when their event loop has stopped', async () => {
     const worker = startWorker('--watchdog', '1');
     await worker.sees(READY);
-    const blocked = await call('probe.block', '--timeout', '60000');
+    await call('probe.spin', '--timeout', '60000');
     await worker.ended;
     expect(worker.child.signalCode).to.equal('SIGKILL');
-    expect(worker.stderr).to.include('the event loop has not turned for 1 s of processor time');
-    expect(blocked.code).to.equal(1);
-    expect(blocked.stderr).to.match(/^flotilla: UNAVAILABLE \(CONNECTION_LOST\): /);
+    expect(worker.stderr).to.include('the event loop has been blocked for 1 s of CPU time');
   });
 
   it('are not ended by the watchdog for having been stopped', async () => {

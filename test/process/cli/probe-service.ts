@@ -11,6 +11,9 @@ const Probe = defineService('probe', {
   values: unary(),
   slow: unary(),
   block: unary(),
+  compute: unary(),
+  spin: unary(),
+  jam: unary(),
   reject: unary(),
   range: serverStream(),
   sum: clientStream(),
@@ -27,6 +30,25 @@ export const probe = implement(Probe, {
   },
   block: () => {
     for (;;);
+  },
+  compute: ({ ms }) => {
+    for (const endMs = performance.now() + ms; performance.now() < endMs; );
+    return 'done';
+  },
+  // An endless loop that belongs to no handler.
+  spin: () => {
+    setTimeout(() => {
+      for (;;);
+    });
+    return null;
+  },
+  // An endless loop in the transport, while this handler waits.
+  jam: async () => {
+    const { QuicConnection } = await import('${new URL('transport/quic/connection/connection.js', PUBLIC_API).href}');
+    QuicConnection.prototype.writePacket = () => {
+      for (;;);
+    };
+    await new Promise(() => {});
   },
   reject: () => {
     void Promise.reject(new Error('nobody\\ncaught this'));

@@ -80,7 +80,7 @@ describe('flotilla up with a service', () => {
 
   it('starts a worker again that the watchdog had to end', async () => {
     const before = await pids();
-    await sandbox.run(['call', 'probe.block', '{}', '--timeout', '30000'], { env });
+    await sandbox.run(['call', 'probe.spin', '{}', '--timeout', '30000'], { env });
     await up.sees(/the watchdog ends the process/, 'stderr');
     await until(async () => {
       const now = await pids();

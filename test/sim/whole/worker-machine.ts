@@ -2,6 +2,7 @@ import { formatAddress, RpcError } from '../../../src/base/index.js';
 import { bidiStream, clientStream, defineService, implement, serverStream, unary } from '../../../src/rpc/index.js';
 import { checkOptions } from '../../../src/worker/options.js';
 import { Worker } from '../../../src/worker/worker.js';
+import { BusyThread } from './busy-thread.js';
 import type { DirectorMachine } from './director-machine.js';
 import { Machine, NO_TLS } from './machine.js';
 
@@ -9,6 +10,10 @@ export interface Job {
   /** Different for each call. */
   readonly id: number;
   readonly workMs: number;
+  /** For how long the handler blocks the event loop first. */
+  readonly blocksMs?: number;
+  /** The handler kills its process. */
+  readonly crashes?: boolean;
 }
 
 /** A message of a stream to a worker. */
@@ -35,6 +40,7 @@ export const Jobs = defineService('jobs', {
 /** A machine with a worker. */
 export class WorkerMachine extends Machine {
   worker: Worker | undefined;
+  readonly thread = new BusyThread(this);
 
   /** The directors that the process was told of when it started. */
   private told: readonly string[] = [];
@@ -61,7 +67,7 @@ export class WorkerMachine extends Machine {
       services: [this.jobs()],
       tags: { machine: this.id },
     });
-    this.worker = Worker.assemble(checked, runtime);
+    this.worker = Worker.assemble(checked, runtime, { watch: this.thread.watch });
   }
 
   protected async finish(timeoutMs: number): Promise<void> {
@@ -70,13 +76,17 @@ export class WorkerMachine extends Machine {
 
   protected ended(): void {
     this.worker = undefined;
+    this.thread.end();
   }
 
   private jobs() {
     const { executed } = this.world.calls;
     const note = (id: number): void => void executed.set(id, (executed.get(id) ?? 0) + 1);
-    const run = async ({ id, workMs }: Job, { signal }: { readonly signal: AbortSignal }): Promise<string> => {
+    const run = async (job: Job, { signal }: { readonly signal: AbortSignal }): Promise<string> => {
+      const { id, workMs, blocksMs, crashes } = job;
       note(id);
+      if (crashes === true) this.world.after(0, () => this.kill());
+      if (blocksMs !== undefined) await this.thread.block(blocksMs);
       await this.work(workMs, signal);
       return this.id;
     };
