@@ -98,7 +98,7 @@ export function addServing(command: Command, logLevel = 'info'): Command {
   return addNode(command, logLevel)
     .option(
       '--watchdog <SECONDS>',
-      'kill a process whose event loop has run for so many seconds of processor time without a turn; 0 turns this off',
+      'kill a process whose event loop is blocked for so many seconds of CPU time, unless by a handler; 0 turns this off',
       duration('seconds', 0.5, 3_600, 'off'),
       10,
     )
