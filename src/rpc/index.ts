@@ -7,7 +7,6 @@ export {
   forbidden,
   withNeededRights,
 } from './access-policy.js';
-export { CALL_OPTIONS } from './call-options.js';
 export {
   type Caller,
   type CallOptions,
@@ -23,7 +22,8 @@ export {
   type ServiceClient,
   serviceClient,
 } from './caller.js';
-export { captureInput, capturingChain, copyInput, failedStream } from './capture.js';
+export { CALL_OPTIONS } from './channel/call-options.js';
+export { captureInput, capturingChain, copyInput, failedStream } from './channel/capture.js';
 export { type ChannelLease, ChannelPool } from './channel/channel-pool.js';
 export type { ChannelCounters, ChannelState } from './channel/connection-manager.js';
 export type { ChannelOptions, RetryOptions } from './channel/options.js';

@@ -1,6 +1,5 @@
 /** Readers of the options of the metadata API. Their errors are `KV_INVALID`. */
 import { OPTION, OptionReader, type OptionRule, oneOf } from '../../base/index.js';
-import type { PutOptions, RangeKeysOptions } from './api.js';
 
 const COMMON = { timeoutMs: OPTION.duration, signal: OPTION.signal };
 
@@ -15,7 +14,7 @@ export const READ_OPTIONS = new OptionReader('KV_INVALID', {
   revision: OPTION.count,
   limit: OPTION.count,
   keysOnly: OPTION.flag,
-} satisfies Record<keyof RangeKeysOptions, OptionRule>);
+});
 
 export const WRITE_OPTIONS = new OptionReader('KV_INVALID', {
   ...COMMON,
@@ -23,7 +22,7 @@ export const WRITE_OPTIONS = new OptionReader('KV_INVALID', {
   priority: oneOf('high', 'normal', 'low'),
   lease: LEASE,
   returnPrevious: OPTION.flag,
-} satisfies Record<keyof PutOptions, OptionRule>);
+});
 
 /** For the operations of a transaction. */
 export const OPERATION_OPTIONS = new OptionReader('KV_INVALID', {

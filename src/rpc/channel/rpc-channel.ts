@@ -1,14 +1,14 @@
 import { Listeners, RpcError, rejectAtCaller, type Settle } from '../../base/index.js';
 import type { CloseReason } from '../../transport/index.js';
-import { CALL_OPTIONS } from '../call-options.js';
 import type { Caller, CallOptions, MethodRef } from '../caller.js';
-import { capturingChain } from '../capture.js';
 import { IdleWaiters } from '../idle-waiters.js';
 import type { ClientInvoke, ClientRequest } from '../interceptor.js';
 import { ClassLatency } from '../latency.js';
 import type { HelloAck } from '../wire/hello.js';
 import { beginCapture, captureMessage, endCapture } from '../wire/message.js';
 import { CallAdmission, usable } from './call-admission.js';
+import { CALL_OPTIONS } from './call-options.js';
+import { capturingChain } from './capture.js';
 import { type ClientConnection, connectError, targetName } from './connection.js';
 import {
   type ChannelCounters,

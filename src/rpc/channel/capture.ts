@@ -2,14 +2,14 @@
  * A call sends its input and options as they are when it is made, however long it waits and however often it is retried. Each
  * entry to a call captures them with the functions of this file.
  */
-import { LIMITS, RpcError } from '../base/index.js';
+import { LIMITS, RpcError } from '../../base/index.js';
+import type { CallOptions } from '../caller.js';
+import { type ClientInterceptor, type ClientInvoke, chainClient, hasStreamResult } from '../interceptor.js';
+import type { MethodKind } from '../service.js';
+import { setOwn } from '../wire/marks.js';
+import { captureMessage } from '../wire/message.js';
+import { isBytes, isDate } from '../wire/sendable.js';
 import { CALL_OPTIONS } from './call-options.js';
-import type { CallOptions } from './caller.js';
-import { type ClientInterceptor, type ClientInvoke, chainClient, hasStreamResult } from './interceptor.js';
-import type { MethodKind } from './service.js';
-import { setOwn } from './wire/marks.js';
-import { captureMessage } from './wire/message.js';
-import { isBytes, isDate } from './wire/sendable.js';
 
 /**
  * Returns the entry to calls that pass `interceptors`. `start` gets checked options and an encoded input. If either is invalid, the
