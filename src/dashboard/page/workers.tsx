@@ -49,6 +49,7 @@ export function Workers(props: {
                   isOpen={open === worker.id}
                   onOpen={() => setOpen(open === worker.id ? undefined : worker.id)}
                 />
+                <Tags worker={worker} isOpen={open === worker.id} />
                 {open === worker.id && history !== undefined && <Details worker={worker} history={history} />}
               </Fragment>
             ))}
@@ -73,9 +74,6 @@ function Row(props: {
 }) {
   const { worker, history, isOpen, onOpen } = props;
   const trouble = troubleOf(worker);
-  const tags = Object.entries(worker.tags)
-    .map(([name, value]) => `${name}=${value}`)
-    .join(', ');
   return (
     <tr class={trouble === undefined ? '' : 'trouble'}>
       <th scope="row">
@@ -84,7 +82,6 @@ function Row(props: {
         </button>
         {trouble !== undefined && <Mark level="bad">{trouble}</Mark>}
         {worker.state === 'draining' && <span class="note"> draining</span>}
-        {tags !== '' && <span class={isOpen ? 'note tags open' : 'note tags'}>{tags}</span>}
       </th>
       {FIGURES.map((figure) => (
         <td key={figure.column}>
@@ -96,6 +93,19 @@ function Row(props: {
           <span class="figure">{figure.now(worker)}</span>
         </td>
       ))}
+    </tr>
+  );
+}
+
+/** One line of a worker's tags, or all of them when it is open. */
+function Tags({ worker, isOpen }: { readonly worker: NodeView; readonly isOpen: boolean }) {
+  const tags = Object.entries(worker.tags).map(([name, value]) => `${name}=${value}`);
+  if (tags.length === 0) return null;
+  return (
+    <tr>
+      <td colSpan={FIGURES.length + 1} class={isOpen ? 'note tags all' : 'note tags'}>
+        {tags.join(', ')}
+      </td>
     </tr>
   );
 }

@@ -32,7 +32,7 @@ describe('the dashboard in a browser', () => {
       }),
     );
     const service = directors.sandbox.file('sick.mjs', SICK);
-    await Promise.all([startWorker('w1', '--service', service), startWorker('w2')]);
+    await Promise.all([startWorker('w1', '--service', service), startWorker('w2', '--tags', 'zone=b,odd=a\u202eb')]);
     // The page of a follower survives the death of the leader.
     const leader = (await directors.led())?.leader;
     page = await browser.open(urls.get(IDS.find((id) => id !== leader) ?? '') ?? '');
@@ -68,6 +68,18 @@ describe('the dashboard in a browser', () => {
     await text('#groups caption', /metadata term \d+/);
     await text('#traffic th', 'control');
     expect(await page.title()).to.match(/Well/);
+  });
+
+  it('shows the tags of a worker, escaped, and each of its figures under its header', async () => {
+    await text('#workers .tags', 'odd=a\\u202eb');
+    const rightEdges = (selector: string) =>
+      page.evaluate<number[]>(
+        `[...document.querySelectorAll('${selector}')].map((each) => each.getBoundingClientRect().right)`,
+      );
+    const headers = (await rightEdges('#workers thead th')).slice(1);
+    const figures = await rightEdges('#workers tbody tr:first-child .figure');
+    expect(figures).to.have.length(4);
+    for (const [at, right] of figures.entries()) expect(right).to.be.closeTo(headers[at] ?? 0, 4);
   });
 
   it('has the round trip of each pair of nodes', async () => {
@@ -107,6 +119,16 @@ describe('the dashboard in a browser', () => {
     await text('.verdict', 'no worker serves billing.charge');
     await text('#methods', 'no worker serves billing.charge');
     await client.close();
+  });
+
+  it('shows a call that waits in the queue of a client', async () => {
+    const client = await connect();
+    const waiting = client
+      .callWorker('image.resize', {}, undefined, { waitForReady: true, timeoutMs: 0 })
+      .catch(() => undefined);
+    await text('#queues tbody tr', /^image\.resize1/);
+    await client.close();
+    await waiting;
   });
 
   it('tells of rotated keys, and of workers that clients eject', async () => {

@@ -74,6 +74,19 @@ describe('flotilla top', () => {
       'w2  worker    silent (DEADLINE)       -          -        -         -       -       -            -       -  127.0.0.1:7002',
     ]);
   });
+
+  it('has a table of the queues when there are any', () => {
+    const queues = [
+      { method: 'image.resize', waiting: 1_200, oldestWaitMs: 3_000, busySlots: 4, slots: 4 },
+      { method: 'odd\n', waiting: 0, oldestWaitMs: 0, busySlots: 0, slots: 2 },
+    ];
+    const rows = new NodeRows().next([answer('d1', 1_000, {})]).map((row) => ({ ...row, queues }));
+    expect(formatTop(rows).split('\n').slice(2, 5)).to.deep.equal([
+      'METHOD        WAITING  OLDEST WAIT  BUSY SLOTS  SLOTS',
+      'image.resize    1,200        3.0 s           4      4',
+      'odd\\n               0            -           0      2',
+    ]);
+  });
 });
 
 describe('a live screen', () => {
