@@ -8,6 +8,8 @@ import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
 import { X509Certificate } from 'node:crypto';
 
+type Accepted<Raw, Parsed> = unknown extends Raw ? Parsed : IsSame<Raw, Parsed> extends true ? Parsed : Raw | Extract<Parsed, DeepReadonly<Raw>>;
+
 interface AccessPolicy {
     may(peer: PeerIdentity, right: string): boolean | undefined;
     onChange?(listener: () => void): () => void;
@@ -190,6 +192,7 @@ declare namespace admin {
         MembershipChange,
         MetadataStatus,
         NodeAnswer,
+        QueueStatus,
         WaitingGroup,
         connectDirectors,
         BackupHeader,
@@ -261,8 +264,6 @@ type AskedConsistency = Consistency | 'default';
 
 type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;
 
-type AskOthers = (leaderless: readonly SocketAddress[]) => Promise<readonly string[]>;
-
 interface AuditEntry {
     readonly fingerprint: string;
     readonly from: string;
@@ -326,7 +327,7 @@ declare namespace balancing {
 }
 export { balancing }
 
-function bidiStream<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'bidiStream', In, Out>;
+function bidiStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'bidiStream', In, Out, RawIn, RawOut>;
 
 type Brand<T, Name extends string> = T & {
     readonly __brand: Name;
@@ -444,6 +445,7 @@ class CallPlaces {
     join(fingerprint: string): PeerCalls;
     leave(peer: PeerCalls): void;
     of(trafficClass: TrafficClass): number;
+    peerOf(fingerprint: string): PeerCalls;
     reached(peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): string | undefined;
     total: number;
 }
@@ -572,6 +574,7 @@ interface ChannelOptions_2 {
     readonly messageBytesMax: number;
     readonly random: Random;
     readonly reconnect: BackoffOptions;
+    readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
     readonly retry: RetryOptions;
     readonly silenceMs: number;
     readonly target: ConnectTarget;
@@ -585,6 +588,7 @@ class ChannelPool {
     constructor(open: OpenChannel, clock: Clock);
     acquire(target: ChannelTarget): ChannelLease;
     ask(target: ChannelTarget, method: MethodRef, input: unknown, options: CallOptions): Promise<unknown>;
+    readonly clock: Clock;
     close(): Promise<void>;
     isConnected(target: ChannelTarget): boolean;
     use<Result>(target: ChannelTarget, work: (channel: NodeChannel) => Promise<Result>): Promise<Result>;
@@ -652,7 +656,7 @@ type ClientInterceptor<Options extends CallOptions = CallOptions> = (next: Clien
 
 type ClientInvoke<Options extends CallOptions = CallOptions> = (request: ClientRequest<Options>) => Promise<unknown> | AsyncIterable<unknown>;
 
-type ClientMethod<D, Options> = D extends MethodDefinition<'unary', infer In, infer Out> ? (input: In, options?: Options) => Promise<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out> ? (input: In, options?: Options) => AsyncIterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out> ? (inputs: AsyncIterable<In> | Iterable<In>, options?: Options) => Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out> ? (inputs: AsyncIterable<In> | Iterable<In>, options?: Options) => AsyncIterable<Out> : never;
+type ClientMethod<D, Options> = D extends MethodDefinition<'unary', infer In, infer Out, infer RawIn> ? (input: Accepted<RawIn, In>, options?: Options) => Promise<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out, infer RawIn> ? (input: Accepted<RawIn, In>, options?: Options) => AsyncIterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out, infer RawIn> ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out, infer RawIn> ? (inputs: Inputs<Accepted<RawIn, In>>, options?: Options) => AsyncIterable<Out> : never;
 
 interface ClientOfNode {
     readonly client: ClusterClient;
@@ -673,7 +677,7 @@ interface ClientStats extends CallCounters {
     readonly workers: readonly WorkerStats[];
 }
 
-function clientStream<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'clientStream', In, Out>;
+function clientStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'clientStream', In, Out, RawIn, RawOut>;
 
 interface Clock {
     defer?(run: () => void): void;
@@ -737,15 +741,13 @@ interface ClusterCallOptions extends CallOptions {
 class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposable {
     [Symbol.asyncDispose](): Promise<void>;
     readonly admin: ClusterAdmin;
-    bidiStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): AsyncIterable<unknown>;
+    bidiStream(method: MethodRef, inputs: Inputs_2, options?: ClusterCallOptions): AsyncIterable<unknown>;
     callAllWorkers(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<WorkerResult[]>;
     callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown>;
-    clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown>;
+    clientStream(method: MethodRef, inputs: Inputs_2, options?: ClusterCallOptions): Promise<unknown>;
     close(): Promise<void>;
     static connect(options: ClusterClientOptions): Promise<ClusterClient>;
-    drain(options: {
-        readonly timeoutMs: number;
-    }): Promise<boolean>;
+    drain(options?: DrainOptions): Promise<boolean>;
     members(options?: ClusterCallOptions): Promise<readonly ClusterMember_2[]>;
     get metadata(): Metadata;
     metrics(): readonly Metric[];
@@ -835,6 +837,7 @@ interface ClusterStatus {
         readonly method: string;
         readonly calls: number;
     }[] | undefined;
+    readonly queues?: readonly QueueStatus[] | undefined;
     readonly registry: {
         readonly epoch: string;
         readonly revision: number;
@@ -917,9 +920,11 @@ function connectDirectors(options: DirectoryOptions): Promise<DirectorClient>;
 
 interface Connection {
     close(code: number, reason: string): void;
+    readonly datagramSize?: DatagramSize | undefined;
     readonly earlyData: boolean;
     readonly heardMs?: number;
     readonly initiator: boolean;
+    keepOpen?(untilMs: number): void;
     readonly local: SocketAddress;
     openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
         readonly unidirectional?: boolean;
@@ -931,17 +936,18 @@ interface Connection {
     readonly state: ConnectionState;
     streamsLeft?(): StreamsLeft;
     readonly unsentBytes: number;
+    whyNotOpen?(waitedMs: number): string;
 }
 
 interface ConnectionHandler {
     onClosed(connection: Connection, reason: CloseReason): void;
     onOpen(connection: Connection): void;
     onStream(connection: Connection, stream: Stream): StreamHandler;
+    onWornOut?(connection: Connection): void;
 }
 
-interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext {
+interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext, PathContext {
     accept(connection: QuicConnection): ConnectionHandler | undefined;
-    readonly address: SocketAddress;
     readonly buffers: BufferBudget;
     ended(connection: QuicConnection): void;
     forget(connection: QuicConnection): void;
@@ -977,10 +983,10 @@ type Consistency = 'linearizable' | 'lease' | 'eventual';
 
 class ContextClient implements Caller<ClusterCallOptions> {
     constructor(node: ClientOfNode, context: CallContext);
-    bidiStream(method: MethodRef, inputs: Inputs_2, options?: ClusterCallOptions): AsyncGenerator<unknown>;
+    bidiStream(method: MethodRef, inputs: Inputs_3, options?: ClusterCallOptions): AsyncGenerator<unknown>;
     callAllWorkers(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<WorkerResult[]>;
     callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown>;
-    clientStream(method: MethodRef, inputs: Inputs_2, options?: ClusterCallOptions): Promise<unknown>;
+    clientStream(method: MethodRef, inputs: Inputs_3, options?: ClusterCallOptions): Promise<unknown>;
     get metadata(): Metadata;
     serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncGenerator<unknown>;
     service<M extends Methods>(service: Service<M>): ServiceClient<M, ClusterCallOptions>;
@@ -1025,11 +1031,19 @@ interface DatagramOptions {
 
 type DatagramReceiver = (bytes: Uint8Array, from: SocketAddress) => void;
 
+interface DatagramSize {
+    readonly bytes: number;
+    readonly bytesMax: number;
+    readonly isSettled: boolean;
+}
+
 class DatagramSocket {
     readonly address: SocketAddress;
-    static bind(listen: SocketAddress, bufferBytes: number, wantsSegmentation: boolean): Promise<DatagramSocket>;
+    static bind(listen: SocketAddress, settings: SocketSettings): Promise<DatagramSocket>;
+    bindAddress(host: string): Promise<DatagramSocket | undefined>;
     readonly buffers: SocketBuffers;
     close(): Promise<void>;
+    cuts(host: string, segmentBytes: number): boolean;
     readonly family: 4 | 6;
     isBlocked(): boolean;
     readonly joined: JoinedDatagrams;
@@ -1037,12 +1051,16 @@ class DatagramSocket {
     onDatagram(budget: LoopBudget, listener: DatagramListener, onError: (error: Error) => void): void;
     get queuedBytes(): number;
     resolve(host: string): Promise<string>;
-    segmentation: 'on' | string;
+    readonly segmentation: 'on' | string;
     send(size: number, host: string, port: number, segmentBytes?: number): boolean;
     sendBuffer: Buffer<ArrayBuffer>;
     sendBytes(bytes: Uint8Array, host: string, port: number, sent: (error: Error | null) => void): void;
     unref(): void;
 }
+
+type DeepReadonly<T> = unknown extends T ? T : T extends (...parameters: never[]) => unknown ? T : {
+    readonly [Key in keyof T]: DeepReadonly<T[Key]>;
+};
 
 function defineService<const M extends Methods>(name: string, methods: M): Service<M>;
 
@@ -1099,9 +1117,7 @@ class Director implements AsyncDisposable {
     close(): Promise<void>;
     get clusterId(): string;
     get dashboardUrl(): string | undefined;
-    drain(options: {
-        readonly timeoutMs: number;
-    }): Promise<boolean>;
+    drain(options?: DrainOptions): Promise<boolean>;
     get etcdAddress(): SocketAddress | undefined;
     readonly failed: Promise<FlotillaError>;
     group(id: number): ReplicatedGroup;
@@ -1124,16 +1140,6 @@ class Director implements AsyncDisposable {
     static start(options: DirectorOptions): Promise<Director>;
     status(): ClusterStatus;
     workers(): readonly WorkerRecord[];
-}
-
-interface DirectorAccess {
-    readonly askOthers?: AskOthers | undefined;
-    readonly channels: ChannelPool;
-    readonly clock: Clock;
-    readonly directors: readonly SocketAddress[];
-    readonly logger: Logger;
-    readonly random: Random;
-    readonly reconnect: BackoffOptions;
 }
 
 type DirectorAnswer = {
@@ -1161,7 +1167,7 @@ class DirectorClient implements AsyncDisposable {
     reach(members: readonly ClusterMember_2[], timeoutMs: number): Promise<readonly Reach[]>;
     reports(members: readonly ClusterMember_2[], options: AskOptions): Promise<NodeReport[]>;
     status(address: string, options: AskOptions): Promise<ClusterStatus>;
-    statuses(input: StatusesOptions): Promise<DirectorAnswer[]>;
+    statuses(options: StatusesOptions): Promise<DirectorAnswer[]>;
 }
 
 interface DirectorClientDependencies {
@@ -1176,9 +1182,11 @@ type DirectorHttpOption = string | (Exclude<HttpOption, string> & {
     readonly metadata?: MetadataAccess | undefined;
 });
 
-class DirectorList {
-    constructor(seeds: readonly SocketAddress[], first?: number);
+class DirectorLocator {
+    constructor(deps: LocatorDependencies, first?: number);
+    askOthers(leaderless: readonly SocketAddress[]): Promise<number>;
     get current(): SocketAddress | undefined;
+    find(failures: number, signal: AbortSignal): Promise<SocketAddress>;
     learn(named: readonly string[]): void;
     list(): readonly SocketAddress[];
     named(): readonly SocketAddress[];
@@ -1190,6 +1198,7 @@ class DirectorList {
 
 interface DirectorOptions extends Options {
     readonly advertise?: string | undefined;
+    readonly advertiseBulkPort?: number | undefined;
     readonly audit?: ((entry: AuditEntry) => void) | undefined;
     readonly bulkPort?: number | undefined;
     readonly dataDir?: string | undefined;
@@ -1234,7 +1243,13 @@ interface DiskFile {
 
 type Done = (error: Error | undefined) => void;
 
-type Duration = number | `${number}${'ms' | 's' | 'm' | 'h'}`;
+interface DrainOptions {
+    readonly timeoutMs?: number | undefined;
+}
+
+type Duration = number | `${number}${DurationUnit}` | `${number}${DurationUnit}${string}${DurationUnit}`;
+
+type DurationUnit = 'ms' | 's' | 'm' | 'h' | 'd' | 'w';
 
 function eligible(candidate: Candidate, context: PickContext): boolean;
 
@@ -1254,6 +1269,7 @@ interface EndpointCounters {
     connectionsClosed: number;
     connectionsOpened: number;
     connectionsRefused: number;
+    connectionsStalled: number;
     controlBytesReceived: number;
     controlBytesSent: number;
     dataBytesReceived: number;
@@ -1324,6 +1340,13 @@ class EventTrace {
     hash(): string;
     record(line: string): void;
     tail(): string[];
+}
+
+interface FailedAttempt {
+    readonly maybeExecuted: boolean;
+    readonly message: string;
+    readonly node: string | undefined;
+    readonly reason: RpcReason;
 }
 
 interface FieldMetadata extends FieldText {
@@ -1622,7 +1645,7 @@ interface GroupStatus {
     readonly term: number;
 }
 
-type Handler<D> = D extends MethodDefinition<'unary', infer In, infer Out> ? (input: In, context: CallContext) => Out | PromiseLike<Out> : D extends MethodDefinition<'serverStream', infer In, infer Out> ? (input: In, context: CallContext) => AsyncIterable<Out> | Iterable<Out> : D extends MethodDefinition<'clientStream', infer In, infer Out> ? (inputs: AsyncIterable<In>, context: CallContext) => Out | Promise<Out> : D extends MethodDefinition<'bidiStream', infer In, infer Out> ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Out> : never;
+type Handler<D> = D extends MethodDefinition<'unary', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => Accepted<RawOut, Out> | PromiseLike<Accepted<RawOut, Out>> : D extends MethodDefinition<'serverStream', infer In, infer Out, unknown, infer RawOut> ? (input: In, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> | Iterable<Accepted<RawOut, Out>> : D extends MethodDefinition<'clientStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => Accepted<RawOut, Out> | Promise<Accepted<RawOut, Out>> : D extends MethodDefinition<'bidiStream', infer In, infer Out, unknown, infer RawOut> ? (inputs: AsyncIterable<In>, context: CallContext) => AsyncIterable<Accepted<RawOut, Out>> : never;
 
 type Handlers<M extends Methods> = {
     readonly [Name in keyof M]: Handler<M[Name]>;
@@ -1690,11 +1713,11 @@ interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
     readonly logger: Logger;
     readonly node: NodeView;
     readonly pages?: HttpPages | undefined;
-    readonly tls?: {
-        readonly caFile: string;
-        readonly certFile: string;
-        readonly keyFile: string;
-    } | undefined;
+    readonly tls?: (() => Promise<{
+        readonly ca: string;
+        readonly cert: string;
+        readonly key: string;
+    }>) | undefined;
 }
 
 type HttpOption = string | Pick<HttpEndpointOptions, 'listen' | 'token' | 'isDenied'>;
@@ -1760,6 +1783,8 @@ declare namespace index {
         DirectorOptions,
         Peers,
         UserGroup,
+        inThreads,
+        ThreadOptions,
         Worker,
         WorkerCounters,
         WorkerOptions,
@@ -1822,6 +1847,7 @@ declare namespace index {
         MethodRef,
         ServerInterceptor,
         UntypedHandler,
+        FailedAttempt,
         FlotillaError,
         Reason,
         REASONS,
@@ -1835,9 +1861,9 @@ declare namespace index {
         Tags_2 as Tags,
         StrategyName,
         Duration,
+        Size,
         Options,
         PresetName,
-        Size,
         ensureNodeCertificate,
         NodeCertificateFiles,
         NodeCertificateOptions,
@@ -1967,7 +1993,8 @@ declare namespace index {
         TransportOptions_2 as TransportOptions,
         formatInitializedFile,
         workerCertificateId,
-        PRESET_TEXTS
+        PRESET_TEXTS,
+        DrainOptions
     }
 }
 export { index }
@@ -1993,11 +2020,17 @@ interface InitializedFile {
 
 type InputOf<D> = D extends MethodDefinition<MethodKind, infer In, infer _Out> ? In : never;
 
-type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
+type Inputs<Message> = AsyncIterable<Message> | Iterable<Message>;
 
 type Inputs_2 = AsyncIterable<unknown> | Iterable<unknown>;
 
+type Inputs_3 = AsyncIterable<unknown> | Iterable<unknown>;
+
 function inspectLog(dir: string): Promise<LogInspection>;
+
+function inThreads(service: Service, module: URL | string, options?: ThreadOptions): Implementation;
+
+type IsSame<A, B> = (<T>() => T extends A ? 1 : 0) extends <T>() => (T extends B ? 1 : 0) ? true : false;
 
 interface IssuedCertificate {
     readonly certPem: string;
@@ -2277,6 +2310,19 @@ interface LocalClusterOptions extends Options {
     readonly workers?: number | undefined;
 }
 
+interface LocatorDependencies {
+    readonly channels: ChannelPool;
+    readonly clock: Clock;
+    readonly directors: readonly SocketAddress[];
+    readonly gossipedDirectors?: (() => readonly string[]) | undefined;
+    readonly random: Random;
+    readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
+    readonly workers?: (() => readonly {
+        readonly id: NodeId;
+        readonly address: SocketAddress;
+    }[]) | undefined;
+}
+
 interface LockOptions {
     readonly signal?: AbortSignal | undefined;
     readonly timeoutMs?: number | undefined;
@@ -2360,6 +2406,7 @@ class MemoryConnection implements Connection, StreamCarrier_2 {
     heardMs: number;
     helloWasRead(): void;
     readonly initiator: boolean;
+    keepOpen(untilMs: number): void;
     get local(): SocketAddress;
     onStream(stream: Stream): StreamHandler;
     open(peer: PeerIdentity): void;
@@ -2367,7 +2414,7 @@ class MemoryConnection implements Connection, StreamCarrier_2 {
         readonly unidirectional?: boolean;
     }): Stream | undefined;
     other: MemoryConnection | undefined;
-    readonly path: Path;
+    readonly path: Path_2;
     peer: PeerIdentity | undefined;
     peerFellSilent(because: Silence): void;
     peerIsBack(from: Exclude<Silence, 'gone'>): void;
@@ -2427,7 +2474,7 @@ interface MemoryEndpointOptions {
 class MemoryNetwork {
     constructor(options: MemoryNetworkOptions);
     readonly clock: Clock;
-    closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
+    closePath(from: SocketAddress, to: SocketAddress, path: Path_2): void;
     createEndpoint(options: MemoryEndpointOptions): MemoryEndpoint;
     cut(a: SocketAddress, b: SocketAddress): void;
     cutOneWay(from: SocketAddress, to: SocketAddress): void;
@@ -2437,7 +2484,7 @@ class MemoryNetwork {
     healOneWay(from: SocketAddress, to: SocketAddress): void;
     hello(client: MemoryConnection, hello: ClientHello, pauseMs?: number): void;
     isCut(from: SocketAddress, to: SocketAddress): boolean;
-    openPath(from: SocketAddress, to: SocketAddress): Path;
+    openPath(from: SocketAddress, to: SocketAddress): Path_2;
     readonly options: MemoryNetworkOptions;
     remove(endpoint: MemoryEndpoint): void;
     reset(client: MemoryConnection, pauseMs?: number): void;
@@ -2569,6 +2616,7 @@ class MetadataLeadership implements AsyncDisposable {
     constructor(metadata: MetadataApi, name: string, place: QueuePlace);
     readonly fencingToken: number;
     get isHeld(): boolean;
+    readonly key: string;
     readonly lost: AbortSignal;
     proclaim(value: MetadataValue): Promise<void>;
     resign(): Promise<void>;
@@ -2610,7 +2658,7 @@ type MetadataValue = Uint8Array | string | {
 class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposable {
     [Symbol.asyncDispose](): Promise<void>;
     [Symbol.asyncIterator](): AsyncGenerator<MetadataEvent, void, undefined>;
-    constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions);
+    constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions, outer?: AbortSignal);
     batches(): AsyncGenerator<MetadataEventBatch, void, undefined>;
     close(): Promise<void>;
     ready(): Promise<number>;
@@ -2631,7 +2679,7 @@ class MethodCalls {
     succeeded(trafficClass: TrafficClass, durationMs: number): void;
 }
 
-interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, Out = unknown> extends MethodOptions<In, Out> {
+interface MethodDefinition<Kind extends MethodKind = MethodKind, In = unknown, Out = unknown, RawIn = unknown, RawOut = unknown> extends MethodOptions<In, Out, RawIn, RawOut> {
     readonly forUsers?: boolean;
     readonly kind: Kind;
     readonly types?: {
@@ -2649,11 +2697,12 @@ interface MethodLatency {
     readonly trafficClass: TrafficClass;
 }
 
-interface MethodOptions<In, Out> {
+interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
     readonly compressible?: boolean;
+    readonly concurrency?: number;
     readonly idempotent?: boolean;
-    readonly input?: StandardSchemaV1<unknown, In>;
-    readonly output?: StandardSchemaV1<unknown, Out>;
+    readonly input?: StandardSchemaV1<RawIn, In>;
+    readonly output?: StandardSchemaV1<RawOut, Out>;
 }
 
 interface MethodRef {
@@ -2663,6 +2712,11 @@ interface MethodRef {
 
 type Methods = Readonly<Record<string, AnyMethod>>;
 
+interface MethodSlots {
+    readonly limit: number;
+    taken: number;
+}
+
 class MethodTable {
     constructor(input: MethodTableOptions);
     find(name: string | undefined, number: number): ServedMethod | undefined;
@@ -2670,7 +2724,7 @@ class MethodTable {
     readonly names: readonly string[];
 }
 
-type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression'>;
+type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors' | 'compression' | 'runningOf'>;
 
 interface Metric {
     readonly help: string;
@@ -2682,6 +2736,15 @@ interface Metric {
 type NativeConfig = Config;
 
 type NativeConnection = Connection_2;
+
+class NewAddress {
+    constructor(address: SocketAddress, random: Random, nowMs: number);
+    readonly address: SocketAddress;
+    readonly expiresMs: number;
+    isAnswer(first: number, second: number): boolean;
+    onReceived(bytes: number): void;
+    sendChallenge(native: NativeConnection, nowMs: number, write: (buffer: Buffer) => number, send: (packet: Buffer, hasChallenge: boolean) => void): void;
+}
 
 type NodeActivity = v.InferOutput<typeof activitySchema>;
 
@@ -2721,6 +2784,7 @@ interface NodeChannel extends Caller {
     readonly earlyData: boolean;
     readonly heardMs: number;
     readonly inFlight: number;
+    keepOpen?(untilMs: number): void;
     readonly latency: ClassLatency;
     readonly latencyEwmaMs: number;
     onReplaced(listener: () => void): () => void;
@@ -2796,7 +2860,7 @@ type Operator = '=' | '!=' | '<' | '>';
 
 const OPTION_DOCS: readonly OptionDoc[];
 
-type OptionalCounter = `${TrafficClass}Bytes${'Sent' | 'Received'}` | `${'fragments' | 'resets'}${'Sent' | 'Received'}` | 'packetsLost' | 'datagramsCut' | 'datagramsJoined' | 'droppedOverBudget' | 'droppedUnreadable';
+type OptionalCounter = `${TrafficClass}Bytes${'Sent' | 'Received'}` | `${'fragments' | 'resets'}${'Sent' | 'Received'}` | 'packetsLost' | 'connectionsStalled' | 'datagramsCut' | 'datagramsJoined' | 'droppedOverBudget' | 'droppedUnreadable';
 
 interface OptionDoc {
     readonly allowed: string;
@@ -3163,6 +3227,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "duration" | "integer" | "ratio" | "size";
             allowed: string;
         }>]>, undefined>;
+        readonly queuedCallsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, 100000>;
         readonly connectionsPerPeerMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -3262,6 +3334,14 @@ const optionsSchema: v.StrictObjectSchema<{
             allowed: string;
         }>]>, 3000>;
         readonly renewRatio: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "duration" | "integer" | "ratio" | "size";
+            allowed: string;
+        }>]>, number>;
+        readonly busyMsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
             smaller?: string;
@@ -3988,12 +4068,17 @@ const optionsSchema: v.StrictObjectSchema<{
 
 type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
 
+interface Outlet {
+    readonly batch: DatagramBatch;
+    readonly socket: DatagramSocket;
+}
+
 type OutputOf<D> = D extends MethodDefinition<MethodKind, infer _In, infer Out> ? Out : never;
 
 interface PacketNetwork {
-    closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
+    closePath(from: SocketAddress, to: SocketAddress, path: Path_2): void;
     isCut(from: SocketAddress, to: SocketAddress): boolean;
-    openPath(from: SocketAddress, to: SocketAddress): Path;
+    openPath(from: SocketAddress, to: SocketAddress): Path_2;
     reset(client: MemoryConnection): void;
 }
 
@@ -4001,7 +4086,7 @@ interface PacketSource {
     readonly confirmed: boolean;
     fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
     readonly heardMs: number;
-    readonly remote: SocketAddress;
+    readonly path: Path;
     readonly state: ConnectionState;
     readonly usable: boolean;
     writePacket(native: NativeConnection, buffer: Buffer): number;
@@ -4029,11 +4114,37 @@ interface PartitionReport {
 }
 
 class Path {
+    constructor(context: PathContext, remote: SocketAddress, isClient: boolean);
+    accepts(bytes: number, host: string, port: number, outlet: Outlet, isConfirmed: boolean): boolean;
+    acceptsReset(host: string, port: number): boolean;
+    readonly addresses: {
+        from: SocketAddress;
+        readonly to: SocketAddress;
+    };
+    mayMove(native: NativeConnection): boolean;
+    get newAddress(): NewAddress | undefined;
+    onResponse(native: NativeConnection, first: number, second: number): void;
+    outlet: Outlet;
+    probeSilence(nowMs: number): void;
+    receiveFrom(native: NativeConnection, datagram: Buffer, from: SocketAddress): boolean;
+    remote: SocketAddress;
+    start(remote: SocketAddress): void;
+    whyNoHandshake(timeoutMs: number): string;
+}
+
+class Path_2 {
     constructor(options: PathOptions);
     hold(): void;
     get isEmpty(): boolean;
     release(): void;
     send(deliver: () => void): void;
+}
+
+interface PathContext extends Outlet {
+    readonly address: SocketAddress;
+    readonly clock: Clock;
+    readonly counters: EndpointCounters;
+    readonly random: Random;
 }
 
 interface PathOptions {
@@ -4123,6 +4234,7 @@ class Prng implements Random {
 
 interface ProcessName {
     readonly boot: string;
+    readonly hasKernelLock?: boolean;
     readonly host: string;
     readonly namespace: string;
     readonly pid: number;
@@ -4191,6 +4303,14 @@ interface QueuePlace {
     readonly revision: number;
 }
 
+interface QueueStatus {
+    readonly busySlots: number;
+    readonly method: string;
+    readonly oldestWaitMs: number;
+    readonly slots: number;
+    readonly waiting: number;
+}
+
 class QuicConnection implements Connection, StreamCarrier, PacketSource {
     constructor(endpoint: ConnectionHost, remote: SocketAddress, target?: ConnectTarget, handler?: ConnectionHandler);
     abandon(): void;
@@ -4198,6 +4318,7 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
     readonly buffers: BufferAccount;
     close(code: number, reason: string): void;
     get confirmed(): boolean;
+    get datagramSize(): DatagramSize | undefined;
     get earlyData(): boolean;
     fail(message: string): void;
     fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
@@ -4208,15 +4329,19 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
     get isBehind(): boolean;
     get isListed(): boolean;
     get isSilent(): boolean;
+    keepOpen(untilMs: number): void;
     get local(): SocketAddress;
     get native(): NativeConnection | undefined;
+    onStalled(): void;
     onStream(stream: Stream): StreamHandler;
     onWholeMessage(): void;
+    onWornOut(): void;
     openStream(trafficClass: TrafficClass, handler: StreamHandler, options?: {
         readonly unidirectional?: boolean;
     }): Stream | undefined;
+    readonly path: Path;
     get peer(): PeerIdentity | undefined;
-    receive(datagram: Buffer, isLast: boolean): void;
+    receive(datagram: Buffer, isLast: boolean, from?: SocketAddress): void;
     receiveFragments(fragments: Buffer, isLast: boolean): void;
     receiveReset(datagram: Buffer, host: string, port: number): boolean;
     recheckPeer(denied: ReadonlySet<string>, wallMs: number): void;
@@ -4232,6 +4357,7 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
     readonly streamsLeft: () => StreamsLeft;
     get unsentBytes(): number;
     get usable(): boolean;
+    whyNotOpen(waitedMs: number): string;
     writePacket(native: NativeConnection, buffer: Buffer): number;
 }
 
@@ -4261,6 +4387,7 @@ class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     readonly logger: Logger;
     readonly options: TransportOptions;
     readonly peerCosts: PeerCosts;
+    readonly random: Random;
     readonly receiveBuffer: Buffer<ArrayBuffer>;
     refusePeer(input: QuicConnection): void;
     reloadTls(): Promise<boolean>;
@@ -4332,6 +4459,10 @@ interface RangeResult {
 }
 
 interface Reach {
+    readonly datagrams?: {
+        readonly bytes: number;
+        readonly bytesMax: number;
+    };
     readonly problems: readonly ReachProblem[];
     readonly to: string;
 }
@@ -4464,14 +4595,16 @@ class RegistryWatcher {
     close(): Promise<void>;
     get closed(): AbortSignal;
     get director(): NodeChannel | undefined;
-    readonly directors: DirectorList;
+    readonly directors: DirectorLocator;
     firstSnapshot(timeoutMs: number): Promise<void>;
     get isConnected(): boolean;
     get lastError(): RpcError | undefined;
     start(): void;
 }
 
-interface RegistryWatcherDependencies extends DirectorAccess {
+interface RegistryWatcherDependencies extends LocatorDependencies {
+    readonly logger: Logger;
+    readonly reconnect: BackoffOptions;
     readonly table: WorkerTable;
 }
 
@@ -4539,6 +4672,7 @@ interface RetryOptions {
 interface Route<L extends RoutedWorker = RoutedWorker> {
     readonly filter: Filter;
     readonly filterText: string | undefined;
+    isLimited: boolean;
     links: readonly L[];
     readonly method: string;
     noneAliveUntilMs: number;
@@ -5082,6 +5216,16 @@ const RPC_REASONS: {
         readonly meaning: 'the peer’s certificate is missing, expired, denied or not the one it claims';
         readonly remedy: 'renew the certificate or take it off the deny list';
     };
+    readonly QUEUE_FULL: {
+        readonly code: 'RESOURCE_EXHAUSTED';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'no';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the client already has rpc.queuedCallsMax calls of the method waiting for a slot';
+        readonly remedy: 'add workers, submit calls more slowly, or raise rpc.queuedCallsMax';
+    };
     readonly FORBIDDEN: {
         readonly maybeExecuted: false;
         readonly arrived: 'atHandler';
@@ -5090,7 +5234,7 @@ const RPC_REASONS: {
         readonly passing: 'no';
         readonly code: 'PERMISSION_DENIED';
         readonly meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right';
-        readonly remedy: 'use another certificate, or give the right with `flotilla access set`';
+        readonly remedy: 'use another certificate, or add the permission with `flotilla access grant`';
     };
     readonly CLOSED: {
         readonly code: 'CANCELLED';
@@ -5117,13 +5261,14 @@ class RpcChannel_2 implements Caller {
     close(): Promise<void>;
     connect(): void;
     get counters(): Readonly<ChannelCounters>;
-    drain(input?: {
+    drain(options?: {
         readonly timeoutMs?: number | undefined;
     }): Promise<boolean>;
     get earlyData(): boolean;
     get heardMs(): number;
     get hello(): HelloAck | undefined;
     get inFlight(): number;
+    keepOpen(untilMs: number): void;
     readonly latency: ClassLatency;
     latencyEwmaMs: number;
     onReplaced(listener: () => void): () => void;
@@ -5146,8 +5291,9 @@ type RpcCode = (typeof RPC_CODES)[number];
 class RpcError extends Error {
     constructor(code: RpcCode, message: string, options?: RpcErrorOptions);
     asMaybeExecuted(): RpcError;
+    readonly attempts?: readonly FailedAttempt[];
     readonly code: RpcCode;
-    copy(changes?: RpcErrorOptions): RpcError;
+    copy(changes?: RpcErrorOptions, message?: string): RpcError;
     readonly details: unknown;
     static from(error: unknown): RpcError;
     readonly maybeExecuted: boolean;
@@ -5159,6 +5305,7 @@ class RpcError extends Error {
 }
 
 interface RpcErrorOptions {
+    readonly attempts?: readonly FailedAttempt[] | undefined;
     readonly cause?: unknown;
     readonly details?: unknown;
     readonly maybeExecuted?: boolean;
@@ -5273,7 +5420,6 @@ class SendBuffer {
 }
 
 interface SenderContext {
-    readonly batch: DatagramBatch;
     readonly budget: LoopBudget;
     readonly burstBytes: number;
     readonly clock: Clock;
@@ -5314,8 +5460,13 @@ interface ServedMethod {
     readonly definition: AnyMethod;
     readonly handler: UntypedHandler;
     readonly isOfUsers: boolean;
+    readonly isWork: boolean;
     readonly name: string;
     readonly right: string | undefined;
+    readonly running: {
+        count(by: 1 | -1): void;
+    } | undefined;
+    readonly slots: MethodSlots | undefined;
     readonly timer: HandlerTimer;
 }
 
@@ -5375,6 +5526,9 @@ interface ServerOptions {
     // @deprecated (undocumented)
     readonly random?: Random | undefined;
     readonly requestMemory?: RequestMemory | undefined;
+    readonly runningOf?: ((method: string) => {
+        count(by: 1 | -1): void;
+    } | undefined) | undefined;
     readonly services: readonly Implementation[];
 }
 
@@ -5383,7 +5537,7 @@ interface ServerOptions_2 extends Omit<ServerOptions, 'limits' | 'compression'> 
     readonly limits?: Partial<ServerLimits> | undefined;
 }
 
-function serverStream<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'serverStream', In, Out>;
+function serverStream<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'serverStream', In, Out, RawIn, RawOut>;
 
 interface Service<M extends Methods = Methods> {
     readonly methods: M;
@@ -5558,7 +5712,7 @@ interface SimulatedProcessOptions {
     readonly clockRate?: number;
 }
 
-type Size = number | `${number}${'B' | 'KiB' | 'MiB' | 'GiB'}`;
+type Size = number | `${number}${'B' | 'kB' | 'KB' | 'MB' | 'GB' | 'TB' | 'KiB' | 'MiB' | 'GiB' | 'TiB'}`;
 
 type SlicedWork = keyof typeof SLICES_MS;
 
@@ -5594,6 +5748,8 @@ interface SocketBuffers {
     readonly receiveBytes: number;
     readonly sendBytes: number;
 }
+
+type SocketSettings = Pick<TransportOptions, 'socketBufferBytes' | 'segmentation'>;
 
 function standardLogger(options?: StandardLoggerOptions): Logger;
 
@@ -5715,10 +5871,16 @@ interface StreamCarrier {
     readonly buffers: BufferAccount;
     readonly initiator: boolean;
     readonly native: NativeConnection | undefined;
+    onStalled(): void;
     onStream(stream: Stream): StreamHandler;
     onWholeMessage(): void;
+    onWornOut(): void;
+    readonly path: {
+        onResponse(native: NativeConnection, first: number, second: number): void;
+    };
     refuse(reason: CloseReason): void;
     requestFlush(now: boolean): void;
+    rttMs(): number;
     readonly usable: boolean;
 }
 
@@ -5842,6 +6004,11 @@ declare namespace testing {
     }
 }
 export { testing }
+
+interface ThreadOptions {
+    readonly graceMs?: number | undefined;
+    readonly threads?: number | undefined;
+}
 
 interface Ticket {
     readonly client: PeerIdentity;
@@ -6102,7 +6269,7 @@ interface UdpProxyOptions {
     readonly toTarget?: Partial<ProxyPath>;
 }
 
-function unary<In, Out>(options?: MethodOptions<In, Out>): MethodDefinition<'unary', In, Out>;
+function unary<In, Out, RawIn = unknown, RawOut = unknown>(options?: MethodOptions<In, Out, RawIn, RawOut>): MethodDefinition<'unary', In, Out, RawIn, RawOut>;
 
 function uniformLatency(minMs: number, maxMs: number): Latency;
 
@@ -6184,9 +6351,7 @@ class Worker implements AsyncDisposable {
     get address(): SocketAddress;
     client(): Promise<ClusterClient>;
     close(): Promise<void>;
-    drain(options: {
-        readonly timeoutMs: number;
-    }): Promise<boolean>;
+    drain(options?: DrainOptions): Promise<boolean>;
     get httpAddress(): string | undefined;
     get id(): NodeId;
     readonly instance: string;
@@ -6244,6 +6409,7 @@ interface WorkerKey {
 }
 
 interface WorkerMethod {
+    readonly concurrency?: number;
     readonly idempotent: boolean;
     readonly kind: 'unary' | 'serverStream' | 'clientStream' | 'bidiStream';
     readonly name: string;
@@ -6251,8 +6417,10 @@ interface WorkerMethod {
 
 interface WorkerOptions extends WorkerGroups {
     readonly advertise?: string | undefined;
+    readonly advertiseBulkPort?: number | undefined;
     readonly audit?: ((entry: AuditEntry) => void) | undefined;
     readonly bulkPort?: number | undefined;
+    readonly drainOnSignal?: boolean | DrainOptions | undefined;
     readonly http?: HttpOption | undefined;
     readonly id?: string | undefined;
     readonly interceptors?: readonly ServerInterceptor[] | undefined;
@@ -6332,6 +6500,7 @@ interface WorkerStats {
 class WorkerTable {
     advanceTo(revision: number): void;
     apply(changes: readonly RegistryChange[]): void;
+    busyWith(input: WorkerRecord): readonly string[] | undefined;
     get(id: NodeId): WorkerRecord | undefined;
     list(): readonly WorkerRecord[];
     livenessOf(id: NodeId): Liveness;
@@ -6343,6 +6512,10 @@ class WorkerTable {
     } | undefined;
     removeUnconfirmed(nowMs: number): void;
     reset(snapshot: RegistrySnapshot, settledAtMs: number, nowMs: number): void;
+    setBusy(busy: readonly {
+        readonly id: NodeId;
+        readonly methods: readonly number[];
+    }[]): void;
     setDoubted(suspected: readonly NodeId[], failed: readonly NodeId[]): void;
     setLiveness(id: NodeId, liveness: Liveness): void;
     get size(): number;
