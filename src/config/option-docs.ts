@@ -48,6 +48,7 @@ const READERS: Readonly<Record<string, readonly OptionRole[]>> = {
   retry: ALL,
   reconnect: ALL,
   lease: ['director'],
+  'lease.busyMsMax': ['worker'],
   'lease.renewRatio': ['worker'],
   balancing: ALL,
   outlier: ALL,
