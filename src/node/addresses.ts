@@ -79,14 +79,21 @@ export function warnOfListen({ endpoint, logger }: AddressedNode, listen: Socket
 /** Returns a function that is given the IP addresses of each peer, and warns of the first peer that the socket cannot reach. */
 export function peerCheck({ endpoint, logger }: AddressedNode): (peer: ChannelTarget, ips: readonly string[]) => void {
   let hasWarned = false;
+  let hasOuterDirector = false;
   return ({ role, address }, ips) => {
     const bound = endpoint.address.host;
-    const isOtherFamily = !ips.some((ip) => canReach(bound, ip));
-    if (hasWarned || !(isOtherFamily || (isLoopback(bound) && !ips.some(isLoopback)))) return;
+    const isOuter = !ips.some(isLoopback);
+    hasOuterDirector ||= role === 'director' && isOuter;
+    let message: string | undefined;
+    if (!ips.some((ip) => canReach(bound, ip))) {
+      message = 'wrong address family for a peer: set listen to [::] for both families';
+    } else if (isLoopback(bound) && isOuter) {
+      message = 'listens only on loopback, but a peer has another address: set listen to 0.0.0.0 or [::]';
+    } else if (hasOuterDirector && role === 'worker' && isLoopback(address.host)) {
+      message = 'a worker is registered at a loopback address, which other machines cannot reach: set advertise there';
+    }
+    if (message === undefined || hasWarned) return;
     hasWarned = true;
-    const message = isOtherFamily
-      ? 'wrong address family for a peer: set listen to [::] for both families'
-      : 'listens only on loopback, but a peer has another address: set listen to 0.0.0.0 or [::]';
     logger.warn({ listen: formatAddress(endpoint.address), peer: formatAddress(address), peerRole: role }, message);
   };
 }

@@ -60,6 +60,19 @@ describe('the addresses of a node', () => {
     expect(node.warnings).to.have.lengthOf(1);
   });
 
+  it('warns of a worker at a loopback address only if a director has another one', () => {
+    const node = nodeAt('0.0.0.0:1');
+    const check = peerCheck(node);
+    const meet = (role: 'director' | 'worker', host: string) =>
+      check({ address: { host, port: 1 }, role, id: undefined }, [host]);
+    meet('director', '127.0.0.1');
+    meet('worker', '127.0.0.1');
+    expect(node.warnings).to.deep.equal([]);
+    meet('director', '10.0.0.1');
+    meet('worker', '127.0.0.1');
+    expect(node.warnings.join()).to.include('set advertise there');
+  });
+
   it('rejects an advertised bulk port that is no port, or has no fixed port behind it', () => {
     expect(() => checkBulkPorts(7402, 17_402)).to.not.throw();
     expect(() => checkBulkPorts(7402, 70_000)).to.throw('advertiseBulkPort is 70000');
