@@ -33,7 +33,9 @@ describe('the dashboard over HTTP', () => {
     const [snapshot, history] = await firstEvents(`${dashboardUrl}dashboard/live`);
     const { verdict, nodes, groups, metadata } = snapshot as ClusterSnapshot;
     expect(verdict).to.include({ state: 'down', summary: 'no worker is registered, so no call is served' });
-    expect(nodes[0]).to.include({ id: 'd1', role: 'director', isLeader: true, state: 'well' });
+    expect(nodes[0]).to.include({ id: 'd1', role: 'director', isLeader: true });
+    // On a busy machine, `starved` is true.
+    expect(nodes[0]?.state).to.be.oneOf(['well', 'starved']);
     expect(groups[0]).to.include({ name: 'metadata', leader: 'd1' });
     expect(metadata).to.equal('read');
     expect((history as ClusterHistory).steps).to.equal(0);

@@ -51,7 +51,6 @@ describe('etcd: keys', () => {
   it('are read by a transaction without a log entry, unless it may write', async () => {
     await put('t/a', 'x'.repeat(100_000));
     const entries = () => director.metrics().find(({ name }) => name === 'raft_commands_total')?.samples[0]?.value;
-    const before = entries();
     const compare = [{ target: 3, result: 0, key: key('t/a'), value: Buffer.from('x'.repeat(100_000)) }];
     const read = { request_range: { key: key('t/a') } };
     const inner = { request_txn: { success: [{ request_range: { key: key('t/a'), serializable: true } }] } };
@@ -63,9 +62,15 @@ describe('etcd: keys', () => {
     expect([succeeded, header.revision]).to.deep.equal([true, (await range('t/a', '')).header.revision]);
     expect(responses[0]?.response_range?.kvs[0]?.value).to.have.length(100_000);
     expect(responses[1]?.response_txn?.responses[0]?.response_range?.kvs[0]?.value).to.have.length(100_000);
-    expect(entries()).to.equal(before);
-    await client.call('KV.Txn', { compare, success: [read], failure: [{ request_put: { key: key('t/b') } }] });
-    expect(entries()).to.equal((before ?? 0) + 1);
+    // The director proposes a few commands of its own, so one transaction would not tell.
+    const entriesOfTwenty = async (failure: object): Promise<number> => {
+      const before = entries() ?? 0;
+      for (let n = 0; n < 20; n += 1)
+        await client.call('KV.Txn', { compare, success: [read, inner], failure: [failure] });
+      return (entries() ?? 0) - before;
+    };
+    expect(await entriesOfTwenty(read)).to.be.below(10);
+    expect(await entriesOfTwenty({ request_put: { key: key('t/b') } })).to.be.at.least(20);
   });
 
   it('are read sorted, filtered, limited, and as they were', async () => {
