@@ -8,6 +8,7 @@ import {
   serverStream,
   unary,
 } from '../../../src/index.js';
+import type { MetadataElection } from '../../../src/metadata/index.js';
 import { errorOf, until } from './support.js';
 
 const Prices = defineService('prices', {
@@ -74,6 +75,13 @@ describe('the client of a handler', () => {
     expect(error.code).to.equal('PERMISSION_DENIED');
     expect(error.message).to.include("`flotilla access grant worker:w1 'call:prices.price'`");
     expect((await errorOf(client.service(Cart).remember('a'))).message).to.include("worker:w1 'write:note'`");
+  });
+
+  it('names no permission to write for those who only follow an election', async () => {
+    const election = (await cluster.workers[0]?.client())?.metadata.election('e') as MetadataElection;
+    const keys = 'flotilla/elections/e/*';
+    expect((await errorOf(election.leader())).message).to.include(`w1 'read:${keys}'\``);
+    expect((await errorOf(election.observe().next())).message).to.include(`w1 'read:${keys}' 'watch:${keys}'\``);
   });
 
   it('names all that an election needs in its first error, and no more', async () => {

@@ -45,7 +45,7 @@ export class MetadataElection {
 
   /** The leader's entry, with the value that it campaigned with or proclaimed last; `undefined` without a leader. */
   async leader(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<MetadataEntry | undefined> {
-    return (await this.queue.places(options.signal)).places[0];
+    return (await this.queue.places(options.signal, ['read'])).places[0];
   }
 
   /**

@@ -31,7 +31,7 @@ export class LockQueue {
    * @throws RpcError as writes do
    */
   async join(value: MetadataValue, ttlMs: number, signal: AbortSignal | undefined): Promise<QueuePlace> {
-    const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' }).catch(this.explain);
+    const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' }).catch(this.explain(TO_JOIN));
     try {
       this.metadata.heldLeases?.add(lease);
       const key = `${this.prefix}${lease.id.toString(16).padStart(LEASE_DIGITS, '0')}`;
@@ -39,16 +39,19 @@ export class LockQueue {
       return { lease, key, revision };
     } catch (error) {
       void lease.revoke().catch(() => undefined);
-      return this.explain(error);
+      return this.explain(TO_JOIN)(error);
     }
   }
 
   /** All places, that of the holder first, and the revision at which they were read. */
   async places(
     signal?: AbortSignal,
+    needs: readonly string[] = TO_FOLLOW,
   ): Promise<{ readonly places: readonly MetadataEntry[]; readonly revision: number }> {
     const places: MetadataEntry[] = [];
-    const { revision } = await this.metadata.range({ prefix: this.prefix }, { limit: 1, signal }).catch(this.explain);
+    const { revision } = await this.metadata
+      .range({ prefix: this.prefix }, { limit: 1, signal })
+      .catch(this.explain(needs));
     for await (const entry of this.metadata.entries({ prefix: this.prefix }, { revision, signal })) places.push(entry);
     places.sort((a, b) => a.createRevision - b.createRevision);
     return { places, revision };
@@ -91,14 +94,16 @@ export class LockQueue {
         if (event.type === 'delete') return;
       }
     } catch (thrown) {
-      if (RpcError.from(thrown).reason !== 'KV_COMPACTED') this.explain(thrown);
+      if (RpcError.from(thrown).reason !== 'KV_COMPACTED') this.explain(TO_FOLLOW)(thrown);
     }
   }
 
-  /** Throws `error`. A `FORBIDDEN` names everything that taking part needs, not only what this step needs. */
-  private readonly explain = (error: unknown): never => {
-    throw withNeededRights(error, () => ['read', 'write', 'watch'].map((kind) => `${kind}:${this.prefix}*`));
-  };
+  /** The result rethrows an error. A `FORBIDDEN` then names all that the operation `needs`, not only what one step needs. */
+  private explain(needs: readonly string[]): (error: unknown) => never {
+    return (error) => {
+      throw withNeededRights(error, () => needs.map((kind) => `${kind}:${this.prefix}*`));
+    };
+  }
 
   private failureOf({ lease }: QueuePlace, signal: AbortSignal): unknown {
     if (signal.aborted) return RpcError.from(signal.reason);
@@ -110,5 +115,7 @@ export function leaseLost(what: string): RpcError {
   return RpcError.of('LOCK_LOST', `the lease of ${what} has ended`);
 }
 
+const TO_JOIN = ['read', 'write', 'watch'];
+const TO_FOLLOW = ['read', 'watch'];
 /** Hexadecimal digits of the largest safe integer, so that all keys have the same length. */
 const LEASE_DIGITS = 14;
