@@ -16,8 +16,9 @@ export function drainOnSignal(drain: () => Promise<unknown>): () => void {
 }
 
 function onSignal(name: NodeJS.Signals): void {
-  stopListening();
-  const programListens = process.listenerCount(name) > 0;
+  // Not yet: the package signal-exit, which many libraries use, kills the process if its listener is the only one.
+  process.nextTick(stopListening);
+  const programListens = process.listenerCount(name) > 1;
   const draining = [...drains].map((drain) => drain());
   drains.clear();
   void Promise.allSettled(draining).then(() => {

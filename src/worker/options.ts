@@ -101,7 +101,7 @@ export function checkOptions(given: WorkerOptions): CheckedOptions {
   const directors = parseDirectors(given.join, 'join');
   const settings = parseWorkerOptions(optionGroups(given, OWN));
   const registerTimeoutMs = numberOption('registerTimeoutMs', given.registerTimeoutMs);
-  const { drainOnSignal = false } = given;
+  const drainOnSignal = given.drainOnSignal ?? false;
   const signalDrain =
     drainOnSignal === false ? undefined : { timeoutMs: drainTimeoutMs(drainOnSignal === true ? {} : drainOnSignal) };
   const node: NodeOptions = {

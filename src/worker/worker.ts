@@ -305,7 +305,13 @@ export class Worker implements AsyncDisposable {
     await this.registration.drain();
     const leaving = this.gossip?.leave();
     const idle = await this.server.drain({ timeoutMs });
-    await Promise.all([this.registration.close(), this.nodeClient.drain()]);
+    await this.registration.close();
+    if (!idle) {
+      // The remaining handlers are cancelled before others can get their locks.
+      this.server.close();
+      await this.threads?.close();
+    }
+    await this.nodeClient.drain();
     // Members that do not hear of the leave have to detect it by probes.
     await Promise.race([leaving, pause(clock, LEAVE_TIMEOUT_MS)]);
     // Clients close their connections themselves when they have the last reply and know that the worker has left.

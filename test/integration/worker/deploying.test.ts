@@ -124,6 +124,27 @@ describe('a drain', () => {
     expect(await keys()).to.deep.equal([taken.key]);
   });
 
+  it('that times out cancels the remaining calls before it releases their locks', async () => {
+    const Stuck = defineService('stuck', { run: unary<null, void>() });
+    const events: string[] = [];
+    const stuck = implement(Stuck, {
+      run: async (_, { client: { metadata }, signal }) => {
+        const { lost } = await metadata.lock('stuck', { ttlMs });
+        signal.addEventListener('abort', () => events.push('cancelled'));
+        lost.addEventListener('abort', () => events.push('lost'));
+        events.push('locked');
+        await once(lost, 'abort');
+      },
+    });
+    const worker = await cluster.addWorker({ services: [stuck] });
+    const call = client.service(Stuck).run(null, { waitForReady: true, timeoutMs: ttlMs });
+    const ended = Promise.allSettled([call]);
+    await until(() => events.length > 0);
+    expect(await worker.drain({ timeoutMs: 0 })).to.equal(false);
+    await ended;
+    expect(events).to.deep.equal(['locked', 'cancelled', 'lost']);
+  });
+
   it('of a client resigns, so that fenced transactions of its leadership fail', async () => {
     const leader = await cluster.client();
     const { key, fencingToken } = await leader.metadata.election('fenced').campaign('a', { ttlMs });
@@ -142,6 +163,8 @@ describe('a drain', () => {
     process.on('SIGTERM', own);
     // A real signal would also reach the test runner.
     listener?.('SIGTERM');
+    // The package signal-exit kills the process when it finds that no other listener is left.
+    expect(process.listeners('SIGTERM')).to.include(listener);
     await until(() => worker.stats().draining);
     await worker.drain();
     process.off('SIGTERM', own);
