@@ -1,6 +1,13 @@
 import { isAbsolute } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { FlotillaError, isRecord } from '../../base/index.js';
+import {
+  DURATION_FORMS,
+  type Duration,
+  FlotillaError,
+  isRecord,
+  parseDuration,
+  parseNumber,
+} from '../../base/index.js';
 import type { Implementation, Service } from '../../rpc/index.js';
 
 export interface ThreadOptions {
@@ -9,8 +16,8 @@ export interface ThreadOptions {
    * which in a container is its CPU limit, rounded up.
    */
   readonly threads?: number | undefined;
-  /** Time that a handler has to end after its call was cancelled, in milliseconds. Then its thread is replaced. Default 2,000. */
-  readonly graceMs?: number | undefined;
+  /** Time that a handler has to end after its call was cancelled. Then its thread is replaced. Default 2 s. */
+  readonly graceMs?: Duration | undefined;
 }
 
 /** Where and how the handlers of a service run. */
@@ -83,15 +90,15 @@ function moduleUrl(module: URL | string): string {
 function checkedOptions(options: ThreadOptions): Omit<ThreadSettings, 'module'> {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
   if (!isRecord(options as unknown)) throw invalid('the options of inThreads are an object, such as { threads: 4 }');
-  const { threads, graceMs = GRACE_MS, ...others } = options;
+  const { threads: givenThreads, graceMs: givenGrace = GRACE_MS, ...others } = options;
+  const threads = givenThreads === undefined ? undefined : parseNumber(givenThreads);
+  const graceMs = parseDuration(givenGrace);
   const [unknown] = Object.keys(others);
   if (unknown !== undefined) throw invalid(`unknown option ${unknown} of inThreads; known options: threads, graceMs`);
   if (threads !== undefined && !(Number.isInteger(threads) && threads >= 1 && threads <= THREADS_MAX)) {
-    throw invalid(`option threads is ${String(threads)}; allowed: 1..${THREADS_MAX}`);
+    throw invalid(`option threads is ${String(givenThreads)}; allowed: 1..${THREADS_MAX}`);
   }
-  if (!(typeof graceMs === 'number' && graceMs >= 0)) {
-    throw invalid(`option graceMs is ${String(graceMs)}; allowed: 0..Infinity`);
-  }
+  if (!(graceMs >= 0)) throw invalid(`option graceMs is ${String(givenGrace)}; allowed: ${DURATION_FORMS}`);
   return { threads, graceMs };
 }
 

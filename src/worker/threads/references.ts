@@ -133,6 +133,16 @@ export class References {
     if (!(isLeased(value) && value.isHeld)) this.lent.delete(id);
   }
 
+  /** Aborts the other end's `lost` signals of what {@link close} will release: the handler may have left code running. */
+  announceLosses(): void {
+    for (const value of this.lent.values()) {
+      const signal = isLeased(value) && value.isHeld ? this.lentSignals.get(value.lost) : undefined;
+      if (signal === undefined) continue;
+      const reason = value instanceof MetadataLease ? 'KV_LEASE_UNKNOWN' : 'LOCK_LOST';
+      this.peer.abort(signal.id, RpcError.of(reason, 'the call has ended, and in a thread its leases end with it'));
+    }
+  }
+
   close(): void {
     for (const [signal, { listener }] of this.lentSignals) offAbort(signal, listener);
     for (const value of this.lent.values()) this.discard(value);

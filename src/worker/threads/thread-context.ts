@@ -4,12 +4,15 @@ import {
   type Caller,
   type CallPeer,
   type ClusterCallOptions,
+  failedStream,
   type MethodRef,
   type Service,
   serviceClient,
 } from '../../rpc/index.js';
 import { systemClock } from '../../system/index.js';
 import { Shared } from './references.js';
+
+type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
 /** What the main thread sends of a context. */
 export interface ContextParts {
@@ -63,14 +66,11 @@ function threadClient(client: ContextClient): ContextClient {
   const { unary, serverStream, clientStream, bidiStream } = client;
   const caller: Caller<ClusterCallOptions> = {
     unary: async (method, input, options) => await unary(withoutSchemas(method), input, options),
-    async *serverStream(method, input, options) {
-      yield* serverStream(withoutSchemas(method), input, options);
-    },
+    serverStream: (method, input, options) => replies(() => serverStream(withoutSchemas(method), input, options)),
     clientStream: async (method, inputs, options) =>
-      await clientStream(withoutSchemas(method), asStream(inputs), options),
-    async *bidiStream(method, inputs, options) {
-      yield* bidiStream(withoutSchemas(method), asStream(inputs), options);
-    },
+      await clientStream(withoutSchemas(method), passable(inputs), options),
+    bidiStream: (method, inputs, options) =>
+      replies(() => bidiStream(withoutSchemas(method), passable(inputs), options)),
   };
   return override(client, { ...caller, service: (service: Service) => serviceClient(service, caller) });
 }
@@ -79,7 +79,21 @@ function withoutSchemas({ name, definition: { input: _input, output: _output, ..
   return { name, definition };
 }
 
-async function* asStream(inputs: AsyncIterable<unknown> | Iterable<unknown>): AsyncGenerator<unknown> {
+/** Makes the call immediately, so that its input is captured. An error surfaces when the replies are read. */
+function replies(call: () => AsyncIterable<unknown>): AsyncGenerator<unknown> {
+  try {
+    return asStream(call());
+  } catch (error) {
+    return failedStream(error);
+  }
+}
+
+/** An array is copied as it is now; other inputs are read as the call proceeds. */
+function passable(inputs: Inputs): Inputs {
+  return Array.isArray(inputs) ? inputs : asStream(inputs);
+}
+
+async function* asStream(inputs: Inputs): AsyncGenerator<unknown> {
   yield* inputs;
 }
 

@@ -60,6 +60,7 @@ export class ThreadLink implements Peer {
   /** Rejects everything that waits for the other side, and releases what that side holds. Idempotent. */
   close(reason?: unknown): void {
     if (this.closeReason !== undefined) return;
+    this.references.announceLosses();
     this.post({ type: 'close', id: 0 });
     this.closeReason = reason ?? RpcError.of('CLOSED', 'the call has ended, and in a thread its context ends with it');
     this.end.port.close();

@@ -93,8 +93,11 @@ export class ThreadPools {
     piscina.on('error', (err: unknown) => {
       if (!this.isClosed) logger.error({ module, err }, 'an idle thread has crashed');
     });
-    const run: CallHost['run'] = (link, begun, signal) =>
-      piscina.run({ module, link, begun } satisfies Task, { transferList: [link.port] as never, signal });
+    const run: CallHost['run'] = async (link, begun, signal) => {
+      // piscina would start new threads.
+      if (this.isClosed) throw new Error('the worker is closed');
+      return await piscina.run({ module, link, begun } satisfies Task, { transferList: [link.port] as never, signal });
+    };
     const terminate: CallHost['terminate'] = (kill) => {
       const before = readyIds.size;
       kill.abort();

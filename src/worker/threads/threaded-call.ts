@@ -19,27 +19,26 @@ export interface CallHost {
 export class ThreadedCall {
   private readonly host: CallHost;
   private readonly context: CallContext;
-  private readonly link: ThreadLink;
+  private link: ThreadLink;
   private readonly kill = new AbortController();
   private readonly begun = sharedInteger();
   private state: 'waiting' | 'running' | 'over' = 'waiting';
   private grace: Timer | undefined;
+  private hasMoved = false;
 
   /** @throws RpcError when the call is cancelled already */
   constructor(host: CallHost, context: CallContext) {
     context.signal.throwIfAborted();
     this.host = host;
     this.context = context;
-    const { port1, port2 } = new MessageChannel();
-    const posted = sharedInteger();
-    this.link = new ThreadLink({ port: port1, posted }, 'main');
+    this.link = this.submit();
     context.signal.addEventListener('abort', this.onCancel);
-    host.run({ port: port2, posted }, this.begun, this.kill.signal).then(() => this.leaveThread(), this.onThreadLost);
   }
 
   /** Waits for a thread and runs the handler. Resolves with its output, or its stream of outputs. */
   async start(service: string, method: string, input: unknown): Promise<unknown> {
-    const handle = (await this.link.offered) as Handle;
+    // The first link fails when the call has moved to another thread.
+    const handle = (await this.link.offered.catch(() => this.link.offered)) as Handle;
     this.state = 'running';
     return await handle(service, method, input, contextParts(this.context));
   }
@@ -48,16 +47,25 @@ export class ThreadedCall {
   end(): void {
     this.link.close();
     // Code that the handler has left running may keep the thread from noticing.
-    this.startGrace();
+    this.startGrace(NOTICE_MS);
+  }
+
+  private submit(): ThreadLink {
+    const { port1, port2 } = new MessageChannel();
+    const posted = sharedInteger();
+    const task = this.host.run({ port: port2, posted }, this.begun, this.kill.signal);
+    task.then(() => this.leaveThread(), this.onThreadLost);
+    return new ThreadLink({ port: port1, posted }, 'main');
   }
 
   private readonly onCancel = (): void => {
     if (this.state === 'waiting') this.link.close(this.context.signal.reason);
-    this.startGrace();
+    this.startGrace(this.state === 'waiting' ? NOTICE_MS : 0);
   };
 
-  private startGrace(): void {
-    if (this.state !== 'over') this.grace ??= patientTimer(this.host.clock, this.host.graceMs, this.endGrace);
+  private startGrace(minMs: number): void {
+    const { clock, graceMs } = this.host;
+    if (this.state !== 'over') this.grace ??= patientTimer(clock, Math.max(minMs, graceMs), this.endGrace);
   }
 
   private readonly endGrace = (): void => {
@@ -73,6 +81,15 @@ export class ThreadedCall {
 
   private readonly onThreadLost = (cause: unknown): void => {
     const { method, signal } = this.context;
+    if (!this.hasMoved && !signal.aborted && Atomics.load(this.begun, 0) === 0) {
+      // The cause is code that an earlier handler has left running.
+      this.host.logger.error({ err: cause }, 'an idle thread has crashed');
+      this.hasMoved = true;
+      const lost = this.link;
+      this.link = this.submit();
+      lost.close();
+      return;
+    }
     this.leaveThread();
     // The reply may have been posted just before the crash.
     this.link.readMessages();
@@ -90,3 +107,6 @@ export class ThreadedCall {
 function sharedInteger(): Int32Array {
   return new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
 }
+
+/** Minimum time that a thread without a running handler has to notice the end of its call, however small `graceMs` is. */
+const NOTICE_MS = 2_000;

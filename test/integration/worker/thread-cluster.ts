@@ -81,6 +81,9 @@ const helper = implement(Helper, {
   *count(to) {
     for (let n = 1; n <= to; n++) yield n;
   },
+  *pages({ page }) {
+    yield page;
+  },
   sum: async (numbers) => {
     let sum = 0;
     for await (const n of numbers) sum += n;

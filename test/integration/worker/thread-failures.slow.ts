@@ -39,6 +39,20 @@ describe('a pool of threads', () => {
     await pool.sees('CANCELLED_BY_CALLER');
   });
 
+  it('gives a call to another thread when its thread crashes before it has begun', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 600_000 });
+    await pool.run('crashLater');
+    await pool.run('thread');
+    const crash = new Int32Array(new SharedArrayBuffer(4));
+    pool.channel.postMessage(crash);
+    await pool.sees('about to crash');
+    const call = pool.run('echo', 1);
+    await until(() => pool.cluster.workers[1]?.stats().inFlight === 1);
+    Atomics.store(crash, 0, 1);
+    Atomics.notify(crash, 0);
+    expect(await call).to.equal(1);
+  });
+
   it('replaces a thread that ignores a cancellation', async () => {
     await pool.addWorker({ threads: 1, graceMs: 50 });
     const cancel = new AbortController();
@@ -50,6 +64,12 @@ describe('a pool of threads', () => {
     expect(pool.logged[0]).to.include({ method: 'jobs.run' });
     expect(pool.logged[0]?.message).to.include('replacing a thread');
     expect(await pool.run('echo', 1)).to.equal(1);
+  });
+
+  it('keeps the thread of a call that has ended, even without a grace period', async () => {
+    await pool.addWorker({ threads: 1, graceMs: 0 });
+    const thread = await pool.run('thread');
+    expect([await pool.run('thread'), await pool.run('thread')]).to.deep.equal([thread, thread]);
   });
 
   it('replaces a thread that has blocked between two calls', async () => {

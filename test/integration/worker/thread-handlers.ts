@@ -17,6 +17,7 @@ import {
 export const Helper = defineService('helper', {
   length: unary({ input: v.string(), output: v.number() }),
   count: serverStream<number, number>(),
+  pages: serverStream<{ page: number }, number>(),
   sum: clientStream<number, number>(),
   wait: unary<null, never>(),
 });
@@ -104,6 +105,24 @@ const JOBS = {
       all: all.map((result) => result.ok && result.value),
     };
   },
+  reusedInput: async (_: unknown, { client }: CallContext) => {
+    const helper = client.service(Helper);
+    const [query, numbers] = [{ page: 1 }, [1, 2]];
+    const [pages, sum] = [helper.pages(query), helper.sum(numbers)];
+    query.page = 2;
+    numbers.fill(0);
+    const received: number[] = [];
+    for await (const page of pages) received.push(page);
+    return [...received, await sum];
+  },
+  keepLock: async (_: unknown, { client: { metadata } }: CallContext) => {
+    for (const name of ['released', 'kept']) {
+      const lock = await metadata.lock(name, { ttlMs: 600_000 });
+      const { lost } = lock;
+      lost.addEventListener('abort', () => report(`${name}: ${lost.reason.reason}`));
+      if (name === 'released') await lock.release();
+    }
+  },
   metadata: async (_: unknown, { client: { metadata } }: CallContext) => {
     await using watch = metadata.watch('k');
     await watch.ready();
@@ -152,6 +171,14 @@ const JOBS = {
   blockLater: (): void => {
     const channel = new BroadcastChannel(EVENTS);
     channel.onmessage = JOBS.ignoreSignal;
+  },
+  /** Crashes when the integer in the next message has changed. */
+  crashLater: (): void => {
+    new BroadcastChannel(EVENTS).onmessage = (event) => {
+      report('about to crash');
+      Atomics.wait((event as { data: Int32Array }).data, 0, 0);
+      process.exit(3);
+    };
   },
   crash: async (how: unknown, { client }: CallContext) => {
     await client.metadata.lock('crash', { ttlMs: 600_000 });

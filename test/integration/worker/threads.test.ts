@@ -120,6 +120,16 @@ describe('a handler in a thread', () => {
     });
   });
 
+  it('sends the input that a call had when it was made', async () => {
+    expect(await pool.run('reusedInput')).to.deep.equal([1, 3]);
+  });
+
+  it('is notified when the end of its call releases a lock', async () => {
+    await pool.run('keepLock');
+    await pool.sees('kept: LOCK_LOST');
+    expect(pool.events).not.to.include('released: LOCK_LOST');
+  });
+
   it('cannot use its context after its call', async () => {
     await pool.run('keepContext');
     expect((await errorOf(pool.run('useKeptContext'))).message).to.include('the call has ended');

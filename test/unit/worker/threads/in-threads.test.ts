@@ -14,6 +14,11 @@ describe('inThreads', () => {
     expect(() => inThreads(implement(Jobs, { run: () => 1 }) as never, module)).to.throw(/defineService/);
   });
 
+  it('reads options that are given as text', () => {
+    const declared = inThreads(Jobs, module, { threads: '4' as never, graceMs: '1m30s' });
+    expect(declared).to.nested.include({ 'inThreads.threads': 4, 'inThreads.graceMs': 90_000 });
+  });
+
   it('names an invalid or unknown option', () => {
     for (const threads of [0, 1.5, 2_000, Number.NaN]) {
       expect(() => inThreads(Jobs, module, { threads })).to.throw(/option threads is/);
