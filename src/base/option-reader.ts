@@ -42,16 +42,20 @@ export class OptionReader {
 
   /** Reads an argument that is passed outside the options, by the rule of the option `name`. */
   argument<Value>(name: string, value: Value): Value {
-    const rule = this.rules.get(name) as OptionRule;
+    return this.parse(name, this.rules.get(name) as OptionRule, value) as Value;
+  }
+
+  private parse(name: string, rule: OptionRule, value: unknown): unknown {
     const parsed = rule.parse(value);
     if (parsed === undefined) throw this.error(`${name} must be ${rule.expected}, not ${shown(value)}`);
-    return parsed as Value;
+    return parsed;
   }
 
   private take(given: Readonly<Record<string, unknown>>, name: string, copy: Record<string, unknown>): void {
     const value = given[name];
-    if (this.rules.has(name)) {
-      if (value !== undefined) copy[name] = value === null ? undefined : this.argument(name, value);
+    const rule = this.rules.get(name);
+    if (rule !== undefined) {
+      if (value !== undefined) copy[name] = value === null ? undefined : this.parse(name, rule, value);
       return;
     }
     const meant = this.namesByStem.get(stemOf(name));

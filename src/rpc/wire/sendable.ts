@@ -8,19 +8,10 @@ import { DIALECT, type Dialect, markBigint, markMap, markObject, markSet, markSt
 
 /** Whether msgpackr writes a value so that every peer decodes it unchanged. It runs for each message, so it does not allocate. */
 export function isPlain(value: unknown, depth = 0): boolean {
-  switch (typeof value) {
-    case 'string':
-      return isPlainString(value);
-    case 'number':
-      return !Object.is(value, -0);
-    case 'boolean':
-    case 'undefined':
-      return true;
-    case 'object':
-      return value === null || (depth < LIMITS.messageDepthMax && isPlainObject(value, depth + 1));
-    default:
-      return false;
-  }
+  if (typeof value === 'string') return isPlainString(value);
+  if (typeof value === 'number') return !Object.is(value, -0);
+  if (typeof value !== 'object') return typeof value === 'boolean' || value === undefined;
+  return value === null || (depth < LIMITS.messageDepthMax && isPlainObject(value, depth + 1));
 }
 
 function isPlainObject(value: object, depth: number): boolean {
