@@ -81,7 +81,7 @@ export class MessageEncoder {
     const fault = checkMessage(bytes, start, end);
     if (fault === undefined) return this.result;
     if (fault !== 'tooMany') throw RpcError.of('INPUT_INVALID', `the ${name} cannot be sent: ${FAULT_TEXT[fault]}`);
-    throw RpcError.of('MESSAGE_TOO_LARGE', `${translation.describeSize()}, but ${CAPACITY_TEXT}; stream it in parts`);
+    throw RpcError.of('MESSAGE_TOO_LARGE', `${translation.describeSize()}, but ${CAPACITY_TEXT}; ${REMEDY_TEXT}`);
   }
 
   private pack(value: unknown, needs: Dialect): EncodedMessage {
@@ -205,6 +205,8 @@ const CAPACITY_TEXT =
   `a message holds less than ${digits(CAPACITY.objectKeys)} keys of large objects, ${digits(CAPACITY.mapEntries)} entries of a Map, ` +
   `${digits(CAPACITY.byteArrays)} byte arrays, ${digits(CAPACITY.dates)} dates, or ${digits(LIMITS.messageElementsMax)} strings and numbers ` +
   '(the keys of small objects included)';
+
+const REMEDY_TEXT = 'send a large object as a Map or as two arrays, or stream the data in parts';
 
 const FAULT_TEXT: Readonly<Record<MessageFault, string>> = {
   truncated: 'it ends early',

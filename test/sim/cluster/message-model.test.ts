@@ -199,8 +199,15 @@ describe('the message model, over calls', () => {
       const error = await world.run(failureOf(mirror.make(null)));
       expect(error).to.include({ reason: 'MESSAGE_TOO_LARGE', maybeExecuted: true });
       expect(error.message).to.include(`output.counts has ${shown} keys`).and.include('less than 50,000 keys');
+      expect(error.message).to.include('as a Map or as two arrays');
     }
     output = new Map(entries);
     expect(await world.run(mirror.make(null))).to.have.property('size', 70_000);
+  });
+
+  it('carries 249,000 pairs as two arrays', async () => {
+    const words = Array.from({ length: 249_000 }, (_, at) => `w${at}`);
+    output = { words, counts: words.map((_, at) => at) };
+    deepStrictEqual(await world.run(mirror.make(null)), output);
   });
 });
