@@ -16,7 +16,7 @@ export type NotLocked = 'busy' | 'unsupported';
 /** Creates the file and locks it, without waiting. @throws the errors of `open` */
 export async function takeKernelLock(path: string): Promise<KernelLock | NotLocked> {
   const fd = await openLocked(path, constants.O_RDWR | constants.O_CREAT);
-  if (fd === 'unsupported') rmSync(path, { force: true });
+  // Only a holder removes the file: another process may be able to lock it although this one is not.
   if (typeof fd === 'string') return fd;
   // The previous holder may have removed the file between `open` and `flock`, and the lock of a removed file excludes nobody.
   if (!IS_WINDOWS && !isFileAt(path, fd)) {

@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdir, mkdtemp, open, readdir, rm, utimes, writeFile } from 'node:fs/promises';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -52,6 +53,17 @@ describe('storage/disk: data directory lock', () => {
     const lock = await acquire(deep);
     await rm(join(deep, 'LOCK'));
     await rejects(acquire(deep), /is running; stop it/, 'DATA_DIR_LOCKED');
+    await lock.release();
+  });
+
+  it('holds after a process without kernel locks has tried to take it', async () => {
+    const lock = await acquire(directory);
+    const module = new URL('../../../../src/storage/disk/kernel-lock.js', import.meta.url);
+    const script = `const { takeKernelLock } = await import(${JSON.stringify(module)});
+      Object.defineProperty(process, 'platform', { value: 'aix' });
+      process.stdout.write(await takeKernelLock(${JSON.stringify(join(directory, 'LOCK.kernel'))}));`;
+    expect(String(execFileSync(process.execPath, ['--input-type=module', '-e', script]))).to.equal('unsupported');
+    expect((await refusal())?.code).to.equal('DATA_DIR_LOCKED');
     await lock.release();
   });
 
