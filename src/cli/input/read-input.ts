@@ -55,12 +55,14 @@ export function parseJson(text: string, name: string, firstLine = 1): unknown {
 /** @param at names the place of an index in `json` */
 function checkLossless(json: string, at: (index: number) => string): void {
   const objects: Set<string>[] = [];
-  for (const { 0: token, 1: string, 2: colon, index } of json.matchAll(TOKENS)) {
+  // Escapes are masked first: a pattern that steps over millions of them in one string overflows the stack.
+  for (const { 0: token, 1: string, 2: colon, index } of json.replaceAll(/\\./g, '__').matchAll(TOKENS)) {
     if (token === '{') objects.push(new Set());
     else if (token === '}') objects.pop();
     else {
       const fields = colon === undefined ? undefined : objects.at(-1);
-      const problem = string === undefined ? numberProblem(token) : stringProblem(string, fields);
+      const problem =
+        string === undefined ? numberProblem(token) : stringProblem(json.slice(index, index + string.length), fields);
       if (problem !== undefined) throw new UsageError(`${at(index)} ${problem}`);
     }
   }
@@ -107,6 +109,6 @@ function hasUnexpectedToken(json: string): boolean {
 export const STANDARD_INPUT = 'standard input';
 const ARGUMENT = 'argument JSON';
 const UNEXPECTED = 'Unexpected token';
-/** In valid JSON: a string with the colon that may follow it, a number, or a brace. */
-const TOKENS = /("[^"\\]*(?:\\.[^"\\]*)*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g;
+/** In valid JSON without escapes: a string with the colon that may follow it, a number, or a brace. */
+const TOKENS = /("[^"]*")(\s*:)?|-?\d[\d.eE+-]*|[{}]/g;
 const SHOWN_MAX = 80;

@@ -4,6 +4,11 @@ import { parseJson } from '../../../../src/cli/input/read-input.js';
 describe('JSON input', () => {
   const parse = (text: string) => () => parseJson(text, 'txn.json');
 
+  it('reads a string with millions of escapes', () => {
+    const text = '\n"'.repeat(2_000_000);
+    expect(parseJson(JSON.stringify(text), 'file') === text).to.equal(true);
+  });
+
   it('may begin with a byte order mark, which Windows tools write', () => {
     expect(parseJson('\uFEFF{"text":"\uFEFFa"}', 'standard input')).to.deep.equal({ text: '\uFEFFa' });
   });
