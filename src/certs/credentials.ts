@@ -8,6 +8,8 @@ export interface Credentials {
   readonly chain: readonly [X509Certificate, ...X509Certificate[]];
   readonly key: KeyObject;
   readonly authorities: readonly X509Certificate[];
+  /** The authorities at which a chain may end: the roots, or the highest intermediates of a file that has no root. */
+  readonly anchors: readonly X509Certificate[];
   readonly names: CredentialTexts;
 }
 
@@ -32,44 +34,58 @@ export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): 
   if (leaf === undefined) {
     throw new FlotillaError('CERT_INVALID', `${names.key} is not the key of ${names.cert}; issue the pair again`);
   }
+  const kind = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? 'unknown';
+  if (!KEY_KINDS.includes(kind)) {
+    const advice = 'use ECDSA P-256, P-384 or P-521, Ed25519 or RSA';
+    throw new FlotillaError('CERT_INVALID', `${names.key} is a key of type ${kind}; ${advice}`);
+  }
+  const anchors = anchorsAmong(authorities);
+  if (anchors.length === 0) {
+    throw new FlotillaError('CERT_INVALID', `${names.ca} has no certificate of an authority (CA:TRUE)`);
+  }
   const intermediates = [...given, ...authorities].filter((certificate) => !isRoot(certificate));
   const path = [leaf];
   for (const certificate of path) {
     const issuer = intermediates.find((other) => !path.includes(other) && certificate.checkIssued(other));
     if (issuer !== undefined) path.push(issuer);
   }
-  return { chain: [leaf, ...distinct([...path, ...given]).slice(1)], key, authorities, names };
+  return { chain: [leaf, ...distinct([...path, ...given]).slice(1)], key, authorities, anchors, names };
 }
 
-/** Returns why no peer can connect to or accept a node of this role with these credentials, or `undefined`. */
-export function usageProblem({ chain, key, authorities, names }: Credentials, role: NodeRole): string | undefined {
-  const [leaf] = chain;
-  const kind = key.asymmetricKeyDetails?.namedCurve ?? key.asymmetricKeyType ?? 'unknown';
-  if (!KEY_KINDS.includes(kind)) {
-    return `${names.key} is a key of type ${kind}; use ECDSA P-256, P-384 or P-521, Ed25519 or RSA`;
-  }
+/** Next to a root, an intermediate is no anchor: removing its own root from the file has to withdraw it. */
+function anchorsAmong(authorities: readonly X509Certificate[]): X509Certificate[] {
+  if (authorities.some(isRoot)) return authorities.filter(isRoot);
+  return authorities.filter((each) => each.ca && !authorities.some((other) => each.checkIssued(other)));
+}
+
+/** Why peers reject a certificate in each direction of a connection; `undefined` where they accept it. */
+export interface UsageProblems {
+  readonly asServer: string | undefined;
+  readonly asClient: string | undefined;
+}
+
+/** Nobody connects to a client, so its certificate has no problem as a server. */
+export function usageProblems({ chain: [leaf], names }: Credentials, role: NodeRole): UsageProblems {
   // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
-  const lacking = (role === 'client' ? (['clientAuth'] as const) : (['serverAuth', 'clientAuth'] as const)).filter(
-    (usage) => leaf.keyUsage?.includes(EXTENDED_KEY_USAGES[usage]) === false,
-  );
-  if (lacking.length > 0) {
-    return `${names.cert} lacks the extended key usage ${lacking.join(' and ')}, which a ${role} needs; issue it again`;
-  }
-  if (role !== 'client' && leaf.checkHost(serverNameOf(role)) === undefined) {
-    return `${names.cert} lacks the DNS name ${serverNameOf(role)}, which peers verify; issue it again with that name`;
-  }
-  const [authority] = authorities;
-  return authority === undefined || authorities.some(isRoot) ? undefined : missingRoot(authority, names);
+  const lacks = (usage: keyof typeof EXTENDED_KEY_USAGES): string | undefined =>
+    leaf.keyUsage?.includes(EXTENDED_KEY_USAGES[usage]) === false
+      ? `${names.cert} lacks the extended key usage ${usage}, which a ${role} needs; issue it again`
+      : undefined;
+  const unnamed =
+    leaf.checkHost(serverNameOf(role)) === undefined
+      ? `${names.cert} lacks the DNS name ${serverNameOf(role)}, which peers verify; issue it again with that name`
+      : undefined;
+  return { asServer: role === 'client' ? undefined : (lacks('serverAuth') ?? unnamed), asClient: lacks('clientAuth') };
 }
 
 /**
- * Returns why the chain does not lead to a root among the authorities, or `undefined` if it does.
+ * Returns why the chain does not lead to one of the anchors, or `undefined` if it does.
  *
  * @param wallMs the time at which the issuers have to be valid; without it their validity is not checked
  */
-export function chainProblem({ chain, authorities, names }: Credentials, wallMs?: number): string | undefined {
+export function chainProblem({ chain, authorities, anchors, names }: Credentials, wallMs?: number): string | undefined {
   const follow = (certificate: X509Certificate, candidates: readonly X509Certificate[]): string | undefined => {
-    if (isRoot(certificate) && authorities.includes(certificate)) return undefined;
+    if (anchors.includes(certificate)) return undefined;
     // A certificate may have several issuers while an authority is being replaced.
     const problems: string[] = [];
     for (const issuer of candidates.filter(
@@ -101,12 +117,11 @@ function issuerFlaw(issuer: X509Certificate, wallMs: number | undefined): string
   return wallMs < from.getTime() ? `an authority that is not valid before ${from.toISOString()}` : undefined;
 }
 
-/** BoringSSL accepts only chains that end in a self-signed certificate. */
 function missingRoot({ subject, issuer }: X509Certificate, names: CredentialTexts): string {
   return `${names.ca} has the intermediate ${quoted(subject)} but not its issuer ${quoted(issuer)}; append the root certificate to it`;
 }
 
-function isRoot({ subject, issuer }: X509Certificate): boolean {
+export function isRoot({ subject, issuer }: X509Certificate): boolean {
   return subject === issuer;
 }
 

@@ -1,4 +1,10 @@
-export { type CredentialTexts, chainProblem, parseCredentials, usageProblem } from './credentials.js';
+export {
+  type CredentialTexts,
+  chainProblem,
+  parseCredentials,
+  type UsageProblems,
+  usageProblems,
+} from './credentials.js';
 export {
   addToDenyList,
   DENY_LIST_FORMAT,
@@ -22,3 +28,4 @@ export {
 } from './node-certificate.js';
 export { PEM_FORMAT } from './pem.js';
 export { type CertificateInfo, readCertificate } from './read-certificate.js';
+export { trustStore } from './trust-store.js';

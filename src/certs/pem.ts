@@ -41,8 +41,9 @@ interface Block {
   readonly where: () => string;
 }
 
+/** A block whose first line is commented out does not count. */
 function blocksOf(pem: string, file: string): Block[] {
-  return [...pem.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----(?:((?:[^-]+-)*?[^-]*)-----END \1-----)?/g)].map(
+  return [...pem.matchAll(/(?<!#[ \t]{0,8})-----BEGIN ([A-Z0-9 ]+)-----(?:((?:[^-]+-)*?[^-]*)-----END \1-----)?/g)].map(
     ({ 1: label = '', 2: body, index }) => ({
       label,
       body,

@@ -8,6 +8,7 @@ export type AcceptTls = (socket: TLSSocket, protocol: 'http2' | 'http1', client:
 
 /** Sockets in the handshake by the address of the client, with what to call when the client is known. */
 type Handshakes = Map<string, () => void>;
+type Load = () => ReturnType<typeof loadTlsMaterial>;
 
 /**
  * Makes TLS connections with the node's certificate, out of sockets that something else has accepted. Clients need a
@@ -15,17 +16,18 @@ type Handshakes = Map<string, () => void>;
  */
 export class TlsAcceptor {
   private readonly server: Server;
-  private readonly options: TlsOptions;
+  /** Reads the files again, and rejects a renewal that is worse than the certificate in use. */
+  private readonly load: Load;
   private readonly clock: Clock;
   private readonly logger: Logger;
   private timer: Timer;
 
   private readonly handshakes: Handshakes;
 
-  private constructor(server: Server, handshakes: Handshakes, options: TlsOptions, clock: Clock, logger: Logger) {
+  private constructor(server: Server, handshakes: Handshakes, load: Load, clock: Clock, logger: Logger) {
     this.server = server;
     this.handshakes = handshakes;
-    this.options = options;
+    this.load = load;
     this.clock = clock;
     this.logger = logger;
     this.timer = this.arm();
@@ -33,7 +35,12 @@ export class TlsAcceptor {
 
   /** @throws FlotillaError `CERT_MISSING`, `CERT_INVALID` */
   static async create(options: TlsOptions, clock: Clock, logger: Logger, accept: AcceptTls): Promise<TlsAcceptor> {
-    const { ca, cert, key } = await loadTlsMaterial(options, clock);
+    let material = await loadTlsMaterial(options, clock);
+    const load: Load = async () => {
+      material = await loadTlsMaterial(options, clock, material);
+      return material;
+    };
+    const { ca, cert, key } = material;
     const handshakes: Handshakes = new Map();
     const verify = { requestCert: true, rejectUnauthorized: true, minVersion: 'TLSv1.3' } as const;
     const server = createServer({ ca, cert, key, ...verify, ...PROTOCOLS }, (socket) => {
@@ -47,7 +54,7 @@ export class TlsAcceptor {
       logger.debug({ error: error.message }, 'a client of etcd had no valid certificate');
       socket.destroy();
     });
-    return new TlsAcceptor(server, handshakes, options, clock, logger);
+    return new TlsAcceptor(server, handshakes, load, clock, logger);
   }
 
   /** Begins the handshake on a socket of which nothing was read. Calls `onKnown` when the client has proved who it is. */
@@ -69,7 +76,7 @@ export class TlsAcceptor {
   private async reload(): Promise<void> {
     this.timer = this.arm();
     try {
-      const { ca, cert, key } = await loadTlsMaterial(this.options, this.clock);
+      const { ca, cert, key } = await this.load();
       this.server.setSecureContext({ ca, cert, key, minVersion: 'TLSv1.3' });
     } catch (error) {
       this.logger.warn({ error }, 'the etcd gateway cannot use the changed certificate files');

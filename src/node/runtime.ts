@@ -39,6 +39,7 @@ import {
   ClassScheduler,
   createFileSessionStore,
   createMemorySessionStore,
+  loadTlsMaterial,
   type NodeEndpoint,
   type SessionStore,
   type TlsOptions,
@@ -105,6 +106,7 @@ export interface NodeOptions {
 export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   const { settings, tls, listen, advertiseBulkPort } = options;
   checkBulkPorts(options.bulkPort, advertiseBulkPort);
+  if (options.role !== 'client') await checkUsage(tls, options.role);
   // The certificate names the node, and is read later.
   let id = options.id ?? '';
   const logger = options.logger ?? standardLogger({ who: () => `${options.role} ${id}`.trimEnd() });
@@ -156,6 +158,13 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     await endpoint.close();
     throw error;
   }
+}
+
+/** An endpoint only warns of these problems. But directors and workers have to be reachable, and a worker has to register. */
+async function checkUsage(tls: TlsOptions, role: NodeRole): Promise<void> {
+  const { usage } = await loadTlsMaterial(tls, systemClock);
+  const problem = usage.asServer ?? (role === 'worker' ? usage.asClient : undefined);
+  if (problem !== undefined) throw new FlotillaError('CERT_INVALID', problem);
 }
 
 /** The bulk port that a node names to others; `undefined` if it has none. */

@@ -104,6 +104,8 @@ class LineDecoder {
   *end(): Generator<string> {
     this.encoding ??= 'utf-8';
     yield* this.split(this.returns + (this.encoding === 'utf-8' ? Buffer.from(this.undecoded).toString('latin1') : ''));
+    // Programs in C may write the NUL that ends a string. It is harmless where text outside of the data is ignored.
+    if (this.format.comment?.test('') === true) this.unfinished = this.unfinished.replace(/\0$/, '');
     // `copy` on Windows ends a file with Ctrl-Z.
     const last = this.decode(this.unfinished.endsWith('\x1a') ? this.unfinished.slice(0, -1) : this.unfinished);
     if (this.encoding !== 'utf-8' && this.undecoded.length > 0) throw this.invalid('ends within a UTF-16 character');

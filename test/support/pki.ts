@@ -10,14 +10,28 @@ export interface Authority {
   readonly pem: string;
 }
 
+interface AuthorityTemplate {
+  readonly pathLength?: number;
+  readonly notAfter?: Date;
+  /** ECDSA P-256 or RSA. */
+  readonly key?: KeyObject;
+  readonly usages?: NodeTemplate['usages'];
+}
+
 /** A root, or with `by` an intermediate. */
 export async function authority(
   name: string,
   by?: Authority,
-  { pathLength, notAfter }: { readonly pathLength?: number; readonly notAfter?: Date } = {},
+  { pathLength, notAfter, key = newKey(), usages }: AuthorityTemplate = {},
 ): Promise<Authority> {
-  const key = newKey();
-  const extensions = [new x509.BasicConstraintsExtension(true, pathLength, true)];
+  const extensions = [
+    new x509.BasicConstraintsExtension(true, pathLength, true),
+    await x509.SubjectKeyIdentifierExtension.create(publicKeyOf(key)),
+    await x509.AuthorityKeyIdentifierExtension.create(publicKeyOf(by?.key ?? key)),
+    ...(usages === undefined
+      ? []
+      : [new x509.ExtendedKeyUsageExtension(usages.map((each) => x509.ExtendedKeyUsage[each]))]),
+  ];
   return { name, key, pem: await sign(name, key, by ?? { name, key }, extensions, notAfter) };
 }
 
@@ -55,18 +69,23 @@ async function sign(
   notAfter = new Date(Date.now() + 90 * DAY_MS),
 ): Promise<string> {
   const pkcs8 = by.key.export({ type: 'pkcs8', format: 'der' });
-  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const scheme = by.key.asymmetricKeyType === 'rsa' ? 'RSASSA-PKCS1-v1_5' : 'ECDSA';
+  const algorithm = { name: scheme, namedCurve: 'P-256', hash: 'SHA-256' };
   const certificate = await x509.X509CertificateGenerator.create({
     subject: `CN=${name}`,
     issuer: `CN=${by.name}`,
     notBefore: new Date(Date.now() - DAY_MS),
     notAfter,
-    publicKey: new x509.PublicKey(createPublicKey(key).export({ type: 'spki', format: 'der' })),
+    publicKey: publicKeyOf(key),
     signingKey: await webcrypto.subtle.importKey('pkcs8', pkcs8, algorithm, false, ['sign']),
     signingAlgorithm: algorithm,
     extensions,
   });
   return `${certificate.toString('pem')}\n`;
+}
+
+function publicKeyOf(key: KeyObject): x509.PublicKey {
+  return new x509.PublicKey(createPublicKey(key).export({ type: 'spki', format: 'der' }));
 }
 
 function newKey(): KeyObject {

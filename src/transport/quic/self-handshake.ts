@@ -14,13 +14,14 @@ import type { NativeConfig, NativeConnection, Quiche } from './native.js';
 export async function proveByHandshake(
   quiche: Quiche,
   material: TlsMaterial,
-  configs: { readonly client: NativeConfig; readonly server: NativeConfig },
+  clientConfig: NativeConfig,
+  serverConfig: NativeConfig,
 ): Promise<void> {
   // BoringSSL reads the system's time. The material is valid by the endpoint's clock, which may be another one.
   if (Date.now() > material.identity.notAfterMs) return;
   const name = serverNameOf(material.identity.role);
-  const client = quiche.Connection.connect(name, randomBytes(20), CLIENT, SERVER, configs.client);
-  const server = quiche.Connection.accept(randomBytes(20), null, SERVER, CLIENT, configs.server);
+  const client = quiche.Connection.connect(name, randomBytes(20), CLIENT, SERVER, clientConfig);
+  const server = quiche.Connection.accept(randomBytes(20), null, SERVER, CLIENT, serverConfig);
   let failure = 'the handshake does not end';
   try {
     while (pass(client, server, TO_SERVER) + pass(server, client, TO_CLIENT) > 0) {
@@ -32,7 +33,12 @@ export async function proveByHandshake(
   }
   const cause = (await causeByOpenSsl(material)) ?? `${failure}; check that its key usage has digitalSignature`;
   const { cert, ca } = material.names;
-  throw new FlotillaError('CERT_INVALID', `${cert} fails a TLS handshake with the authorities of ${ca}: ${cause}`);
+  // A certificate that names the issuer of its intermediate does not match the copy of `trustStore`.
+  const advice = cause.includes('unable to get') ? `; append the root certificate to ${ca}` : '';
+  throw new FlotillaError(
+    'CERT_INVALID',
+    `${cert} fails a TLS handshake with the authorities of ${ca}: ${cause}${advice}`,
+  );
 }
 
 /** Delivers all that one side has to send. Returns the number of datagrams. */

@@ -38,6 +38,8 @@ export class TlsContext {
   private configs = new Map<number, NativeConfig>();
   private ticketKey: Uint8Array;
   private lastFailure: string | undefined;
+  /** Whether the material in use has passed a handshake as both client and server. */
+  private isProved = false;
 
   private constructor(
     quiche: Quiche,
@@ -153,21 +155,33 @@ export class TlsContext {
   private async adopt(material: TlsMaterial): Promise<void> {
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     const config = this.build(material, packetBytes);
-    const isClient = material.identity.role === 'client';
-    // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
-    const isStartingClient = isClient && material === this.material;
-    if (material.distrust !== undefined) {
-      this.logger.warn({ cause: material.distrust }, 'peers with the same authorities will reject this certificate');
-    } else if (!isStartingClient) {
-      // Nobody connects to a client, so its certificate need not be good for a server.
-      const client = isClient ? this.build(material, packetBytes, false) : config;
-      await proveByHandshake(this.quiche, material, { client, server: config });
-    }
+    await this.prove(material, config, packetBytes);
     // The ticket key may have changed meanwhile.
     config.setTicketKey(this.effectiveTicketKey(material));
     this.configs = new Map([[packetBytes, config]]);
     this.material = material;
     this.updateTrust();
+  }
+
+  /** Warns of a certificate that works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
+  private async prove(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
+    const unverifying = (): NativeConfig => this.build(material, packetBytes, false);
+    let cause = material.distrust ?? material.usage.asServer ?? material.usage.asClient;
+    if (cause === undefined && material.identity.role === 'client') {
+      // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
+      if (material !== this.material) await proveByHandshake(this.quiche, material, unverifying(), config);
+    } else if (cause === undefined) {
+      try {
+        await proveByHandshake(this.quiche, material, config, config);
+      } catch (error) {
+        if (this.isProved) throw error;
+        // An authority may be restricted to servers, which is enough for a node that connects to nobody.
+        await proveByHandshake(this.quiche, material, config, unverifying());
+        cause = `${material.names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
+      }
+    }
+    this.isProved = cause === undefined;
+    if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
   }
 
   private updateTrust(): void {

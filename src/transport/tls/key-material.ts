@@ -8,7 +8,9 @@ import {
   parseCredentials,
   parseDenyList,
   parseFingerprint,
-  usageProblem,
+  trustStore,
+  type UsageProblems,
+  usageProblems,
 } from '../../certs/index.js';
 import { isMissingFile, readText } from '../../system/index.js';
 import { readCertificate, validityTrouble } from './peer-certificate.js';
@@ -57,13 +59,14 @@ export interface TlsMaterial {
   readonly names: CredentialTexts;
   /** Why the node's own authorities do not accept its certificate; `undefined` if they do. */
   readonly distrust: string | undefined;
+  readonly usage: UsageProblems;
 }
 
 /**
  * Reads and checks certificate, key, authorities and deny list.
  *
- * Directors have to accept each other, so the certificate of a director must lead to one of its own authorities. That of a worker or
- * client may come from an authority that only its peers trust, but a renewal must keep the trust and the identity of `previous`.
+ * A certificate may come from an authority that only the peers trust, and may be good for only one direction. But a renewal must
+ * keep the identity of `previous`, and must not add such a problem. Authorities can always be withdrawn, also the node's own.
  *
  * @throws FlotillaError `CERT_MISSING` or `CERT_INVALID`, naming the file
  */
@@ -87,14 +90,14 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   if (identity.role !== own.role || !(certifies(identity, own.id) || certifies(own, identity.id))) {
     throw invalid(`${names.cert} is the certificate of ${identity.role} ${identity.id}, not of ${own.role} ${own.id}`);
   }
-  const problem = usageProblem(credentials, identity.role);
-  if (problem !== undefined) throw invalid(problem);
+  const usage = usageProblems(credentials, identity.role);
   const distrust = chainProblem(credentials, clock.wallMs());
-  const needsTrust = identity.role === 'director' || (previous !== undefined && previous.distrust === undefined);
-  if (distrust !== undefined && needsTrust) throw invalid(distrust);
+  if (previous !== undefined && (source.cert !== previous.source.cert || source.key !== previous.source.key)) {
+    rejectNewProblems({ usage, distrust }, previous);
+  }
   const fingerprints = authorities.map(({ fingerprint256 }) => fingerprint256);
   return {
-    ca: authorities.join(''),
+    ca: await trustStore(credentials),
     cert: chain.join(''),
     key: credentials.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
     denied,
@@ -104,7 +107,14 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
     source,
     names,
     distrust,
+    usage,
   };
+}
+
+function rejectNewProblems({ usage, distrust }: Pick<TlsMaterial, 'usage' | 'distrust'>, previous: TlsMaterial): void {
+  if (usage.asServer !== undefined && previous.usage.asServer === undefined) throw invalid(usage.asServer);
+  if (usage.asClient !== undefined && previous.usage.asClient === undefined) throw invalid(usage.asClient);
+  if (distrust !== undefined && previous.distrust === undefined) throw invalid(distrust);
 }
 
 /**

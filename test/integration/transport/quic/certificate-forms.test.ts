@@ -1,10 +1,15 @@
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { duplexPair } from 'node:stream';
+import { connect as connectTls, createServer } from 'node:tls';
 import { expect } from 'chai';
 import { type NodeRole, silentLogger } from '../../../../src/base/index.js';
 import { ensureNodeCertificate, readCertificate } from '../../../../src/certs/index.js';
-import type { TlsFiles } from '../../../../src/transport/index.js';
+import { Director, Worker } from '../../../../src/index.js';
+import { systemClock } from '../../../../src/system/index.js';
+import { loadTlsMaterial, type TlsFiles } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 import { type Authority, authority, issue, type NodeTemplate } from '../../../support/pki.js';
@@ -63,6 +68,7 @@ describe('certificates of other authorities than the development one', () => {
     'no line end between blocks': (pem) => pem.replaceAll('-----\n-----', '----------').trim(),
     'the indentation of YAML': (pem) => pem.replaceAll(/^/gm, '    '),
     'spaces for line ends': (pem) => pem.replaceAll('\n', ' '),
+    'a NUL at the end': (pem) => `${pem}\0`,
     'escaped line ends': (pem) => JSON.stringify(pem),
     'bag attributes in Windows-1252': (pem) => Buffer.from(`Bag Attributes\n friendlyName: Jürgen\n${pem}`, 'latin1'),
   };
@@ -119,14 +125,9 @@ describe('certificates of other authorities than the development one', () => {
     return { ...own, cert: [own.cert, by.pem, ...above.map(({ pem }) => pem)].join('') };
   };
   const FAULTS: Record<string, readonly [() => Promise<Contents>, RegExp]> = {
-    'an intermediate as the only authority': [
-      async () => ({ ...(await contents({ by: upper })), ca: upper.pem }),
-      /ca\.crt has the intermediate "CN=Upper" but not its issuer "CN=Root"; append the root/,
-    ],
-    'a missing intermediate': [() => contents({ by: upper }), /n1\.crt .* ends at the issuer "CN=Upper"/],
-    'an expired intermediate': [
-      async () => below(await authority('Old', root, { notAfter: new Date(Date.now() - 60_000) })),
-      /n1\.crt has "CN=Old", an authority that expired at/,
+    'a node certificate as the only authority': [
+      async () => contents().then((own) => ({ ...own, ca: own.cert })),
+      /ca\.crt has no certificate of an authority/,
     ],
     'a chain that is longer than an authority allows': [
       async () => {
@@ -136,11 +137,6 @@ describe('certificates of other authorities than the development one', () => {
       /n1\.crt fails a TLS handshake .*path length/,
     ],
     'an unknown critical extension': [() => contents({ criticalOid: '1.2.3.4' }), /n1\.crt .*critical extension/],
-    'no DNS name of the role': [
-      () => contents({ dnsName: 'host.example' }),
-      /n1\.crt lacks .*director\.flotilla\.internal/,
-    ],
-    'no serverAuth': [() => contents({ usages: ['clientAuth'] }), /n1\.crt lacks the extended key usage serverAuth/],
     'no identity': [() => contents({ uri: 'spiffe://example.org/n1' }), /n1\.crt .*flotilla:\/\//],
     'an Ed448 key': [
       () => contents({ key: generateKeyPairSync('ed448').privateKey }),
@@ -171,6 +167,119 @@ describe('certificates of other authorities than the development one', () => {
       await expectReachable(server);
     });
   }
+
+  /** These work with some peers, or in one direction. */
+  const FLAWS: typeof FAULTS = {
+    'a missing intermediate': [() => contents({ by: upper }), /n1\.crt .* ends at the issuer "CN=Upper"/],
+    'an expired intermediate': [
+      async () => below(await authority('Old', root, { notAfter: new Date(Date.now() - 60_000) })),
+      /n1\.crt has "CN=Old", an authority that expired at/,
+    ],
+    'no DNS name of the role': [
+      () => contents({ dnsName: 'host.example' }),
+      /n1\.crt lacks .*director\.flotilla\.internal/,
+    ],
+    'no serverAuth': [() => contents({ usages: ['clientAuth'] }), /n1\.crt lacks the extended key usage serverAuth/],
+    'no clientAuth': [() => contents({ usages: ['serverAuth'] }), /n1\.crt lacks the extended key usage clientAuth/],
+    'an authority for servers': [
+      async () => below(await authority('Servers', root, { usages: ['serverAuth'] })),
+      /n1\.crt/,
+    ],
+  };
+  for (const [name, [make, cause]] of Object.entries(FLAWS)) {
+    it(`are named in a warning at the start and rejected in a renewal for ${name}`, async () => {
+      const lines: string[] = [];
+      const log = (fields: object): void => void lines.push(Object.values(fields).join());
+      const server = await serve(await contents(), 'director', { ...silentLogger, error: log });
+      const tls = { ...write(await make()), reloadIntervalMs: 0 };
+      const flawed = await endpoint('director', 'n1', { tls, logger: { ...silentLogger, warn: log } });
+      expect(await server.reloadTls()).to.equal(false);
+      expect(
+        lines.map((line) => cause.test(line)),
+        lines.join('\n'),
+      ).to.deep.equal([true, true]);
+      await expectReachable(server);
+      write(await make());
+      expect(await flawed.reloadTls(), 'a renewal that is no worse').to.equal(true);
+    });
+  }
+
+  it('do not start a director that nobody can reach, or a worker that cannot register', async () => {
+    const common = { listen: '127.0.0.1:0', logger: silentLogger };
+    const tls = await contents({ dnsName: 'host.example' });
+    await rejects(Director.start({ ...common, tls }), /director\.flotilla\.internal/, 'CERT_INVALID');
+    const worker = {
+      ...common,
+      join: '127.0.0.1:1',
+      services: [],
+      tls: await contents({ role: 'worker', usages: ['serverAuth'] }),
+    };
+    await rejects(Worker.start(worker), /clientAuth/, 'CERT_INVALID');
+  });
+
+  it('let a director serve with separate authorities for servers and clients', async () => {
+    const clients = await authority('Clients');
+    const server = await endpoint('director', 'n1', {
+      tls: { ...(await contents({ usages: ['serverAuth'] })), ca: clients.pem },
+    });
+    listenEcho(server);
+    await expectReachable(server, { by: clients });
+  });
+
+  /** How the server treats a client of this authority, which sends its whole chain. */
+  async function accepts(server: QuicEndpoint, by: Authority, ...above: Authority[]): Promise<boolean> {
+    const own = await contents({ role: 'client', id: 'c1', by });
+    const cert = [own.cert, by.pem, ...above.map(({ pem }) => pem)].join('');
+    const dialled = connect(await endpoint('client', 'c1', { tls: { ...own, cert } }), server, { role: 'director' });
+    const answer = dialled.open().then((connection) => echo(connection, 'hello'));
+    return await Promise.race([
+      answer.then(
+        (text) => text === 'hello',
+        () => false,
+      ),
+      dialled.end().then(
+        () => false,
+        () => false,
+      ),
+    ]);
+  }
+
+  it('work with intermediates without their root, which is then not trusted', async () => {
+    const sibling = await authority('Sibling', root);
+    for (const ca of [lower.pem, lower.pem + upper.pem, upper.pem]) {
+      const server = await serve({ ...(await below(lower, upper)), ca });
+      const tls = { ...(await contents({ role: 'client', id: 'c1', by: lower })), ca: lower.pem };
+      const connection = await connect(await endpoint('client', 'c1', { tls }), server, { role: 'director' }).open();
+      expect(await echo(connection, 'hello')).to.equal('hello');
+      expect(await accepts(server, lower, upper, root), 'own').to.equal(true);
+      expect(await accepts(server, sibling, root), 'sibling').to.equal(false);
+      expect(await accepts(server, await authority('Lower', root), root), 'same name').to.equal(false);
+    }
+  });
+
+  it('work with an RSA intermediate without its root, also for the TLS of Node.js', async () => {
+    const by = await authority('RSA', root, { key: generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey });
+    const given = { ...(await contents({ by })), ca: by.pem };
+    expect(await accepts(await serve(given), by)).to.equal(true);
+    const { ca, cert, key } = await loadTlsMaterial(given, systemClock);
+    const [near, far] = duplexPair();
+    createServer({ cert, key }).emit('connection', far);
+    const socket = connectTls({ socket: near, ca, servername: 'director.flotilla.internal' });
+    await once(socket, 'secureConnect');
+    expect(socket.authorized).to.equal(true);
+    for (const side of [near, far]) side.destroy();
+  });
+
+  it('lose trust as soon as their root is removed or commented out, also if it is that of the node', async () => {
+    const [own, other] = [await contents(), await authority('Other')];
+    for (const rest of [upper.pem, `#${root.pem}`]) {
+      const server = await serve({ ...own, ca: other.pem + root.pem + upper.pem });
+      expect(await accepts(server, upper)).to.equal(true);
+      write({ ...own, ca: other.pem + rest });
+      expect(await server.reloadTls()).to.equal(true);
+      expect([await accepts(server, upper), await accepts(server, other)]).to.deep.equal([false, true]);
+    }
+  });
 
   it('are not replaced by a renewal of a worker that lacks its intermediate or names another node', async () => {
     const server = await serve(await contents({ role: 'worker' }), 'worker');
