@@ -1,4 +1,4 @@
-import { type Clock, patientTimer, RpcError, type Timer } from '../../base/index.js';
+import { type Clock, RpcError, type Timer } from '../../base/index.js';
 import { TRAFFIC_CLASSES, type TrafficClass } from '../../transport/index.js';
 import { type CallContext, type Headers, type Implementation, implement } from '../service.js';
 import {
@@ -26,6 +26,8 @@ export class SlotGrants {
   /** By id, the oldest first. */
   private readonly reservations = new Map<number, Reservation>();
   private lastId = NO_SLOT;
+  /** Reservations age by ticks, so that a handler that blocks the event loop does not use up the clients' time. */
+  private ticks = 0;
   private timer: Timer | undefined;
 
   constructor(clock: Clock, places: CallPlaces, find: (method: string) => ServedMethod | undefined) {
@@ -112,13 +114,17 @@ export class SlotGrants {
 
   private reserve(demand: Demand): void {
     this.lastId += 1;
-    const reservation = { id: this.lastId, demand, trafficClass: demand.priority, atMs: this.clock.nowMs() };
+    const reservation = { id: this.lastId, demand, trafficClass: demand.priority, tick: this.ticks };
     this.reservations.set(reservation.id, reservation);
     this.count(1, reservation);
     demand.count -= 1;
     if (demand.count === 0) this.demands.delete(demand);
     answerTo(demand).slots.push(reservation.id);
-    this.timer ??= patientTimer(this.clock, RESERVATION_MS, () => this.expire());
+    this.awaitTick();
+  }
+
+  private awaitTick(): void {
+    this.timer ??= this.clock.setTimer(TICK_MS, () => this.expire(), { unref: true });
   }
 
   private release(reservation: Reservation): void {
@@ -134,11 +140,10 @@ export class SlotGrants {
   /** Takes back the slots of clients that are paused or cut off. Such a client gets no more until it sends a new request. */
   private expire(): void {
     this.timer = undefined;
-    const nowMs = this.clock.nowMs();
+    this.ticks += 1;
     for (const reservation of this.reservations.values()) {
-      const leftMs = reservation.atMs + RESERVATION_MS - nowMs;
-      if (leftMs > 0) {
-        this.timer = patientTimer(this.clock, Math.max(leftMs, 1), () => this.expire());
+      if (this.ticks - reservation.tick < RESERVATION_TICKS) {
+        this.awaitTick();
         break;
       }
       this.release(reservation);
@@ -190,7 +195,7 @@ interface Reservation {
   readonly id: number;
   readonly demand: Demand;
   readonly trafficClass: TrafficClass;
-  readonly atMs: number;
+  readonly tick: number;
 }
 
 function precedes(a: Demand, b: Demand): boolean {
@@ -204,5 +209,6 @@ function answerTo({ client: { outbox }, served: { name: method } }: Demand): Slo
 
 /** The id of no reservation. */
 const NO_SLOT = 0;
-/** How long a slot stays reserved. A call that arrives later still runs if a slot is free, and waits again otherwise. */
-const RESERVATION_MS = 2_000;
+const TICK_MS = 250;
+/** How long a slot stays reserved. A call that arrives later still runs if a slot is free, and is rejected otherwise. */
+const RESERVATION_TICKS = 8;

@@ -146,18 +146,40 @@ describe('the queue', () => {
     }
   });
 
-  it('gives the slots of a paused client to the others', async () => {
-    const pool = await Pool.start('paused');
-    await pool.workers(1, 1);
-    const [paused, other] = [await pool.client(), await pool.client()];
-    const own = pool.submitMany(5, paused, 500);
+  for (const kind of KINDS) {
+    it(`gives the slots of a paused client to the others, and runs its ${kind} calls afterwards`, async () => {
+      const pool = await Pool.start('paused');
+      await pool.workers(1, 1);
+      const [paused, other] = [await pool.client(), await pool.client()];
+      pool.submitMany(3, paused, 500, {}, kind);
+      await pool.cluster.clock.advance(100);
+      pool.cluster.process(paused).pause();
+      const job = pool.submit(other, 2_000, {}, kind);
+      await pool.cluster.until(() => job.runs.length > 0, 3_000);
+      pool.cluster.process(paused).resume();
+      expect(await pool.finish()).to.deep.equal([]);
+      expect(pool.jobs.map(({ runs }) => runs.length)).to.deep.equal([1, 1, 1, 1]);
+    });
+  }
+
+  it('keeps a slot reserved while the event loop of its worker is blocked', async () => {
+    const pool = await Pool.start('blocked');
+    const [worker] = await pool.workers(1, 1);
+    const [first, second] = [await pool.client(), await pool.client()];
+    pool.submitMany(2, first, 500);
     await pool.cluster.clock.advance(100);
-    pool.cluster.process(paused).pause();
-    const job = pool.submit(other, 10, { timeoutMs: 3_000 });
-    expect(await pool.finish([job])).to.deep.equal([]);
-    pool.cluster.process(paused).resume();
-    expect(await pool.finish(own)).to.deep.equal([]);
-    expect(pool.jobs.map(({ runs }) => runs.length)).to.deep.equal([1, 1, 1, 1, 1, 1]);
+    pool.submit(second, 500);
+    // The call for the next slot is delayed until the worker has run again for a moment.
+    await pool.cluster.clock.advance(300);
+    pool.cluster.process(first).pause();
+    await pool.cluster.clock.advance(200);
+    pool.cluster.process(worker!).pause();
+    await pool.cluster.clock.advance(3_000);
+    pool.cluster.process(worker!).resume();
+    await pool.cluster.clock.advance(100);
+    pool.cluster.process(first).resume();
+    expect(await pool.finish()).to.deep.equal([]);
+    expect(inStartOrder(pool.jobs)).to.deep.equal([0, 1, 2]);
   });
 
   it('does not delay the drain of a worker, and moves the waiting calls to another', async () => {

@@ -34,6 +34,9 @@ export class MethodQueue {
   /** Whether the first call of a line has changed since all workers were told. */
   private hasAdvanced = false;
   private timer: Timer | undefined;
+  private timerDueMs = 0;
+  /** Whether the timer was {@link STALE_MS} late the last time. */
+  private wasBlocked = false;
 
   constructor(method: string, deps: MethodQueueDependencies) {
     this.method = method;
@@ -84,7 +87,7 @@ export class MethodQueue {
     const unused = this.outdate(link);
     for (const id of slots) {
       const entry = this.firstFor(link);
-      if (entry?.line === undefined) {
+      if (entry?.line === undefined || this.isTooLateFor(entry)) {
         unused.push(id);
         continue;
       }
@@ -103,6 +106,19 @@ export class MethodQueue {
         if (other !== undefined) this.ask(line, other, line.size);
       }
     }
+  }
+
+  /**
+   * A grant that has waited for this process's event loop may have expired. Other calls would wait again after the rejection, but a
+   * stream of inputs cannot be sent twice, so it asks for a new slot.
+   */
+  private isTooLateFor({ call }: Entry): boolean {
+    const { kind } = call.method.definition;
+    return (kind === 'clientStream' || kind === 'bidiStream') && (this.wasBlocked || this.isTimerLate());
+  }
+
+  private isTimerLate(): boolean {
+    return this.deps.clock.nowMs() - this.timerDueMs > STALE_MS;
   }
 
   private route(filter: string | undefined): Route<WorkerLink> {
@@ -159,6 +175,7 @@ export class MethodQueue {
     if (line.size === 0) this.lines.delete(line.key);
     if (this.size > 0) return;
     this.needsSlots = false;
+    this.wasBlocked = false;
     this.timer?.cancel();
     this.timer = undefined;
   }
@@ -181,6 +198,9 @@ export class MethodQueue {
 
   private askAll(line: Line): void {
     line.isBacklog = true;
+    // Workers that have left would otherwise be kept for as long as calls wait.
+    this.update(line);
+    line.asked.clear();
     for (const link of this.route(undefined).links) if (line.accepts(link)) this.ask(line, link, ALL);
   }
 
@@ -252,6 +272,7 @@ export class MethodQueue {
   /** The interval grows with the pool, so that a client sends at most 1,000 updates per second. */
   private setTimer(): Timer {
     const intervalMs = Math.max(UPDATE_MS, this.route(undefined).links.length);
+    this.timerDueMs = this.deps.clock.nowMs() + intervalMs;
     return this.deps.clock.setTimer(intervalMs, () => this.onTimer(intervalMs));
   }
 
@@ -262,6 +283,7 @@ export class MethodQueue {
     const isStranded = (line: Line): boolean =>
       (line.pinned !== undefined || line.avoided.length > 0) &&
       !this.route(undefined).links.some((link) => line.accepts(link));
+    this.wasBlocked = this.isTimerLate();
     this.timer = this.setTimer();
     if (lines.some(isStranded)) this.wake();
     for (const line of this.lines.values()) {
@@ -288,3 +310,5 @@ const NONE: readonly WorkerLink[] = [];
 /** Begins the key of a line whose calls have a `hashKey`. No id of a worker contains it. */
 const KEYED = '#';
 const UPDATE_MS = 20;
+/** Shorter than the 2 s for which a worker reserves a slot. */
+const STALE_MS = 1_500;
