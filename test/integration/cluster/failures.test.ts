@@ -159,10 +159,14 @@ describe('a draining worker', () => {
     await until(() => worker.stats().draining && clients.every((client) => stateAt(client) === 'draining'));
     // All calls that were on their way have ended then.
     await Promise.all(before.map((load) => load.stop()));
-    const { refusedDraining, dataCallsStarted } = worker.stats().server;
+    // The worker's count of rejections would include the pings of clients that wait for their call.
+    const sent = () => clients.map((client) => client.stats().workers.find(({ id }) => id === 'w3')!.calls);
+    const sentBefore = sent();
+    const { dataCallsStarted } = worker.stats().server;
     const loads = startLoads();
     await more(loads);
-    expect(worker.stats().server).to.include({ refusedDraining, dataCallsStarted });
+    expect(sent()).to.deep.equal(sentBefore);
+    expect(worker.stats().server).to.include({ dataCallsStarted });
     expect(worker.stats().inFlight).to.equal(2);
     open();
     expect(await Promise.all(passing)).to.deep.equal(['passed', 'passed']);
