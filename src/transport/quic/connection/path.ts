@@ -36,6 +36,7 @@ export class Path {
   /** What a client has seen of the server, in case the handshake fails. */
   private isAnswered = false;
   private answersSmall = false;
+  private probes = 0;
   private stray: SocketAddress | undefined;
   private readonly startedMs: number;
 
@@ -75,7 +76,7 @@ export class Path {
   /** Returns whether a datagram that has the form of a stateless reset comes from the server of this connection. */
   acceptsReset(host: string, port: number): boolean {
     if (!this.isClient || !this.isPeer(host, port)) return false;
-    this.answersSmall = true;
+    this.answersSmall ||= this.probes <= EARLY_PROBES;
     return true;
   }
 
@@ -113,6 +114,7 @@ export class Path {
   /** Call it now and then during a client's handshake. If the server is silent, this finds out whether it answers small datagrams. */
   probeSilence(nowMs: number): void {
     if (this.isAnswered || nowMs - this.startedMs < SILENCE_MS) return;
+    this.probes += 1;
     askForReset(this.outlet.socket, this.remote);
   }
 
@@ -156,3 +158,5 @@ export interface PathContext extends Outlet {
 const MOVE_INTERVAL_MS = 5;
 /** A server that has not answered after this time is asked with small datagrams. */
 const SILENCE_MS = 500;
+/** A server that answers only later probes may have started after the last full-size datagram, which leaves 3 s after the first. */
+const EARLY_PROBES = 2;
