@@ -2,8 +2,18 @@ import { expect } from 'chai';
 import type { InstallSnapshot } from '../../../src/raft/core/message.js';
 import type { LogIndex, MemberId, SnapshotMeta, Term } from '../../../src/raft/index.js';
 import { MemorySnapshotStore } from '../../../src/storage/index.js';
+import type { Connection } from '../../../src/transport/index.js';
+import type { QuicConnection } from '../../../src/transport/quic/connection/connection.js';
 import { promptDeflate } from '../../support/prompt-deflate.js';
-import { GROUP, heartbeat, type NetWorld, onBothTransports, say, type TestDirector } from './net-world.js';
+import {
+  GROUP,
+  heartbeat,
+  type NetWorld,
+  onBothTransports,
+  QuicNetWorld,
+  say,
+  type TestDirector,
+} from './net-world.js';
 
 const FROM = 1 as MemberId;
 
@@ -43,7 +53,7 @@ async function bytesOf(store: MemorySnapshotStore, at = meta()): Promise<Buffer>
 }
 
 /** Works at once, so that it takes no virtual time. */
-export async function pair(world: NetWorld, options: Parameters<NetWorld['director']>[1] = {}) {
+async function pair(world: NetWorld, options: Parameters<NetWorld['director']>[1] = {}) {
   const deflate = promptDeflate;
   const a = await world.director('d1', { deflate, ...options });
   const store = new MemorySnapshotStore();
@@ -51,8 +61,9 @@ export async function pair(world: NetWorld, options: Parameters<NetWorld['direct
   return { a, b, store };
 }
 
-function cutBulk({ bulkEndpoint }: TestDirector): void {
-  for (const connection of bulkEndpoint?.connections() ?? []) connection.close(0, 'cut by the test');
+/** Those of both ports, because a transfer uses the main connection if the bulk port answers late. */
+function connectionsOf({ endpoint, bulkEndpoint }: TestDirector): Connection[] {
+  return [...endpoint.connections(), ...(bulkEndpoint?.connections() ?? [])];
 }
 
 onBothTransports('snapshots between directors', (current) => {
@@ -81,7 +92,7 @@ onBothTransports('snapshots between directors', (current) => {
     const sending = a.network.sendSnapshot(b.id, GROUP, FROM, install(meta()), await storeWith(bytes));
     for (const share of [0.2, 0.6]) {
       await world.until('a part of it', () => b.network.counters.snapshotBytesReceived > share * 0.6 * bytes.length);
-      cutBulk(a);
+      for (const connection of connectionsOf(a)) connection.close(0, 'cut by the test');
     }
     await world.run(sending);
     expect(Buffer.compare(await bytesOf(store), bytes)).to.equal(0);
@@ -132,6 +143,41 @@ onBothTransports('snapshots between directors', (current) => {
     const source = await storeWith(Buffer.alloc(0));
     await world.run(a.network.sendSnapshot(b.id, GROUP, FROM, install(meta()), source));
     expect((await store.latest())?.sizeBytes).to.equal(0);
+  });
+});
+
+describe('a snapshot on a QUIC connection that stalls', () => {
+  let world: NetWorld;
+  beforeEach(() => {
+    world = new QuicNetWorld();
+  });
+  afterEach(() => world.close());
+
+  it('continues on a new connection', async () => {
+    const snapshot = { stallMs: 600_000, chunkBytes: 65_536 };
+    const { a, b, store } = await pair(world, { options: { snapshot } });
+    const bytes = content(1_000_000);
+    const source = await storeWith(bytes);
+    const read = source.read.bind(source);
+    source.read = async function* (...args) {
+      source.read = read;
+      let count = 0;
+      for await (const part of read(...args)) {
+        yield part;
+        if (++count !== 3) continue;
+        await world.until('a part of it', () => b.network.counters.snapshotBytesReceived > 0);
+        // From here on quiche accepts no byte, as if the connection's window were lost.
+        for (const connection of connectionsOf(a)) {
+          Object.defineProperty((connection as QuicConnection).native, 'streamSend', { value: () => null });
+        }
+      }
+    };
+    await world.run(a.network.sendSnapshot(b.id, GROUP, FROM, install(meta()), source));
+    expect(Buffer.compare(await bytesOf(store), bytes)).to.equal(0);
+    expect(
+      (a.endpoint.counters.connectionsStalled ?? 0) + (a.bulkEndpoint?.counters.connectionsStalled ?? 0),
+    ).to.be.above(0);
+    expect(a.network.counters.snapshotsResumed).to.be.above(0);
   });
 });
 
