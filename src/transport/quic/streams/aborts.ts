@@ -1,4 +1,3 @@
-import type { Clock } from '../../../base/index.js';
 import { isStreamGone, type NativeConnection, SHUTDOWN_READ, SHUTDOWN_WRITE } from '../native.js';
 import { fitsNotice, NOTICE, type Notices, takesNotices } from './notices.js';
 
@@ -23,7 +22,6 @@ import { fitsNotice, NOTICE, type Notices, takesNotices } from './notices.js';
  */
 export class StreamAborts {
   private readonly notices: Notices;
-  private readonly clock: Clock;
   private readonly discard: (native: NativeConnection, id: number) => boolean;
   /** The streams that wait for the peer's FIN, and those that wait for its `STOP`, by id. */
   private readonly stopping = new Map<number, Abort>();
@@ -31,11 +29,12 @@ export class StreamAborts {
   /** The streams whose last byte waits for send capacity. */
   private readonly ending = new Set<number>();
   private readonly stopped = new StoppedStreams();
+  /** When the peer was last heard, as of the last {@link repeat}. */
+  private heardMs = Number.NEGATIVE_INFINITY;
 
   /** @param discard drops the unread data of a stream, and returns whether the stream has ended */
-  constructor(notices: Notices, clock: Clock, discard: (native: NativeConnection, id: number) => boolean) {
+  constructor(notices: Notices, discard: (native: NativeConnection, id: number) => boolean) {
     this.notices = notices;
-    this.clock = clock;
     this.discard = discard;
   }
 
@@ -53,7 +52,7 @@ export class StreamAborts {
   stop(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
     if (this.discard(native, id)) this.stopped.add(id);
     else if (isKnown && fitsNotice(code) && takesNotices(native)) {
-      this.stopping.set(id, { code, sinceMs: this.clock.nowMs() });
+      this.stopping.set(id, { code, repeats: 0 });
       this.notices.add(NOTICE.STOP, id, code);
     } else this.shutdown(native, id, SHUTDOWN_READ, code);
   }
@@ -61,7 +60,7 @@ export class StreamAborts {
   /** Ends the sending half of a stream. @param isKnown whether the peer knows the stream, or will */
   reset(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
     if (isKnown && fitsNotice(code) && takesNotices(native)) {
-      this.resetting.set(id, { code, sinceMs: this.clock.nowMs() });
+      this.resetting.set(id, { code, repeats: 0 });
       this.notices.add(NOTICE.RESET, id, code);
     } else this.shutdown(native, id, SHUTDOWN_WRITE, code);
   }
@@ -71,10 +70,17 @@ export class StreamAborts {
     if (this.resetting.delete(id) || wasWriting) this.ending.add(id);
   }
 
+  /** The peer's RESET_STREAM has been read. */
+  onResetRead(id: number): void {
+    this.stopped.add(id);
+  }
+
   /** Discards the data of a readable stream if it was stopped, and returns whether it was. */
   drain(native: NativeConnection, id: number): boolean {
     if (!this.stopping.has(id)) return false;
-    if (this.discard(native, id)) this.stopping.delete(id);
+    if (!this.discard(native, id)) return true;
+    this.stopping.delete(id);
+    if (native.streamReadable(id)) this.onResetRead(id);
     return true;
   }
 
@@ -83,25 +89,32 @@ export class StreamAborts {
     if (this.ending.size === 0) return;
     for (const id of this.ending) {
       try {
-        if (native.streamSend(id, LAST_BYTE, true) === 1) this.ending.delete(id);
+        // Only `streamCapacity` throws for a stream that quiche has released.
+        if (native.streamCapacity(id) > 0 && native.streamSend(id, LAST_BYTE, true) === 1) this.ending.delete(id);
       } catch {
         this.ending.delete(id); // STOP_SENDING has ended the stream.
       }
     }
   }
 
-  /** Sends the unanswered notices again. */
-  repeat(native: NativeConnection): void {
-    const overdueMs = this.clock.nowMs() - ANSWER_MS;
+  /**
+   * Sends the unanswered notices again. Repeats to a silent peer do not count, because it may be paused and answer later.
+   *
+   * @param heardMs when the last datagram of the peer arrived
+   */
+  repeat(native: NativeConnection, heardMs: number): void {
+    const isHeard = heardMs > this.heardMs;
+    this.heardMs = heardMs;
     for (const [aborts, type, direction] of [
       [this.stopping, NOTICE.STOP, SHUTDOWN_READ],
       [this.resetting, NOTICE.RESET, SHUTDOWN_WRITE],
     ] as const) {
-      for (const [id, { code, sinceMs }] of aborts) {
-        if (sinceMs > overdueMs) this.notices.add(type, id, code);
+      for (const [id, abort] of aborts) {
+        if (isHeard) abort.repeats += 1;
+        if (abort.repeats <= REPEATS_MAX) this.notices.add(type, id, abort.code);
         else {
           aborts.delete(id);
-          this.shutdown(native, id, direction, code);
+          this.shutdown(native, id, direction, abort.code);
         }
       }
     }
@@ -126,19 +139,21 @@ export class StreamAborts {
 
 interface Abort {
   readonly code: number;
-  readonly sinceMs: number;
+  repeats: number;
 }
 
-/** How long a notice is repeated. */
-const ANSWER_MS = 30_000;
+/** How often a running peer gets a notice again, which takes at least 30 s. */
+const REPEATS_MAX = 300;
 const LAST_BYTE = Buffer.alloc(1);
 
 /**
- * The streams that this side has stopped and that quiche has not released yet.
+ * The streams that this side has stopped, or the peer has reset with RESET_STREAM, and that quiche has not released yet.
  *
  * quiche 0.18 releases a stream, so that the peer may open another one, when its send side is acknowledged or when the
  * application reads its end. Neither happens if a stream is stopped after its send side was acknowledged, so it would
  * stay as long as the connection. Sending its empty FIN once more brings another acknowledgement.
+ *
+ * A reset stream remains readable, so no acknowledgement releases it. Reading it again after its send side has ended does.
  */
 class StoppedStreams {
   /** How many sweeps each stream has survived, by stream id. */
@@ -165,13 +180,16 @@ class StoppedStreams {
     this.stuck = 0;
     for (const [id, survived] of this.sweeps) {
       if (isOpen(id)) continue;
+      const isReset = native.streamReadable(id);
+      if (isReset) readReset(native, id);
       if (isReleased(native, id)) {
+        hasToSend ||= isReset; // MAX_STREAMS
         this.sweeps.delete(id);
         continue;
       }
       this.sweeps.set(id, survived + 1);
       if (survived > SWEEPS_MAX) this.stuck += 1;
-      if (native.streamFinished(id) && resendFin(native, id)) hasToSend = true;
+      if (!isReset && native.streamFinished(id) && resendFin(native, id)) hasToSend = true;
     }
     return hasToSend;
   }
@@ -183,6 +201,14 @@ function isReleased(native: NativeConnection, id: number): boolean {
     return false;
   } catch (error) {
     return isStreamGone(error);
+  }
+}
+
+function readReset(native: NativeConnection, id: number): void {
+  try {
+    native.streamRecv(id, NOTHING);
+  } catch {
+    // It reports the reset again.
   }
 }
 

@@ -235,6 +235,7 @@ export class StreamReader<S extends ReceivingStream> {
 
   private onError(stream: S, error: unknown): void {
     this.endRemote(stream);
+    this.streams.aborts.onResetRead(stream.id);
     stream.handler.onReset(resetCodeIn(error) ?? CLOSE_CODES.CANCELLED);
     this.streams.retire(stream);
   }
@@ -257,7 +258,7 @@ interface ReadStreams<S> {
   /** False once the connection has ended, which any call of a handler may cause. */
   readonly usable: boolean;
   /** `drain` discards the data of a stream that this side has stopped, and returns whether it is one. */
-  readonly aborts: { drain(native: NativeConnection, id: number): boolean };
+  readonly aborts: { drain(native: NativeConnection, id: number): boolean; onResetRead(id: number): void };
   /** Makes the stream for an unknown id that has data. Returns `undefined` if it is an ended stream of this side. */
   accept(native: NativeConnection, id: number): S | undefined;
   /** Finds out whether the peer has stopped the sending half. */

@@ -37,7 +37,7 @@ export class StreamSet {
     this.reader = new StreamReader(this, context, carrier.initiator);
     this.writer = new StreamWriter(this, context, carrier.buffers);
     this.clock = context.clock;
-    this.aborts = new StreamAborts(this.notices, context.clock, (native, id) => this.reader.discard(native, id));
+    this.aborts = new StreamAborts(this.notices, (native, id) => this.reader.discard(native, id));
     this.nextBidirectional = carrier.initiator ? 0 : 1;
     this.nextUnidirectional = carrier.initiator ? 2 : 3;
   }
@@ -108,12 +108,8 @@ export class StreamSet {
       const stream = this.byId.get(first);
       this.aborts.onStop(first, stream?.localDone === false);
       if (stream !== undefined) writer.onStopped(stream, second);
-    } else if (type === NOTICE.RESET) {
-      const stream = this.byId.get(first);
-      if (stream === undefined || stream.remoteDone) return;
-      stream.stop(second);
-      stream.handler.onReset(second);
-    } else if (type === NOTICE.BLOCKED) {
+    } else if (type === NOTICE.RESET) this.onResetNotice(first, second);
+    else if (type === NOTICE.BLOCKED) {
       if (!native.isReadable()) this.notices.add(NOTICE.READING, this.reader.readBytes);
     } else if (type === NOTICE.READING) {
       const verdict = this.guard.onReading(first, writer.sentBytes, this.clock.nowMs());
@@ -123,6 +119,18 @@ export class StreamSet {
     else this.onPathNotice(native, type, first, second);
     carrier.requestFlush(false);
   };
+
+  private onResetNotice(id: number, code: number): void {
+    const stream = this.byId.get(id);
+    if (stream?.remoteDone === false) {
+      stream.isKnown = true;
+      stream.stop(code);
+      stream.handler.onReset(code);
+    } else if (stream !== undefined || this.isOwn(id)) {
+      // Its STOP_SENDING may have been lost. An unknown stream of the peer gets no answer, because its data may still be delivered.
+      this.notices.add(NOTICE.STOP, id, code);
+    }
+  }
 
   private onPathNotice(native: NativeConnection, type: number, first: number, second: number): void {
     const { carrier } = this;
@@ -144,7 +152,7 @@ export class StreamSet {
     if (native === undefined || !carrier.usable) return;
     // While congestion control delays earlier notices, more of them would not help.
     if (native.dgramSendQueueLen() === 0) {
-      this.aborts.repeat(native);
+      this.aborts.repeat(native, carrier.heardMs);
       if (writer.unsentBytes > 0 && this.guard.check(writer.sentBytes)) {
         if (takesNotices(native)) this.notices.add(NOTICE.BLOCKED);
         else writer.isProbeDue = true;
@@ -219,6 +227,7 @@ export interface StreamCarrier {
   readonly usable: boolean;
   readonly native: NativeConnection | undefined;
   readonly buffers: BufferAccount;
+  readonly heardMs: number;
   readonly path: { onResponse(native: NativeConnection, first: number, second: number): void };
   /** Returns the handler for a stream that the peer has opened. */
   onStream(stream: Stream): StreamHandler;

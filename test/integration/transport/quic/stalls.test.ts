@@ -121,6 +121,58 @@ describe('flow control of a QUIC connection', () => {
     await upload(connection, 1_024 * KiB);
   });
 
+  it('returns the window when the peer resets a stream on which this side has sent nothing', async () => {
+    const { connection, far } = await pair();
+    const server = far.connection as Connection;
+    for (let round = 1; round <= 3; round += 1) {
+      const reader = await open(connection);
+      reader.stream?.pause();
+      reader.stream?.reset(CLOSE_CODES.CANCELLED);
+      await until('the stream', () => far.streams[round]?.resetCode !== undefined);
+      write(far.streams[round] as WatchedStream, Buffer.alloc(512 * KiB));
+      await until('unread bytes', () => server.unsentBytes < 500 * KiB);
+      far.streams[round]?.stream?.reset(CLOSE_CODES.CANCELLED);
+      await until('the reset', () => reader.resetCode !== undefined);
+    }
+    const download = await open(connection);
+    write(download, 'x');
+    await until('the request', () => far.streams[4] !== undefined);
+    write(far.streams[4] as WatchedStream, Buffer.alloc(1_024 * KiB));
+    await until('the download', () => download.size === 1_024 * KiB || connection.state === 'closed');
+    expect(download.size).to.equal(1_024 * KiB);
+  });
+
+  it('returns the streams that were reset before their first byte', async () => {
+    const { connection, far } = await pair();
+    for (let round = 1; round <= transport.streamsMax + 1; round += 1) {
+      const near = await open(connection);
+      near.stream?.reset(CLOSE_CODES.CANCELLED);
+      await until('the stream', () => far.streams[round]?.resetCode !== undefined);
+      far.streams[round]?.stream?.reset(CLOSE_CODES.CANCELLED);
+      await until('the reset', () => near.resetCode !== undefined);
+    }
+    await upload(connection, KiB);
+  });
+
+  it('answers the reset of a stream whose STOP_SENDING was lost', async () => {
+    const { connection, far } = await pair();
+    const native = nativeOf(connection);
+    const shutdown = native.streamShutdown.bind(native);
+    const onlyReset: typeof shutdown = (id, direction, code) => {
+      if (direction === SHUTDOWN_WRITE) shutdown(id, direction, code);
+    };
+    Object.defineProperty(native, 'streamShutdown', { value: onlyReset });
+    const { stream } = await open(connection);
+    stream?.stop(CLOSE_CODES.CANCELLED);
+    stream?.reset(CLOSE_CODES.CANCELLED);
+    await until('the stream', () => far.streams[1]?.resetCode !== undefined);
+    const fallbacks: number[] = [];
+    Object.defineProperty(nativeOf(far.connection), 'streamShutdown', { value: (id: number) => fallbacks.push(id) });
+    far.streams[1]?.stream?.reset(CLOSE_CODES.CANCELLED);
+    await until('the end of the stream', () => native.streamFinished(stream?.id ?? 0) || fallbacks.length > 0);
+    expect(fallbacks).to.deep.equal([]);
+  });
+
   it('continues after the update of a window that was used up is lost', async () => {
     const { connection, far, proxy } = await pair();
     const [writer, reader] = await fillUnread(connection, far);
