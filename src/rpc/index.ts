@@ -84,4 +84,5 @@ export {
   endCapture,
   joinedMessage,
 } from './wire/message.js';
+export { CAPACITY } from './wire/message-guard.js';
 export { isBytes } from './wire/sendable.js';

@@ -1,7 +1,7 @@
 /** The services of a worker without `--service`: two examples for first calls and load tests. */
 import { setImmediate } from 'node:timers/promises';
 import { RpcError } from '../../base/index.js';
-import { defineService, type Implementation, implement, unary } from '../../rpc/index.js';
+import { CAPACITY, defineService, type Implementation, implement, unary } from '../../rpc/index.js';
 
 /** `echo.echo` returns its input. */
 export const Echo = defineService('echo', { echo: unary<unknown, unknown>({ idempotent: true }) });
@@ -32,6 +32,12 @@ async function countWords(text: string): Promise<WordCounts> {
   for (const [match] of text.matchAll(WORD)) {
     const word = match.toLowerCase();
     counts.set(word, (counts.get(word) ?? 0) + 1);
+    if (counts.size >= CAPACITY.objectKeys) {
+      throw RpcError.of(
+        'MESSAGE_TOO_LARGE',
+        `text.count takes fewer than ${CAPACITY.objectKeys} distinct words; split the text and add up the counts`,
+      );
+    }
     total += 1;
     if (total % WORDS_PER_TURN === 0) await setImmediate();
   }

@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
 import { BUILTIN_SERVICES, type WordCounts } from '../../../../src/cli/serving/builtin-services.js';
+import { encodeMessage } from '../../../../src/rpc/index.js';
 import { rejects } from '../../../support/rejects.js';
 
 /** Calls a built-in method without a network; its handlers do not look at the context. */
@@ -71,6 +72,13 @@ describe('the built-in services', () => {
     counting = false;
     expect(total).to.equal(100_000);
     expect(turns).to.be.greaterThan(3);
+  });
+
+  it('text.count takes as many distinct words as a reply can hold, and says what to do with more', async () => {
+    const text = Array.from({ length: 49_999 }, (_, at) => `w${at}`).join(' ');
+    const reply = await count(text);
+    expect(() => encodeMessage(reply)).not.to.throw();
+    await rejects(count(`${text} more`), /fewer than 50000 distinct words; split the text/, 'OUT_OF_RANGE');
   });
 
   it('text.count refuses anything but a text', async () => {
