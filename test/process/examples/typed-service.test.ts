@@ -8,7 +8,7 @@ describe('the typed-service example', () => {
   it('of the README prints what its comment says', async () => {
     const program = new Program('examples/typed-service/readme', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
-    expect(program.output).to.equal('{ counts: { a: 2, b: 1 }, total: 3 }\n');
+    expect(program.output).to.equal("{ counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }\n");
   });
 
   it('shows a handler that calls another service', async () => {
