@@ -67,7 +67,7 @@ export const RPC_REASONS = {
     arrived: 'unknown',
     againstPeer: false,
     passing: 'no',
-    meaning: 'a message is longer than messageBytesMax',
+    meaning: 'a message is longer than messageBytesMax, or has too many values',
     remedy: 'send it in parts over a stream, or raise rpc.messageBytesMax on both sides',
   },
   MESSAGE_UNDECODABLE: {
@@ -87,7 +87,7 @@ export const RPC_REASONS = {
     arrived: 'unknown',
     againstPeer: false,
     passing: 'no',
-    meaning: 'the input does not match the method’s schema; details.issues lists the mistakes',
+    meaning: 'the input or an option of the call is invalid; details.issues lists what the method’s schema rejects',
     remedy: 'correct the input',
   },
   OUTPUT_INVALID: {
