@@ -18,7 +18,7 @@ export interface BusyReporterDependencies {
  */
 export class BusyReporter {
   private readonly deps: BusyReporterDependencies;
-  private readonly watch: Watch<WatchedWorker> | undefined;
+  private watch: Watch<WatchedWorker> | undefined;
   private readonly warned = new Set<string>();
   private worker: WatchedWorker;
   private starts = 0;
@@ -26,22 +26,23 @@ export class BusyReporter {
   private isClosed = false;
 
   constructor(deps: BusyReporterDependencies) {
-    const { self, busyMsMax, runtime } = deps;
+    const { self, busyMsMax } = deps;
     this.deps = deps;
     const methods = self.methods.map(({ name }) => name);
     const cells = () => new Float64Array(new SharedArrayBuffer(methods.length * Float64Array.BYTES_PER_ELEMENT));
     const { id, instance } = self;
     const [running, started] = [cells(), cells()];
     this.worker = { id, instance, methods, running, started, busyMsMax, ticketKey: undefined, directors: [] };
-    this.watch = deps.watch?.({
+  }
+
+  /** Starts the thread, which takes a moment, or tells it what has changed. Before this, there is nothing to close. */
+  start(): void {
+    const { watch, runtime } = this.deps;
+    this.watch ??= watch?.({
       onBlockage: (blockage) => this.warn(blockage),
       onFailure: (error) =>
         runtime.logger.warn({ error }, 'the watchdog thread is not running: a blocked event loop looks like a crash'),
     });
-  }
-
-  /** Starts the thread, which takes a moment. */
-  start(): void {
     this.watch?.update(this.worker);
   }
 
@@ -62,7 +63,7 @@ export class BusyReporter {
 
   /** A director has sent a new ticket key. */
   useKey(ticketKey: Uint8Array): void {
-    if (this.watch === undefined || this.isClosed) return;
+    if (this.deps.watch === undefined || this.isClosed) return;
     // The key may be a view of a large buffer, all of which would be copied to the thread.
     this.refresh(Uint8Array.from(ticketKey));
   }
@@ -77,7 +78,7 @@ export class BusyReporter {
     const directors = [...this.deps.directors()];
     if (ticketKey !== this.worker.ticketKey || JSON.stringify(directors) !== JSON.stringify(this.worker.directors)) {
       this.worker = { ...this.worker, ticketKey, directors };
-      this.watch?.update(this.worker);
+      this.start();
     }
     this.timer?.cancel();
     this.timer = this.deps.runtime.clock.setTimer(REFRESH_MS, () => this.refresh(ticketKey), { unref: true });
