@@ -89,7 +89,6 @@ export class Director implements AsyncDisposable {
     this.access = new AccessControl((call) => this.audit.denied(call));
     const { startedAtMs, watchers } = this;
     this.status_ = { ...deps, startedAtMs, watchers, server: () => this.server, cluster: () => this.cluster };
-    this.reporter = reporterOf(this.status_);
     this.server = new RpcServer({
       identity,
       services: this.services(),
@@ -105,6 +104,8 @@ export class Director implements AsyncDisposable {
       compression: deps.replyCompression,
     });
     this.access.denyAt([endpoint, bulkEndpoint]);
+    // Nothing closes a director whose constructor throws, so whatever starts a timer comes last.
+    this.reporter = reporterOf(this.status_);
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
   }
@@ -367,7 +368,10 @@ export class Director implements AsyncDisposable {
       implementCluster(this.status_),
       this.audit.watch(director, ['changeMembers', 'rotateGossipKeys', 'rotateTicketKeys', 'tune', 'backup']),
       this.audit.watch(access, ['setRule', 'deny', 'readmit', 'setLimit']),
-      implementNodeService({ reporter: this.reporter, directors }),
+      implementNodeService({
+        reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
+        directors,
+      }),
       ...this.deps.services,
     ];
   }

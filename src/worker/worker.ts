@@ -106,12 +106,6 @@ export class Worker implements AsyncDisposable {
     };
     void warnOfAdvertised(runtime, this.self.address);
     this.channels = channelPool(runtime, settings);
-    this.reporter = new NodeReporter({
-      ...runtime,
-      identity: { id: identity.id, role: 'worker' },
-      server: () => this.server,
-      paths: () => pathsOf(this.gossip?.node),
-    });
     for (const warning of tagWarnings(given.tags ?? {})) logger.warn({}, warning);
     this.audit = new AuditLog({ node: `worker:${identity.id}`, write: given.audit, clock, logger });
     this.access = new AccessControl((call) => this.audit.denied(call));
@@ -123,7 +117,7 @@ export class Worker implements AsyncDisposable {
       services: [
         ...services,
         implementNodeService({
-          reporter: this.reporter,
+          reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
           directors: () => this.knownDirectors(),
           instance: this.instance,
         }),
@@ -152,6 +146,13 @@ export class Worker implements AsyncDisposable {
       channels: this.channels,
       director: () => this.registration.directors.current,
       reconnect: settings.reconnect,
+    });
+    // Nothing closes a worker whose constructor throws, so whatever starts a timer comes last.
+    this.reporter = new NodeReporter({
+      ...runtime,
+      identity: { id: identity.id, role: 'worker' },
+      server: () => this.server,
+      paths: () => pathsOf(this.gossip?.node),
     });
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
