@@ -78,8 +78,6 @@ export class ActivityLog {
 
   private step(): void {
     const { clock, loop, server, groups } = this.sources;
-    // A node whose services were rejected has no server, and is never closed.
-    if (server() === undefined) return;
     const nowMs = clock.nowMs();
     const totals = this.totals();
     const before = this.before ?? ZERO;

@@ -63,15 +63,6 @@ describe('what a node remembers of its last hour', () => {
     expect(paths).to.deep.equal([{ to: 'd1', roundTripMs: 0.4, missed: 0 }]);
   });
 
-  it('stops when the node has failed to create its server', async () => {
-    const clock = new SimulatedClock();
-    let reads = 0;
-    const server = () => void reads++ as never;
-    new ActivityLog({ server, endpoint: { counters: newEndpointCounters() }, bulkEndpoint: undefined, clock });
-    await clock.advance(60_000);
-    expect(reads).to.equal(1);
-  });
-
   it('keeps an hour and no more', async () => {
     const { clock, report } = logWith([]);
     await clock.advance(5_000_000);
