@@ -105,9 +105,11 @@ export function checkSpelling(right: string): void {
 
 function respelled(right: string): string[] {
   const text = right.trim();
-  const [, verb, target = ''] = /^(read|write|watch|call)\s*(?:[:=]\s*(.*))?$/is.exec(text) ?? [];
+  const [, verb, list = ''] = /^(read|write|watch|call)\s*(?:[:=]\s*(.*))?$/is.exec(text) ?? [];
   if (verb === undefined) return [text.toLowerCase() === ADMINISTER ? ADMINISTER : text];
   const kind = verb.toLowerCase();
+  // A comma at the end of a list must not become the advice to allow everything.
+  const target = list.replace(kind === 'call' ? /[\s,]+$/ : /(?<=\*)[\s,]+$/, '');
   // A key may contain a comma; a method has a service and a dot.
   if (kind !== 'call') return target.split(/(?<=\*)\s*,\s*/).map((key) => `${kind}:${key || '*'}`);
   return target

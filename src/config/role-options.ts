@@ -1,4 +1,12 @@
-import { FlotillaError, parseAddress, parseAddresses, type SocketAddress } from '../base/index.js';
+import {
+  DURATION_FORMS,
+  FlotillaError,
+  parseAddress,
+  parseAddresses,
+  parseDuration,
+  parseNumber,
+  type SocketAddress,
+} from '../base/index.js';
 import { nearest } from './nearest.js';
 import { type Options, optionsSchema } from './schema/options.js';
 
@@ -35,8 +43,14 @@ export function definedOnly<T extends object>(value: T): { [K in keyof T]?: Excl
 export function numberOption(name: keyof typeof ROLE_OPTIONS, value: number | undefined): number {
   const rule = ROLE_OPTIONS[name];
   if (value === undefined) return rule.default;
-  if (typeof value === 'number' && value >= rule.min && value <= rule.max) return value;
-  throw new FlotillaError('OPTION_INVALID', `option ${name} is ${String(value)}; allowed: ${rule.min}..${rule.max}`);
+  const isDuration = name.endsWith('Ms');
+  const parsed = isDuration ? parseDuration(value) : parseNumber(value);
+  if (parsed >= rule.min && parsed <= rule.max) return parsed;
+  const forms = isDuration && typeof value === 'string' ? ` (${DURATION_FORMS})` : '';
+  throw new FlotillaError(
+    'OPTION_INVALID',
+    `option ${name} is ${String(value)}; allowed: ${rule.min}..${rule.max}${forms}`,
+  );
 }
 
 /**

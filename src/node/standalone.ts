@@ -2,9 +2,11 @@
  * The parts of a node for programs that use them without a cluster. Options that a program does not set have the same
  * defaults as in a cluster.
  */
+import { OPTION, OptionReader, parseSize, SIZE_FORMS } from '../base/index.js';
 import {
   bufferBytesMax,
   channelSettings,
+  definedOnly,
   parseOptions,
   parseTransportOptions,
   replyCompression,
@@ -124,7 +126,8 @@ function schedulerOptions(given: Partial<SchedulerOptions>): SchedulerOptions {
   return schedulerSettings(parseOptions({ network }));
 }
 
-function channelOptions(given: ChannelOptions): CompleteChannelOptions {
+function channelOptions(options: ChannelOptions): CompleteChannelOptions {
+  const given = CHANNEL_OPTIONS.read(options);
   const { timeoutMs } = given;
   const timeouts = timeoutMs === undefined ? CHANNEL.classTimeoutsMs : sameForAll(timeoutMs);
   const { attemptsMax, backoff, budget } = SETTINGS.retry;
@@ -132,7 +135,7 @@ function channelOptions(given: ChannelOptions): CompleteChannelOptions {
     ...given,
     // An endpoint without a kernel socket, such as one of the memory transport, has hosts that no resolver knows.
     resolve: given.endpoint.segmentation === undefined ? undefined : resolveHost,
-    classTimeoutsMs: { ...timeouts, ...given.classTimeoutsMs },
+    classTimeoutsMs: { ...timeouts, ...definedOnly(CLASS_TIMEOUTS.read(given.classTimeoutsMs)) },
     messageBytesMax: given.messageBytesMax ?? CHANNEL.messageBytesMax,
     compression: compressionPolicy(CHANNEL.compression, given.compression),
     lanes: given.lanes ?? CHANNEL.lanes,
@@ -155,6 +158,20 @@ function compressionPolicy(defaults: CompressionPolicy, given: Partial<Compressi
   return { algorithm, aboveBytes, streamsAboveBytes };
 }
 
+const CHANNEL_OPTIONS = new OptionReader('OPTION_INVALID', {
+  timeoutMs: OPTION.duration,
+  silenceMs: OPTION.duration,
+  connectionAgeMsMax: OPTION.duration,
+  messageBytesMax: {
+    expected: SIZE_FORMS,
+    parse: (value) => (typeof value === 'number' ? value : parseSize(value) || undefined),
+  },
+});
+const CLASS_TIMEOUTS = new OptionReader('OPTION_INVALID', {
+  control: OPTION.duration,
+  data: OPTION.duration,
+  bulk: OPTION.duration,
+});
 const SETTINGS = parseOptions();
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);

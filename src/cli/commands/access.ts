@@ -104,6 +104,15 @@ async function grant(who: string, added: readonly string[], flags: ConnectFlags)
         `the rule for ${byOrganization.who} may apply to ${who}, whose certificate is not here; ${remedy}`,
       );
     }
+    const overridden = rules.all.find(
+      (each) => each.who.startsWith(holder.role) && /:(?:O=|.+\*$)/.test(each.who) && each.who !== rule?.who,
+    );
+    // A new rule for an organization also replaces those for id prefixes and later organizations, which may be narrower.
+    if (rule?.who !== who && who.includes(':O=') && overridden !== undefined) {
+      throw new UsageError(
+        `a new rule for ${who} may replace that for ${overridden.who}; write it with \`access set\``,
+      );
+    }
     const all = [...new Set([...(rule?.rights ?? []), ...added])];
     await admin.setAccess(who, all, ADMIN_TIMEOUT);
     return all;
@@ -157,7 +166,7 @@ function holderOf(who: string, certs: string): Parameters<AccessRules['ruleFor']
   const [, role, name = ''] = /^(director|worker|client):(.*)$/.exec(who) ?? [];
   if (role === undefined) throw new UsageError(`WHO is ${who}; write a role and an id, such as client:web`);
   if (name.startsWith('O=')) return { role: role as NodeRole, id: '', organizations: [name.slice(2)] };
-  if (name.endsWith('*')) return { role: role as NodeRole, id: name.slice(0, -1), organizations: [] };
+  if (name.endsWith('*')) return { role: role as NodeRole, id: name, organizations: [] };
   const file = join(certs, `${nodeId(name)}.crt`);
   const holder = { role: role as NodeRole, id: name };
   return existsSync(file) ? { ...holder, organizations: readCertificate(file).organizations } : holder;

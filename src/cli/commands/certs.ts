@@ -14,7 +14,7 @@ import {
 } from '../../certs/index.js';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
 import { EXIT_OK, type Finish } from '../failure.js';
-import { hostList, positiveNumber, wholeNumber } from '../input/flags.js';
+import { duration, hostList, wholeNumber } from '../input/flags.js';
 import {
   addCerts,
   addConnect,
@@ -81,7 +81,7 @@ function addInit(certs: Command, finish: Finish): void {
       wholeNumber(0, 1_000),
       1,
     )
-    .option('--days <N>', 'validity of node certificates in days', positiveNumber(3_650), 365)
+    .option('--days <N>', 'validity of node certificates in days', duration('days', 0.00001, 3_650), 365)
     .option('--renew', 'renew certificates that expire within 30 days or name other hosts; keys stay the same', false)
     .option('--force', 'replace everything, including the authority: nodes with old certificates are refused', false)
     .action((flags: InitFlags) => finish(init(flags)));

@@ -6,6 +6,8 @@ import {
   LIMITS,
   type Logger,
   messageOf,
+  OPTION,
+  OptionReader,
   type PeerIdentity,
 } from '../../base/index.js';
 import {
@@ -25,6 +27,8 @@ import { proveByHandshake } from './self-handshake.js';
  * restart.
  */
 export class TlsContext {
+  /** The interval in milliseconds at which `reload` should be called; 0 means never. */
+  readonly reloadIntervalMs: number;
   private readonly quiche: Quiche;
   private readonly options: TransportOptions;
   private readonly source: TlsOptions;
@@ -53,6 +57,8 @@ export class TlsContext {
     this.quiche = quiche;
     this.options = options;
     this.source = source;
+    this.reloadIntervalMs =
+      'caFile' in source ? OPTIONS.argument('reloadIntervalMs', source.reloadIntervalMs ?? RELOAD_INTERVAL_MS) : 0;
     this.clock = clock;
     this.logger = logger;
     this.material = material;
@@ -99,11 +105,6 @@ export class TlsContext {
   denyAlso(fingerprints: readonly string[]): void {
     this.deniedByCluster = fingerprints;
     this.updateTrust();
-  }
-
-  /** The interval in milliseconds at which `reload` should be called; 0 means never. */
-  get reloadIntervalMs(): number {
-    return 'caFile' in this.source ? (this.source.reloadIntervalMs ?? RELOAD_INTERVAL_MS) : 0;
   }
 
   /** Returns the configuration for new connections whose packets have at most `packetBytes`. */
@@ -259,3 +260,4 @@ const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
 const UDP_PAYLOAD_BYTES_MAX = 65_527;
 /** The MTU of 65,536 less the headers of IPv6 (40) and UDP (8). */
 const IPV6_LOOPBACK_BYTES = 65_488;
+const OPTIONS = new OptionReader('OPTION_INVALID', { reloadIntervalMs: OPTION.duration });

@@ -8,7 +8,7 @@ import {
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { type Clock, isRecord, type Logger } from '../../base/index.js';
+import { type Clock, isRecord, type Logger, OPTION, OptionReader } from '../../base/index.js';
 import type { SessionStore } from '../session-store.js';
 import { SESSION_AGE_MS_MAX, SESSIONS_MAX } from './memory-session-store.js';
 
@@ -49,7 +49,7 @@ export class FileSessionStore implements SessionStore {
     this.file = file;
     this.clock = options.clock;
     this.logger = options.logger;
-    this.writeDelayMs = options.writeDelayMs ?? WRITE_DELAY_MS;
+    this.writeDelayMs = OPTIONS.argument('writeDelayMs', options.writeDelayMs ?? WRITE_DELAY_MS);
     this.sessions = this.read();
   }
 
@@ -177,3 +177,4 @@ const FILE_VERSION = 1;
 const OWNER_ONLY = 0o600;
 const WRITE_DELAY_MS = 200;
 const FILE_BYTES_MAX = 8 * 1024 * 1024;
+const OPTIONS = new OptionReader('OPTION_INVALID', { writeDelayMs: OPTION.duration });

@@ -16,7 +16,7 @@ describe('the deny list in the file of a director', () => {
       http: '0.0.0.0:0',
       etcd: '127.0.0.1:0',
       logger: silentLogger,
-      tls: { ...files, denyFile, reloadIntervalMs: 20 },
+      tls: { ...files, denyFile, reloadIntervalMs: '20ms' as never },
     });
     const urls = [`https://${formatAddress(director.etcdAddress!)}/kv/a`, `${director.dashboardUrl}metrics`];
     const [stolen, other] = [await testTls({ role: 'client', id: 'a' }), await testTls({ role: 'client', id: 'b' })];

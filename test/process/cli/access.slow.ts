@@ -57,6 +57,14 @@ describe('rights, from the command line', () => {
     expect([unknown.code, unknown.stderr.includes('the rule for client:O=shop may apply')]).to.deep.equal([2, true]);
   });
 
+  it('are not copied from the id that a prefix equals, or over a narrower rule', async () => {
+    const granted = await flotilla(['access', 'grant', 'client:operator*', 'extra']);
+    expect(granted.stdout).to.equal('client:operator* may read:* write:* watch:* call:* extra\n');
+    expect((await flotilla(['access', 'set', 'worker:guest-*'])).code).to.equal(0);
+    const wider = await flotilla(['access', 'grant', 'worker:O=lab', 'extra']);
+    expect([wider.code, wider.stderr.includes('may replace that for worker:guest-*')]).to.deep.equal([2, true]);
+  });
+
   it('end at a limit for the keys with a prefix', async () => {
     const limit = (...args: string[]) => flotilla(['access', 'limit', ...args]);
     expect((await limit()).stdout).to.equal('no keys have a limit of their own\n');
@@ -99,6 +107,7 @@ describe('rights, from the command line', () => {
       'director:d1 client:operator flotilla.access.setRule ok',
       'director:d1 client:anna flotilla.metadata.execute denied',
       'worker:w1 client:anna text.count denied',
+      ...Array(4).fill('director:d1 client:operator flotilla.access.setRule ok'),
       'director:d1 client:operator flotilla.access.setLimit ok',
       'director:d1 client:operator flotilla.access.setLimit ok',
       'director:d1 client:operator flotilla.access.deny ok',

@@ -34,6 +34,8 @@ describe('access: rules', () => {
       'read:* write:*': '"read:*" "write:*"',
       'read:a/*,b/*': '"read:a/*" "read:b/*"',
       'call:a.b, c.d': '"call:a.b" "call:c.d"',
+      'read:a/*,': '"read:a/*"?',
+      'call:a.b,': '"call:a.b"?',
       'call:prices': '"call:prices.*"',
       'administer,read:*': '"administer" "read:*"',
     };
