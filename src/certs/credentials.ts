@@ -8,8 +8,6 @@ export interface Credentials {
   readonly chain: readonly [X509Certificate, ...X509Certificate[]];
   readonly key: KeyObject;
   readonly authorities: readonly X509Certificate[];
-  /** The authorities at which a chain may end: the roots, or the highest intermediates of a file that has no root. */
-  readonly anchors: readonly X509Certificate[];
   readonly names: CredentialTexts;
 }
 
@@ -39,9 +37,10 @@ export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): 
     const advice = 'use ECDSA P-256, P-384 or P-521, Ed25519 or RSA';
     throw new FlotillaError('CERT_INVALID', `${names.key} is a key of type ${kind}; ${advice}`);
   }
-  const anchors = anchorsAmong(authorities);
-  if (anchors.length === 0) {
-    throw new FlotillaError('CERT_INVALID', `${names.ca} has no certificate of an authority (CA:TRUE)`);
+  if (!authorities.some(isRoot)) {
+    const intermediate = authorities.findLast(({ ca }) => ca);
+    const problem = intermediate && missingRoot(intermediate, names);
+    throw new FlotillaError('CERT_INVALID', problem ?? `${names.ca} has no certificate of an authority (CA:TRUE)`);
   }
   const intermediates = [...given, ...authorities].filter((certificate) => !isRoot(certificate));
   const path = [leaf];
@@ -49,13 +48,7 @@ export function parseCredentials(pem: CredentialTexts, names: CredentialTexts): 
     const issuer = intermediates.find((other) => !path.includes(other) && certificate.checkIssued(other));
     if (issuer !== undefined) path.push(issuer);
   }
-  return { chain: [leaf, ...distinct([...path, ...given]).slice(1)], key, authorities, anchors, names };
-}
-
-/** Next to a root, an intermediate is no anchor: removing its own root from the file has to withdraw it. */
-function anchorsAmong(authorities: readonly X509Certificate[]): X509Certificate[] {
-  if (authorities.some(isRoot)) return authorities.filter(isRoot);
-  return authorities.filter((each) => each.ca && !authorities.some((other) => each.checkIssued(other)));
+  return { chain: [leaf, ...distinct([...path, ...given]).slice(1)], key, authorities, names };
 }
 
 /** Why peers reject a certificate in each direction of a connection; `undefined` where they accept it. */
@@ -79,13 +72,13 @@ export function usageProblems({ chain: [leaf], names }: Credentials, role: NodeR
 }
 
 /**
- * Returns why the chain does not lead to one of the anchors, or `undefined` if it does.
+ * Returns why the chain does not lead to a root among the authorities, or `undefined` if it does.
  *
  * @param wallMs the time at which the issuers have to be valid; without it their validity is not checked
  */
-export function chainProblem({ chain, authorities, anchors, names }: Credentials, wallMs?: number): string | undefined {
+export function chainProblem({ chain, authorities, names }: Credentials, wallMs?: number): string | undefined {
   const follow = (certificate: X509Certificate, candidates: readonly X509Certificate[]): string | undefined => {
-    if (anchors.includes(certificate)) return undefined;
+    if (isRoot(certificate) && authorities.includes(certificate)) return undefined;
     // A certificate may have several issuers while an authority is being replaced.
     const problems: string[] = [];
     for (const issuer of candidates.filter(
@@ -117,11 +110,12 @@ function issuerFlaw(issuer: X509Certificate, wallMs: number | undefined): string
   return wallMs < from.getTime() ? `an authority that is not valid before ${from.toISOString()}` : undefined;
 }
 
+/** BoringSSL accepts only chains that end in a self-signed certificate. */
 function missingRoot({ subject, issuer }: X509Certificate, names: CredentialTexts): string {
   return `${names.ca} has the intermediate ${quoted(subject)} but not its issuer ${quoted(issuer)}; append the root certificate to it`;
 }
 
-export function isRoot({ subject, issuer }: X509Certificate): boolean {
+function isRoot({ subject, issuer }: X509Certificate): boolean {
   return subject === issuer;
 }
 

@@ -28,4 +28,3 @@ export {
 } from './node-certificate.js';
 export { PEM_FORMAT } from './pem.js';
 export { type CertificateInfo, readCertificate } from './read-certificate.js';
-export { trustStore } from './trust-store.js';

@@ -52,7 +52,7 @@ export function keyIdentifier(key: KeyObject): Buffer {
 type Library = typeof import('@peculiar/x509');
 
 /** Loads the library for certificates. It takes 0.1 s and 24 MB, so it is loaded only when a certificate is issued. */
-export async function loadLibrary(): Promise<Library> {
+async function loadLibrary(): Promise<Library> {
   // The library needs this polyfill for its decorators, but does not import it.
   await import('reflect-metadata');
   return import('@peculiar/x509');

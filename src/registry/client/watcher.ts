@@ -46,9 +46,9 @@ export class RegistryWatcher {
   private failures = 0;
   private connected = false;
   private error: RpcError | undefined;
-  /** Ends when the director that is followed knows all live workers. */
   /** Set while no director confirms which workers are busy. */
   private busyEnd: Timer | undefined;
+  /** Ends when the director that is followed knows all live workers. */
   private settling: Timer | undefined;
 
   constructor(deps: RegistryWatcherDependencies) {

@@ -33,12 +33,7 @@ export async function proveByHandshake(
   }
   const cause = (await causeByOpenSsl(material)) ?? `${failure}; check that its key usage has digitalSignature`;
   const { cert, ca } = material.names;
-  // A certificate that names the issuer of its intermediate does not match the copy of `trustStore`.
-  const advice = cause.includes('unable to get') ? `; append the root certificate to ${ca}` : '';
-  throw new FlotillaError(
-    'CERT_INVALID',
-    `${cert} fails a TLS handshake with the authorities of ${ca}: ${cause}${advice}`,
-  );
+  throw new FlotillaError('CERT_INVALID', `${cert} fails a TLS handshake with the authorities of ${ca}: ${cause}`);
 }
 
 /** Delivers all that one side has to send. Returns the number of datagrams. */

@@ -8,7 +8,6 @@ import {
   parseCredentials,
   parseDenyList,
   parseFingerprint,
-  trustStore,
   type UsageProblems,
   usageProblems,
 } from '../../certs/index.js';
@@ -97,7 +96,7 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   }
   const fingerprints = authorities.map(({ fingerprint256 }) => fingerprint256);
   return {
-    ca: await trustStore(credentials),
+    ca: authorities.join(''),
     cert: chain.join(''),
     key: credentials.key.export({ type: 'pkcs8', format: 'pem' }).toString(),
     denied,

@@ -1,15 +1,11 @@
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
-import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { duplexPair } from 'node:stream';
-import { connect as connectTls, createServer } from 'node:tls';
 import { expect } from 'chai';
 import { type NodeRole, silentLogger } from '../../../../src/base/index.js';
 import { ensureNodeCertificate, readCertificate } from '../../../../src/certs/index.js';
 import { Director, Worker } from '../../../../src/index.js';
-import { systemClock } from '../../../../src/system/index.js';
-import { loadTlsMaterial, type TlsFiles } from '../../../../src/transport/index.js';
+import type { TlsFiles } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 import { type Authority, authority, issue, type NodeTemplate } from '../../../support/pki.js';
@@ -125,6 +121,10 @@ describe('certificates of other authorities than the development one', () => {
     return { ...own, cert: [own.cert, by.pem, ...above.map(({ pem }) => pem)].join('') };
   };
   const FAULTS: Record<string, readonly [() => Promise<Contents>, RegExp]> = {
+    'an intermediate as the only authority': [
+      async () => ({ ...(await contents({ by: upper })), ca: upper.pem }),
+      /ca\.crt has the intermediate "CN=Upper" .*append the root/,
+    ],
     'a node certificate as the only authority': [
       async () => contents().then((own) => ({ ...own, ca: own.cert })),
       /ca\.crt has no certificate of an authority/,
@@ -243,32 +243,6 @@ describe('certificates of other authorities than the development one', () => {
       ),
     ]);
   }
-
-  it('work with intermediates without their root, which is then not trusted', async () => {
-    const sibling = await authority('Sibling', root);
-    for (const ca of [lower.pem, lower.pem + upper.pem, upper.pem]) {
-      const server = await serve({ ...(await below(lower, upper)), ca });
-      const tls = { ...(await contents({ role: 'client', id: 'c1', by: lower })), ca: lower.pem };
-      const connection = await connect(await endpoint('client', 'c1', { tls }), server, { role: 'director' }).open();
-      expect(await echo(connection, 'hello')).to.equal('hello');
-      expect(await accepts(server, lower, upper, root), 'own').to.equal(true);
-      expect(await accepts(server, sibling, root), 'sibling').to.equal(false);
-      expect(await accepts(server, await authority('Lower', root), root), 'same name').to.equal(false);
-    }
-  });
-
-  it('work with an RSA intermediate without its root, also for the TLS of Node.js', async () => {
-    const by = await authority('RSA', root, { key: generateKeyPairSync('rsa', { modulusLength: 2048 }).privateKey });
-    const given = { ...(await contents({ by })), ca: by.pem };
-    expect(await accepts(await serve(given), by)).to.equal(true);
-    const { ca, cert, key } = await loadTlsMaterial(given, systemClock);
-    const [near, far] = duplexPair();
-    createServer({ cert, key }).emit('connection', far);
-    const socket = connectTls({ socket: near, ca, servername: 'director.flotilla.internal' });
-    await once(socket, 'secureConnect');
-    expect(socket.authorized).to.equal(true);
-    for (const side of [near, far]) side.destroy();
-  });
 
   it('lose trust as soon as their root is removed or commented out, also if it is that of the node', async () => {
     const [own, other] = [await contents(), await authority('Other')];
