@@ -1244,7 +1244,7 @@ interface DiskFile {
 type Done = (error: Error | undefined) => void;
 
 interface DrainOptions {
-    readonly timeoutMs?: number | undefined;
+    readonly timeoutMs?: Duration | undefined;
 }
 
 type Duration = number | `${number}${DurationUnit}` | `${number}${DurationUnit}${string}${DurationUnit}`;
@@ -5053,7 +5053,7 @@ const RPC_REASONS: {
         readonly arrived: 'unknown';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'a message is longer than messageBytesMax';
+        readonly meaning: 'a message is longer than messageBytesMax, or has too many values';
         readonly remedy: 'send it in parts over a stream, or raise rpc.messageBytesMax on both sides';
     };
     readonly MESSAGE_UNDECODABLE: {
@@ -5073,7 +5073,7 @@ const RPC_REASONS: {
         readonly arrived: 'unknown';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the input does not match the method’s schema; details.issues lists the mistakes';
+        readonly meaning: 'the input or an option of the call is invalid; details.issues lists what the method’s schema rejects';
         readonly remedy: 'correct the input';
     };
     readonly OUTPUT_INVALID: {
@@ -5869,6 +5869,7 @@ interface Stream {
 
 interface StreamCarrier {
     readonly buffers: BufferAccount;
+    readonly heardMs: number;
     readonly initiator: boolean;
     readonly native: NativeConnection | undefined;
     onStalled(): void;
@@ -6006,7 +6007,7 @@ declare namespace testing {
 export { testing }
 
 interface ThreadOptions {
-    readonly graceMs?: number | undefined;
+    readonly graceMs?: Duration | undefined;
     readonly threads?: number | undefined;
 }
 
@@ -6027,7 +6028,7 @@ class TlsContext {
     static load(quiche: Quiche, options: TransportOptions, source: TlsOptions, clock: Clock, logger: Logger, ticketKey: Uint8Array): Promise<TlsContext>;
     get privateKey(): string;
     reload(): Promise<boolean>;
-    get reloadIntervalMs(): number;
+    readonly reloadIntervalMs: number;
     get sessionOwner(): string;
     setTicketKey(key: Uint8Array): void;
     get trust(): PeerTrust;
