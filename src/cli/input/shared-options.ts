@@ -88,7 +88,7 @@ export function addServingNode(command: Command): Command {
     )
     .option(
       '--advertise-bulk-port <PORT>',
-      'port at which other nodes reach --bulk-port, if a NAT or a container maps it to another number',
+      'port at which other nodes reach --bulk-port, if a NAT or a container maps it to another number (default: the same)',
       wholeNumber(1, 65_535),
     );
 }

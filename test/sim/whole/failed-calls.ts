@@ -29,8 +29,10 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
     const sinceMs = togetherSinceMs(world, [worker, machine, ...majority.directors]);
     return Math.max(sinceMs, majority.sinceMs) < startedMs - TOLD_MS && worker.hasJoined;
   });
-  // A call goes on to a second and a third worker when those before are silent. Each takes most of a second, so no more is demanded.
-  return present.length - healthy.length < 3 ? healthy[0] : undefined;
+  // A call goes on to another worker when those before are silent, but it may cost only two, or half of the pool. Each takes most
+  // of a second, so no more than three are demanded.
+  const attempts = present.length < 6 ? 2 : 3;
+  return present.length - healthy.length < attempts ? healthy[0] : undefined;
 }
 
 /** The time in which a client connects to a worker again: `reconnect.maxMs` and a handshake. */
