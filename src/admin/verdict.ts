@@ -208,6 +208,15 @@ function workersIn(members: readonly ClusterMember[]): Problem[] {
       { state: 'down', what: 'no worker is registered, so no call is served', todo: 'start one: `flotilla worker`' },
     ];
   }
+  if (workers.length > 0 && workers.every(({ state }) => state === 'draining')) {
+    return [
+      {
+        state: 'down',
+        what: 'all workers are draining, so no new call is served',
+        todo: 'start one: `flotilla worker`',
+      },
+    ];
+  }
   return workers
     .filter(({ liveness = 'alive' }) => liveness !== 'alive')
     .map(({ id, address, liveness }) => ({

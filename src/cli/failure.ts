@@ -64,6 +64,8 @@ function errorText(error: unknown): string {
 function hintFor({ reason, message }: RpcError): string {
   // The peer tells the cause in its own words (`reasonToDisconnect`, `validityTrouble`).
   if (reason === 'UNAUTHENTICATED' && message.includes('on the deny list')) return DENIED_HINT;
+  // A handler has passed on the error of its own call, so another certificate of the caller would not help.
+  if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
   return HINTS[reason] ?? '';
 }
 

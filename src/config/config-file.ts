@@ -49,7 +49,10 @@ function parseToml(text: string, path: string): Record<string, unknown> {
   } catch (error) {
     if (!(error instanceof TomlError)) throw new FlotillaError('OPTION_INVALID', `${path}: ${String(error)}`);
     const [message = 'not TOML'] = error.message.split('\n');
-    const hint = lookalikeIn(text.split('\n')[error.line - 1] ?? '');
+    const line = text.split('\n')[error.line - 1] ?? '';
+    const [, unquoted] = /=\s*(\d[\d.]* ?[a-z][\w.]*)\s*(?:#|$)/i.exec(line) ?? [];
+    const hint =
+      lookalikeIn(line) || (unquoted === undefined ? '' : `; a value with a unit needs quotes: "${unquoted}"`);
     throw new FlotillaError('OPTION_INVALID', `${path}:${error.line}: ${message}${hint}`, { cause: error });
   }
 }

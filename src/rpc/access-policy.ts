@@ -90,7 +90,8 @@ export function withNeededRights<Thrown>(error: Thrown, rights: () => readonly s
 
 function grantHint(role: string, id: string, rights: readonly string[]): string {
   const quoted = rights.map((right) => `'${right.replaceAll("'", `'\\''`)}'`).join(' ');
-  return `an operator can run \`flotilla access grant ${role}:${id} ${quoted}\``;
+  const all = role === 'worker' ? ' (worker:* names all workers)' : '';
+  return `an operator can run \`flotilla access grant ${role}:${id} ${quoted}\`${all}`;
 }
 
 /** The policy of a server that belongs to no cluster. */

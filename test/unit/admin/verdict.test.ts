@@ -51,6 +51,7 @@ describe('the verdict of flotilla status', () => {
     expect(verdict([deaf, d2, d3])).to.include('directors d1 and d2 have not heard of each other for 9.0 s');
     expect(verdict(well, [{ ...WORKER, liveness: 'suspected' }])).to.match(/^DEGRADED: worker w1 at h:1 is suspected/);
     expect(verdict(well, [{ ...WORKER, role: 'director' }])).to.match(/^DOWN: no worker is registered/);
+    expect(verdict(well, [{ ...WORKER, state: 'draining' }])).to.match(/^DOWN: all workers are draining/);
   });
 
   it('warns of a disk that is nearly full, which only who writes would notice', () => {

@@ -26,6 +26,12 @@ describe('loadConfigFile', () => {
       .with.property('code', 'OPTION_INVALID');
   });
 
+  it('says that a value with a unit needs quotes', () => {
+    for (const value of ['8MB', '1m30s']) {
+      expect(() => parseConfig(`[rpc]\r\ntimeout_ms = ${value}\r\n`, 'a.toml')).to.throw(`needs quotes: "${value}"`);
+    }
+  });
+
   it('says so when the file cannot be read', () => {
     expect(() => loadConfigFile(join(dir, 'none.toml')))
       .to.throw(/none\.toml cannot be read \(ENOENT\)$/)
