@@ -1,1 +1,2 @@
-export { createProgram, run } from './program.js';
+export { createProgram } from './program.js';
+export { run } from './run.js';

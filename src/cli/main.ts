@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { errorLine } from './failure.js';
 import { flushOutput, printError, watchOutput } from './output/print.js';
-import { run } from './program.js';
+import { run } from './run.js';
 
 function onUnexpected(error: unknown): void {
   printError(errorLine(error));

@@ -1,6 +1,5 @@
-import { Command, CommanderError } from 'commander';
+import { Command } from 'commander';
 import { VERSION } from '../node/index.js';
-import { toJson } from '../observability/index.js';
 import { addAccess } from './commands/access.js';
 import { addBackup, addRestore } from './commands/backup.js';
 import { addCall } from './commands/call.js';
@@ -19,9 +18,7 @@ import { addTune } from './commands/tune.js';
 import { addUp } from './commands/up.js';
 import { addWal } from './commands/wal.js';
 import { addWorker } from './commands/worker.js';
-import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf, type Finish } from './failure.js';
-import { warnOfNearMisses } from './input/near-misses.js';
-import { printError } from './output/print.js';
+import type { Finish } from './failure.js';
 
 /**
  * The parser of the command line. It starts the command that was given and hands its promise to `finish`. For wrong
@@ -57,34 +54,6 @@ export function createProgram(finish: Finish): Command {
   addTune(program, finish);
   addWal(program, finish);
   return program;
-}
-
-/**
- * Runs one command and prints its error, if any. `args` has neither the program nor the script name. Resolves to the
- * exit code.
- */
-export async function run(args: readonly string[]): Promise<number> {
-  let exitCode = EXIT_OK;
-  const program = createProgram(async (work) => {
-    exitCode = await work;
-  });
-  warnOfNearMisses(program, process.env, printError);
-  try {
-    await program.parseAsync(args, { from: 'user' });
-    return exitCode;
-  } catch (error) {
-    // A command that needs a subcommand was given none, and commander has printed its help.
-    if (error instanceof CommanderError && error.code === 'commander.help') return EXIT_USAGE;
-    const failedCode = exitCodeOf(error);
-    if (failedCode === EXIT_OK) return EXIT_OK;
-    printError(wantsJson(args) ? toJson(errorJson(error)) : errorLine(error));
-    return failedCode;
-  }
-}
-
-function wantsJson(args: readonly string[]): boolean {
-  const end = args.indexOf('--');
-  return (end === -1 ? args : args.slice(0, end)).includes('--json');
 }
 
 const AFTER_HELP = `

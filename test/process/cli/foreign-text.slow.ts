@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect } from 'chai';
 import type { Command } from 'commander';
-import { createProgram, run } from '../../../src/cli/program.js';
+import { createProgram, run } from '../../../src/cli/index.js';
 import {
   ClusterClient,
   defineService,

@@ -1,0 +1,34 @@
+import { CommanderError } from 'commander';
+import { toJson } from '../observability/index.js';
+import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf } from './failure.js';
+import { warnOfNearMisses } from './input/near-misses.js';
+import { printError } from './output/print.js';
+import { createProgram } from './program.js';
+
+/**
+ * Runs one command and prints its error, if any. `args` has neither the program nor the script name. Resolves to the
+ * exit code.
+ */
+export async function run(args: readonly string[]): Promise<number> {
+  let exitCode = EXIT_OK;
+  const program = createProgram(async (work) => {
+    exitCode = await work;
+  });
+  warnOfNearMisses(program, process.env, printError);
+  try {
+    await program.parseAsync(args, { from: 'user' });
+    return exitCode;
+  } catch (error) {
+    // A command that needs a subcommand was given none, and commander has printed its help.
+    if (error instanceof CommanderError && error.code === 'commander.help') return EXIT_USAGE;
+    const failedCode = exitCodeOf(error);
+    if (failedCode === EXIT_OK) return EXIT_OK;
+    printError(wantsJson(args) ? toJson(errorJson(error)) : errorLine(error));
+    return failedCode;
+  }
+}
+
+function wantsJson(args: readonly string[]): boolean {
+  const end = args.indexOf('--');
+  return (end === -1 ? args : args.slice(0, end)).includes('--json');
+}
