@@ -4,7 +4,7 @@ import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
 
 /**
- * Writes the modules of the npm package to `lib`: the entry points, the command and the watchdog thread, with their common parts in
+ * Writes the modules of the npm package to `lib`: the entry points, the command and the handler thread, with their common parts in
  * files that they share. A package of single modules would have more files than most whole applications, and the command
  * would start in twice the time.
  *
@@ -16,19 +16,21 @@ export async function bundle(root, dependencies) {
   const entries = {
     ...ENTRIES,
     flotilla: 'src/cli/main',
-    'watchdog-thread': 'src/system/watchdog-thread',
     'handler-thread': 'src/worker/threads/handler-thread',
   };
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
-  const modules = await rollup({
-    input,
+  const options = {
     external: (id) => id.startsWith('node:') || dependencies.some((name) => id === name || id.startsWith(`${name}/`)),
     plugins: [ownParts(root), readSourceMaps],
     onwarn: (warning) => {
       throw new Error(warning.message);
     },
-  });
+  };
   const dir = join(root, 'lib');
+  // The watchdog thread shares no file with the library, which would fill its small heap.
+  const watchdog = await rollup({ ...options, input: compiled('src/system/watchdog-thread') });
+  await watchdog.write({ dir, format: 'es', sourcemap: true });
+  const modules = await rollup({ ...options, input });
   const core = Object.keys(ENTRIES)
     .filter((name) => name !== 'testing' && name !== 'tracing')
     .map((name) => input[name]);

@@ -118,8 +118,9 @@ class WatchdogThread {
   private start(): Worker {
     const worker = new Worker(new URL(`./watchdog-thread${import.meta.url.slice(-3)}`, import.meta.url), {
       workerData: { heartbeat: this.heartbeat, transportMark } satisfies WatchdogThreadData,
-      resourceLimits: { maxOldGenerationSizeMb: 16, maxYoungGenerationSizeMb: 2 },
-      // Modules that the program preloads would not fit into this heap.
+      // The thread needs 6 MB. V8 ends it at the limit, so that is far away.
+      resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2 },
+      // Modules that the program preloads might not fit into this heap.
       execArgv: [],
       env: {},
     });

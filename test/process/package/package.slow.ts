@@ -129,6 +129,16 @@ describe('the npm package', () => {
     }
   });
 
+  it('keeps the library out of the small heap of the watchdog thread, also in its CommonJS copy', () => {
+    for (const file of ['lib/watchdog-thread.js', 'lib/watchdog-thread.cjs']) {
+      const code = `${installed.packageFiles().get(file)}`;
+      const imported = [...code.matchAll(/\b(?:from |import |import\(|require\()'([^']+)'/g)].map(([, name]) => name);
+      expect(imported, file).to.include('node:worker_threads');
+      for (const name of imported) expect(name, file).to.match(/^node:/);
+      expect(code.length, file).to.be.below(50_000);
+    }
+  });
+
   it('works in the default setup of Jest, also for two test files in one process', async function () {
     this.timeout(INSTALL_TIMEOUT_MS);
     const project = new Project();
