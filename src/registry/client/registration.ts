@@ -8,6 +8,7 @@ import {
   pause,
   RpcError,
   type SocketAddress,
+  STALL_MS,
 } from '../../base/index.js';
 import {
   type BackoffOptions,
@@ -253,7 +254,7 @@ export class Registration {
   private async register(channel: NodeChannel): Promise<number> {
     await this.deps.prepare?.(Math.min(CONTROL.timeoutMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) / 3));
     const request = { ...this.deps.self(), ticketKeyId: this.ticketKeyId, lateMs: this.lateMs };
-    const reply = await this.call(channel, REGISTER, request);
+    const reply = await this.call(channel, REGISTER, request, this.timeoutMs);
     const leaseMs = this.applyReply(reply);
     this.counters.registrations += 1;
     this.registered = true;
@@ -262,25 +263,37 @@ export class Registration {
     return leaseMs;
   }
 
-  private async renew(channel: NodeChannel): Promise<number> {
+  /** @param retries how often the call is sent again when its deadline has passed while this process was blocked */
+  private async renew(channel: NodeChannel, retries = BLOCKED_RETRIES): Promise<number> {
+    const { clock, logger } = this.deps;
     const { id, instance } = this.deps.self();
     const { ticketKeyId, lateMs, leaseMs } = this;
     const request = { id, instance, ticketKeyId, lateMs, leaseMs };
+    // After a blockage the answer takes longer: this process has a backlog, and the directors store a longer lease.
+    const timeoutMs = Math.max(this.timeoutMs, Math.min(lateMs, (leaseMs ?? 0) / 2, CONTROL.timeoutMs));
+    const dueMs = clock.nowMs() + timeoutMs;
     try {
-      const renewed = this.applyReply(await this.call(channel, RENEW, request));
+      const renewed = this.applyReply(await this.call(channel, RENEW, request, timeoutMs));
       this.counters.renewals += 1;
       return renewed;
     } catch (error) {
-      if (RpcError.from(error).reason !== 'LEASE_UNKNOWN') throw error;
-      this.deps.logger.warn({ worker: id }, 'the director has dropped the registration: registering again');
+      const { reason } = RpcError.from(error);
+      const overdueMs = clock.nowMs() - dueMs;
+      if (reason === 'DEADLINE' && overdueMs > STALL_MS && retries > 0 && channel.state === 'ready') {
+        // The director is not at fault: the request may not even have left this process.
+        this.lateMs = Math.max(lateMs, overdueMs);
+        return await this.renew(channel, retries - 1);
+      }
+      if (reason !== 'LEASE_UNKNOWN') throw error;
+      logger.warn({ worker: id }, 'the director has dropped the registration: registering again');
       return await this.register(channel);
     }
   }
 
   /** Makes a call that ends with the registration. If the director stays silent, the next call makes a new connection. */
-  private async call(channel: NodeChannel, method: MethodRef, request: unknown): Promise<unknown> {
+  private async call(channel: NodeChannel, method: MethodRef, request: unknown, timeoutMs: number): Promise<unknown> {
     const askedMs = this.deps.clock.nowMs();
-    const options = { ...CONTROL, timeoutMs: this.timeoutMs, signal: this.ended.signal, onCarrier: this.onCarrier };
+    const options = { ...CONTROL, timeoutMs, signal: this.ended.signal, onCarrier: this.onCarrier };
     try {
       const reply = await channel.unary(method, request, options);
       this.unanswered = 0;
@@ -362,6 +375,8 @@ const CONTROL = { priority: 'control', timeoutMs: 3_000 } as const;
  * former process with the same id is gone.
  */
 const FIRST_ANSWER_MS = 2_000;
+/** One blockage may follow another. A process that is always late must still be able to leave a dead director. */
+const BLOCKED_RETRIES = 2;
 const FAREWELL_TIMEOUT_MS = 1_000;
 /** Workers often start together with their directors, which then elect a leader first. */
 const SEARCH_MS_USUAL = 3_000;

@@ -77,6 +77,38 @@ describe('a worker whose handler blocks the event loop, in virtual time', () => 
     });
   }
 
+  it('stays registered when the deadline of a renewal passes during the blockage', async () => {
+    const { world, warnings, call } = await started();
+    const busy = world.workers[0]!;
+    const counters = () => busy.worker!.stats().registration;
+    const { renewals } = counters();
+    await world.run(2_000, () => counters().renewals > renewals);
+    // The next renewal is sent after 0.9 to 1 s. Its answer is delayed until the event loop has been running again for 50 ms.
+    await world.run(800);
+    for (const director of world.directors) world.cut(director, busy);
+    await world.run(250);
+    const outcome = call('write', { blocksMs: 15_000 }, { filter: `machine=${busy.id}` });
+    await world.run(15_050);
+    world.heal();
+    await world.run(5_000);
+    expect(outcome).to.deep.equal({ value: busy.id });
+    expect(counters()).to.include({ registrations: 1, failures: 0 });
+    expect(warnings).to.have.lengthOf(1);
+  });
+
+  it('stays registered when the directors need 700 ms to store its longer lease afterwards', async () => {
+    const { world, warnings, block } = await started();
+    const { outcome, busy } = await block('write', 15_000);
+    await world.run(14_850);
+    for (const director of world.directors) director.setDisk({ isStalled: true });
+    await world.run(750);
+    for (const director of world.directors) director.setDisk({ isStalled: false });
+    await world.run(5_000);
+    expect(outcome).to.deep.equal({ value: busy.id });
+    expect(busy.worker?.stats().registration).to.include({ registrations: 1, failures: 0 });
+    expect(warnings).to.have.lengthOf(1);
+  });
+
   it('loses the idempotent calls of other methods to free workers', async () => {
     const { world, call } = await started();
     for (const { id } of world.workers.slice(1)) call('write', { id: -2, workMs: 50 }, { filter: `machine=${id}` });
