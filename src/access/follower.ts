@@ -1,6 +1,7 @@
 import {
   type Clock,
   deferred,
+  formatAddress,
   IdleTimer,
   type Logger,
   pause,
@@ -53,13 +54,16 @@ export class AccessFollower {
    * @throws RpcError `STARTING` after `timeoutMs`
    */
   async known(timeoutMs: number): Promise<void> {
-    const { control, clock } = this.deps;
+    const { control, clock, director } = this.deps;
     if (control.state !== undefined) return;
     this.resting.abort();
     const answered = new AbortController();
     const late = pause(clock, timeoutMs, AbortSignal.any([this.ended.signal, answered.signal]));
     await Promise.race([this.told.promise, late]).finally(() => answered.abort());
-    if (control.state === undefined) throw RpcError.of('STARTING', 'no director has told yet who may call this node');
+    if (control.state !== undefined) return;
+    const address = director();
+    const where = address === undefined ? '' : ` at ${formatAddress(address)}`;
+    throw RpcError.of('STARTING', `no director has answered${where}`);
   }
 
   async close(): Promise<void> {

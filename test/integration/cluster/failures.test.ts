@@ -254,6 +254,18 @@ describe('nodes whose directors do not answer', () => {
     await until(() => warnings.length > 0);
     expect(warnings).to.deep.equal(['not registered, trying again']);
   });
+
+  it('name the address in the first error of a worker', async () => {
+    await using cluster = await startCluster(0);
+    const errors: unknown[] = [];
+    const note = (fields: object, text?: string): void => {
+      if (text === 'not registered, trying again') errors.push((fields as { error?: string }).error);
+    };
+    const logger = { ...silentLogger, debug: note, warn: note };
+    await cluster.addWorker({ join: '127.0.0.1:1', registerTimeoutMs: 0, services: [], logger });
+    await until(() => errors.length > 0);
+    expect(errors[0]).to.equal('no director has answered at 127.0.0.1:1');
+  });
 });
 
 describe('a worker that loses its director', () => {
