@@ -14,6 +14,8 @@ describe('the tags of a worker', () => {
     const many = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`tag${at}`, 'x']));
     expect(await refusal(many)).to.match(/^OPTION_INVALID: there are 40 tags; at most 31 are allowed/);
     expect(await refusal({ '~mine': 'x' })).to.match(/^OPTION_INVALID: tag "~mine": names that begin with ~/);
-    expect(await refusal({ a: 'x'.repeat(256), b: 'x'.repeat(256) })).to.match(/^OPTION_INVALID: the tags take \d+ bytes/);
+    expect(await refusal({ a: 'x'.repeat(256), b: 'x'.repeat(256) })).to.match(
+      /^OPTION_INVALID: the tags take \d+ bytes/,
+    );
   });
 });
