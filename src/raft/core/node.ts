@@ -61,6 +61,8 @@ export class RaftNode {
   private heardRoundTerm = 0;
   /** The epoch of this member's node; `undefined` when its groups must not be quiet. */
   epoch: number | undefined;
+  /** Whether signs of life arrive from the node of a member. */
+  isNodeHeard: (member: MemberId) => boolean = () => false;
   /** Until when this member neither votes nor campaigns, because it may have lost entries (see `lost-entries.ts`). */
   lackingUntilMs = Number.NEGATIVE_INFINITY;
   /** When the last message of a leader arrived, whether of this term or an earlier one. */

@@ -181,6 +181,11 @@ export class RaftCore {
     this.node.epoch = epoch;
   }
 
+  /** Lets a leader ask whether signs of life arrive from the node of a member that does not answer. */
+  consultLiveness(isNodeHeard: (member: MemberId) => boolean): void {
+    this.node.isNodeHeard = isNodeHeard;
+  }
+
   /**
    * A node was not heard for an election timeout, has begun another epoch, or is heard again. Report this at a follower when it
    * concerns the leader's node, and at a leader for the node of any member. `heardMs` says when the node of a member was last heard

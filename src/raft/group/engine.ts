@@ -110,6 +110,10 @@ export class GroupEngine implements ApplierHost {
     this.commitNews = new CommitNews((message) => this.transmit(message), parts.options.raft.heartbeatIntervalMs);
     const durable = { index: status.durable, hardState: restored.hardState };
     this.writes = new LogWrites(this, parts.store, durable, this.send);
+    this.core.consultLiveness((id) => {
+      const node = this.members.nodeOf(id);
+      return node !== undefined && this.liveness?.isHeard(node) === true;
+    });
     parts.store.onRoom?.(() => this.wake());
     this.timer = new DeadlineTimer(clock, () => this.wake());
   }

@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import type { Director } from '../../../src/director/director.js';
-import type { RaftGroup } from '../../../src/raft/index.js';
+import type { PeerNetwork, RaftGroup } from '../../../src/raft/index.js';
 import { ListMachine } from '../../support/list-machine.js';
 import { SimulatedCluster } from './simulated-cluster.js';
 
@@ -79,6 +79,20 @@ describe('groups of users without work, in virtual time', () => {
     for (const other of others) cluster.network.heal(victim.address, other.address);
     const isEven = (id: number) => victim.group(id).appliedIndex === (others[0] as Director).group(id).appliedIndex;
     await cluster.until(() => IDS.every(isEven));
+  });
+
+  it('stay awake for a member that does not answer although its director is heard, because nothing would wake them', async () => {
+    const { cluster, directors } = await quietCluster('heard');
+    const leader = leaderOf(directors, 1) as Director;
+    const silent = directors.find((director) => director !== leader) as Director;
+    const { network } = (silent as unknown as { readonly cluster: { readonly network: PeerNetwork } }).cluster;
+    const send = network.send.bind(network);
+    network.send = (to, group, ...rest) => (group === 1 ? undefined : send(to, group, ...rest));
+    await cluster.run(leader.group(1).propose(COMMAND));
+    await cluster.clock.advance(10_000);
+    expect(groupOf(leader, 1).status().isQuiet).to.equal(false);
+    network.send = send;
+    await cluster.until(() => groupOf(leader, 1).status().isQuiet);
   });
 
   it('send heartbeats to a director of an earlier version, which gives no signs of life', async () => {

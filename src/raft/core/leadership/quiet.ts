@@ -54,18 +54,22 @@ export function mayBeQuiet(node: RaftNode, leadership: Leadership): boolean {
   if (log.commit < log.lastIndex || log.durable < log.lastIndex || !hasCommittedInTerm(node)) return false;
   if (isJoint(node.config) || node.diskRoom !== DISK_ROOM.ENOUGH) return false;
   if (nowMs - quorumContactMs(node, leadership) >= options.electionTimeoutMs) return false;
-  for (const progress of leadership.peers.values()) {
+  for (const [id, progress] of leadership.peers) {
     const { state, match, diskRoom } = progress;
-    if (isGone(node, progress)) continue;
+    if (isGone(node, id, progress)) continue;
     if (state !== 'replicate' || match < log.lastIndex || diskRoom !== DISK_ROOM.ENOUGH) return false;
     if (!progress.isAnswering(nowMs)) return false;
   }
   return true;
 }
 
-/** The others do not stay awake for a member that is gone for long. The signs of life of its node wake them when it is back. */
-function isGone({ nowMs, options }: RaftNode, { activeMs }: Progress): boolean {
-  return nowMs - activeMs >= Math.max(options.electionTimeoutMs, options.quietAfterMs);
+/**
+ * The others do not stay awake for a member that is gone for long. The first sign of life of its node wakes them when it is back.
+ * If that node is heard already, nothing would wake them, and a learner never campaigns. So its member does not count as gone.
+ */
+function isGone(node: RaftNode, id: MemberId, { activeMs }: Progress): boolean {
+  const { nowMs, options } = node;
+  return nowMs - activeMs >= Math.max(options.electionTimeoutMs, options.quietAfterMs) && !node.isNodeHeard(id);
 }
 
 /** A follower agrees if it has the whole log, and has heard nothing newer from the leader. */
@@ -110,6 +114,6 @@ export function onNodeChange(node: RaftNode, heardMs: (member: MemberId) => numb
 
 function becomeQuiet(node: RaftNode, { peers, quietRound }: Leadership): void {
   if (quietRound === 0) return;
-  for (const progress of peers.values()) if (progress.quietRound < quietRound && !isGone(node, progress)) return;
+  for (const [id, progress] of peers) if (progress.quietRound < quietRound && !isGone(node, id, progress)) return;
   node.isQuiet = true;
 }
