@@ -91,7 +91,7 @@ export interface GroupInbox {
    * next method.
    */
   nodeChanged?(node: NodeId): void;
-  /** Whether a member runs on the node, which then needs the signs of life of this one. */
+  /** Whether a member may run on the node, which then needs the signs of life of this one. */
   hasMemberOn?(node: NodeId): boolean;
   /**
    * Proposes a forwarded command. It is never forwarded again: two nodes that each take the other for the leader would

@@ -169,7 +169,9 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   }
 
   hasMemberOn(node: NodeId): boolean {
-    return (this.engine?.members.idsOf(node).length ?? 0) > 0;
+    const members = this.engine?.members;
+    // A new member knows no others until it has a snapshot, which a quiesced leader sends only when it receives a sign of life.
+    return members !== undefined && (members.config.members.length === 0 || members.idsOf(node).length > 0);
   }
 
   /**

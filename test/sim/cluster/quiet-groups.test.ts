@@ -81,6 +81,28 @@ describe('groups of users without work, in virtual time', () => {
     await cluster.until(() => IDS.every(isEven));
   });
 
+  it('wake up for a director that they reach only long after it has joined', async () => {
+    const { cluster, directors } = await quietCluster('late');
+    await cluster.run(cluster.client('operator').admin.addDirector('d4'));
+    const late = await cluster.joiner(
+      4,
+      IDS.map((id) => ({ id, machine: new ListMachine() })),
+    );
+    const { network } = (directors[0] as unknown as { readonly cluster: { readonly network: PeerNetwork } }).cluster;
+    const prototype = Object.getPrototypeOf(network) as PeerNetwork;
+    const { send } = prototype;
+    prototype.send = function (to, group, ...rest) {
+      if (to !== 'd4' || group === 0) send.call(this, to, group, ...rest);
+    };
+    try {
+      await cluster.run(late.begin());
+      await cluster.clock.advance(10_000);
+    } finally {
+      prototype.send = send;
+    }
+    await cluster.until(() => IDS.every((id) => late.group(id).appliedIndex === directors[0]?.group(id).appliedIndex));
+  });
+
   it('stay awake for a member that does not answer although its director is heard, because nothing would wake them', async () => {
     const { cluster, directors } = await quietCluster('heard');
     const leader = leaderOf(directors, 1) as Director;

@@ -83,6 +83,11 @@ export class SimulatedCluster {
     return directors;
   }
 
+  /** A director that joins at `d1`, after it was added there. Call its `begin` to start it. */
+  joiner(number: number, groups: readonly UserGroup[]): Promise<Director> {
+    return this.directorNode(number, 0, undefined, groups);
+  }
+
   /** One of `count` directors of a new cluster. Call its `begin` to start it. */
   founder(number: number, count: number): Promise<Director> {
     return this.directorNode(number, count);
@@ -192,7 +197,8 @@ export class SimulatedCluster {
     const runtime = this.runtime('director', `d${number}`, address);
     const peers = Array.from({ length: of }, (_, i) => `d${i + 1}=${formatAddress(directorAddress(i + 1))}`);
     const listen = formatAddress(address);
-    const checked = checkDirector({ ...this.options, tls: NO_TLS, listen, peers, ticketRotationMs, groups });
+    const cluster = of === 0 ? { join: formatAddress(directorAddress(1)) } : { peers };
+    const checked = checkDirector({ ...this.options, tls: NO_TLS, listen, ...cluster, ticketRotationMs, groups });
     const storage = this.storage(`d${number}`);
     const director = Director.assemble(await directorDependencies(checked, runtime, storage));
     this.endpoints.set(director, runtime.endpoint as MemoryEndpoint);
