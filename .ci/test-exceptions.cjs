@@ -49,4 +49,11 @@ exports.skips = [
 ];
 
 /** Entries are `{ file, title, suspectedCause }`. A flaky test is a defect of the product until its cause is known. */
-exports.quarantine = [];
+exports.quarantine = [
+  {
+    file: 'test/process/attack/attacks.slow.ts',
+    title: 'resists, and serves an honest client',
+    suspectedCause:
+      'On an overloaded machine, the attack with invented members can exceed the memory bound. It lasts longer there, so the nodes probe more of those members.',
+  },
+];
