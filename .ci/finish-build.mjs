@@ -1,9 +1,9 @@
 /**
  * What the compiler leaves undone in `dist`: output of deleted sources is removed, so that deleted tests do not run, `dist` becomes
- * a package of its own, and `commit.txt` records the commit from which the code was built.
+ * a package of its own and gets the QUIC addons that were built, and `commit.txt` records the commit from which the code was built.
  */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { ENTRIES, subpathOf } from './package/entries.mjs';
@@ -21,6 +21,8 @@ for (const file of readdirSync(join(root, 'dist'), { recursive: true })) {
 const exports = Object.fromEntries(Object.entries(ENTRIES).map(([entry, path]) => [subpathOf(entry), `./${path}.js`]));
 writeIfChanged(join(root, 'dist/package.json'), JSON.stringify({ name, private: true, type, exports }, null, 2));
 
+copyAddons(join(root, 'src/engine/build'), join(root, 'dist/src/transport/quic/engine'));
+
 const commitFile = join(root, 'dist/src/commit.txt');
 // A package that was unpacked within another repository must not take the commit of that one.
 const commit = existsSync(join(root, '.git')) ? gitCommit() : undefined;
@@ -30,6 +32,20 @@ else writeIfChanged(commitFile, commit);
 /** A build may run while programs of the previous one start, and these must not read a half-written file. */
 function writeIfChanged(file, text) {
   if (!existsSync(file) || readFileSync(file, 'utf8') !== text) writeFileSync(file, text);
+}
+
+function copyAddons(from, to) {
+  const addonsIn = (folder) => (existsSync(folder) ? readdirSync(folder).filter((file) => file.endsWith('.node')) : []);
+  const addons = addonsIn(from);
+  for (const file of addonsIn(to)) if (!addons.includes(file)) rmSync(join(to, file));
+  for (const file of addons) {
+    const bytes = readFileSync(join(from, file));
+    if (existsSync(join(to, file)) && bytes.equals(readFileSync(join(to, file)))) continue;
+    mkdirSync(to, { recursive: true });
+    // Overwriting a library crashes the processes that have loaded it.
+    writeFileSync(join(to, `${file}.tmp`), bytes);
+    renameSync(join(to, `${file}.tmp`), join(to, file));
+  }
 }
 
 function gitCommit() {

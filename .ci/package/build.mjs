@@ -23,6 +23,9 @@ chmodSync(join(root, bin.flotilla), 0o755);
 if (existsSync(join(source, 'commit.txt'))) copyFileSync(join(source, 'commit.txt'), join(lib, 'commit.txt'));
 // Directors serve the page from the folder beside their code.
 cpSync(join(source, 'dashboard/page'), join(lib, 'page'), { recursive: true });
+// The QUIC addons that `npm run build:engine` has built.
+const addons = join(source, 'transport/quic/engine');
+if (existsSync(addons)) cpSync(addons, join(lib, 'engine'), { recursive: true });
 for (const [name, file] of Object.entries(LICENSES)) {
   copyFileSync(join(root, 'node_modules', file), join(lib, `${name}.LICENSE`));
 }
