@@ -172,7 +172,8 @@ const CLASS_TIMEOUTS = new OptionReader('OPTION_INVALID', {
   data: OPTION.duration,
   bulk: OPTION.duration,
 });
-const SETTINGS = parseOptions();
+// Naming these two keeps a wrong environment variable from failing the import.
+const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } });
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);
 const CHANNEL = channelSettings(SETTINGS);

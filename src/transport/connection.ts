@@ -16,6 +16,8 @@ export interface Connection {
   readonly local: SocketAddress;
   readonly remote: SocketAddress;
   readonly state: ConnectionState;
+  /** `tcp` for TLS over TCP. Default: `quic`. */
+  readonly protocol?: 'quic' | 'tcp';
   /** Whether a session ticket has shortened the handshake. */
   readonly resumed: boolean;
   /**

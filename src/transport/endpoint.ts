@@ -36,6 +36,8 @@ export interface StreamEndpoint {
   readonly identity?: PeerIdentity;
   /** `on` if the kernel cuts and joins datagrams; otherwise the reason why not. Missing if there is no kernel. */
   readonly segmentation?: string;
+  /** The QUIC implementation. Missing if the endpoint uses none. */
+  readonly engine?: 'addon' | 'matrixai' | undefined;
   /** Starts to accept connections, which are refused before. `accept` returns the handler of each. */
   listen(accept: (connection: Connection) => ConnectionHandler): void;
   /** Starts a connection and returns at once. The handler learns the outcome by `onOpen` or `onClosed`. */

@@ -34,4 +34,4 @@ function variableProblem(name: string, flags: readonly string[]): string | undef
   return flags.includes(flag) ? `the environment variable ${name} is ignored; use --${flag}` : undefined;
 }
 
-const VARIABLES = ['CONNECT', 'LOG', 'BACKUP'];
+const VARIABLES = ['CONNECT', 'LOG', 'BACKUP', 'ENGINE', 'PROTOCOL'];

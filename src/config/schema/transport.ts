@@ -1,13 +1,30 @@
 import * as v from 'valibot';
-import { LIMITS } from '../../base/index.js';
+import { FlotillaError, LIMITS } from '../../base/index.js';
 import { choice, duration, flag, integer, size, sizeOr } from './field.js';
 
 const KiB = 2 ** 10;
 const MiB = 2 ** 20;
 const HOUR_MS = 3_600_000;
 
-/** Options of QUIC connections. */
+const PROTOCOLS = ['auto', 'quic', 'tcp'] as const;
+const ENGINES = ['auto', 'addon', 'matrixai'] as const;
+
+/** Options of the connections between nodes. */
 export const transportSchema = v.strictObject({
+  protocol: v.optional(
+    choice(PROTOCOLS, {
+      what: '`auto` uses QUIC, and TLS over TCP where no QUIC engine loads or UDP does not get through. Directors and workers listen for both at the same port number.',
+      larger: 'with `quic`, a node opens no TCP port, and does not start without an engine',
+      smaller: 'with `tcp`, there is no 0-RTT, and a lost packet delays all streams of its connection',
+      defaultText: 'the variable FLOTILLA_PROTOCOL, or auto',
+    }),
+  ),
+  engine: v.optional(
+    choice(ENGINES, {
+      what: 'The QUIC implementation: `addon` is built by `npm run build:engine`, and `matrixai` is the package `@matrixai/quic`. `auto` prefers the addon. A node does not start if an engine that is named here does not load.',
+      defaultText: 'the variable FLOTILLA_ENGINE, or auto',
+    }),
+  ),
   congestionControl: v.optional(
     choice(['cubic', 'reno', 'bbr'], {
       what: 'Congestion control algorithm. Use `bbr` for long paths on which packets are lost at random.',
@@ -197,13 +214,15 @@ export const transportSchema = v.strictObject({
 type Parsed = v.InferOutput<typeof transportSchema>;
 
 /** The options for `createQuicEndpoint`, with all defaults filled in. */
-export type TransportSettings = Omit<Parsed, 'keepAliveMs' | 'streamWindowBytes'> & {
+export type TransportSettings = Omit<Parsed, 'protocol' | 'engine' | 'keepAliveMs' | 'streamWindowBytes'> & {
+  readonly protocol: (typeof PROTOCOLS)[number];
+  readonly engine: (typeof ENGINES)[number];
   readonly keepAliveMs: number;
   readonly streamWindowBytes: number;
 };
 
 /**
- * Fills in the defaults that follow from other options.
+ * Fills in the defaults that follow from other options or from the environment.
  *
  * @param sharedWindowBytes the window of the connection that control and data share
  */
@@ -211,8 +230,19 @@ export function settleTransport(parsed: Parsed, sharedWindowBytes = parsed.conne
   const { idleTimeoutMs } = parsed;
   return {
     ...parsed,
+    protocol: parsed.protocol ?? fromEnvironment('FLOTILLA_PROTOCOL', PROTOCOLS),
+    engine: parsed.engine ?? fromEnvironment('FLOTILLA_ENGINE', ENGINES),
     keepAliveMs: parsed.keepAliveMs ?? Math.min(10_000, idleTimeoutMs / 3),
     // A stream that nobody reads must leave room for the others of its connection.
     streamWindowBytes: parsed.streamWindowBytes ?? Math.min(4 * MiB, Math.floor(sharedWindowBytes / 4)),
   };
+}
+
+/** @throws FlotillaError `OPTION_INVALID` */
+function fromEnvironment<Choice extends string>(variable: string, choices: readonly Choice[]): Choice {
+  const given = process.env[variable] || 'auto';
+  const known = choices.find((each) => each === given);
+  if (known !== undefined) return known;
+  const problem = `the environment variable ${variable} is ${JSON.stringify(given)}; allowed: ${choices.join(', ')}`;
+  throw new FlotillaError('OPTION_INVALID', problem);
 }
