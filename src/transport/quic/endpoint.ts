@@ -109,6 +109,9 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
  * connections know it only as their {@link ConnectionHost}.
  */
 export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
+  readonly engine: 'addon' | 'matrixai' = 'matrixai';
+  /** The option `longPackets`, with `auto` resolved. */
+  readonly longPackets: Exclude<TransportOptions['longPackets'], 'auto'>;
   readonly address: SocketAddress;
   readonly socket: DatagramSocket;
   readonly batch: DatagramBatch;
@@ -153,6 +156,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.socket = socket;
     this.address = socket.address;
     this.options = given.transport;
+    this.longPackets = longPacketsOf(given, this.engine);
     this.scheduler = given.scheduler;
     this.buffers = given.buffers;
     this.clock = given.clock;
@@ -441,7 +445,8 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
    * for networks that their owner controls (RFC 8085, section 3.6), not for the internet.
    */
   private wantsLongPackets(host: string, role: NodeRole): boolean {
-    const { longPackets, datagramBytesMax } = this.options;
+    const { longPackets } = this;
+    const { datagramBytesMax } = this.options;
     if (this.segmentation !== 'on' || !isPrivateAddress(host)) return false;
     if (longPackets !== 'directors') return longPackets === 'all';
     const isNarrow = datagramBytesFor(host, datagramBytesMax) < PACKET_BYTES_MAX;
@@ -511,6 +516,14 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     await this.addressSockets.close();
     await this.socket.close();
   }
+}
+
+/** Long packets save calls of `@matrixai/quic`, which are expensive. The addon does not need them. */
+function longPacketsOf(given: QuicEndpointOptions, engine: QuicEndpoint['engine']): QuicEndpoint['longPackets'] {
+  const { longPackets } = given.transport;
+  if (longPackets !== 'auto') return longPackets;
+  if (engine === 'addon') return 'off';
+  return given.trafficClass === 'bulk' ? 'all' : 'directors';
 }
 
 const TICKET_KEY_BYTES = 48;

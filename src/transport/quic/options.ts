@@ -6,6 +6,8 @@
  * processor has AES instructions, and ChaCha20-Poly1305 otherwise.
  */
 export interface TransportOptions {
+  /** The implementation of QUIC. `auto`, the default, prefers Flotilla's own addon to `@matrixai/quic`. */
+  readonly engine?: 'auto' | 'addon' | 'matrixai';
   /** The algorithm that limits how much is in flight. It protects the network and the socket buffer of the peer. */
   readonly congestionControl: 'cubic' | 'reno' | 'bbr';
   /** Silence in milliseconds after which a connection is closed. The smaller value of the two sides applies. */
@@ -46,8 +48,9 @@ export interface TransportOptions {
    * With `all`, connections with private addresses send packets of up to 16 KB in several datagrams, if both sides have this value and
    * segmentation. With `directors`, a director asks for them only from directors, and grants them to whoever asks.
    * `bulk` is for nodes, which then give `all` to their endpoint for bulk; an endpoint takes it as `off`.
+   * `auto` is `off` with the addon. With `@matrixai/quic` it is `directors`, and `all` on an endpoint for bulk.
    */
-  readonly longPackets: 'off' | 'bulk' | 'directors' | 'all';
+  readonly longPackets: 'auto' | 'off' | 'bulk' | 'directors' | 'all';
   /** During a transfer, the young generation of the heap is collected when buffers have grown by so many bytes. 0 leaves that to V8. */
   readonly collectAfterBytes: number;
   /** How many accepted connections may be in their handshake. Further ones are refused without an answer. */
