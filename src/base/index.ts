@@ -74,6 +74,7 @@ export { type Logger, silentLogger } from './logger.js';
 export { OPTION, OptionReader, type OptionRule, oneOf } from './option-reader.js';
 export { Quota } from './quota.js';
 export { Prng, type Random, sample } from './random.js';
+export { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission } from './range-permission.js';
 export {
   Attempts,
   type BackoffOptions,
