@@ -216,6 +216,14 @@ const snapshotSchema = v.strictObject({
 });
 
 const historySchema = v.strictObject({
+  autoCompact: v.optional(
+    flag({
+      what: 'Whether the leader compacts the history of the metadata according to the other options of this group. Give all directors the same value.',
+      smaller:
+        'with `false`, the history stays until a client compacts it, as Kubernetes does, or until the store is 95 % full',
+    }),
+    true,
+  ),
   ageMs: v.optional(
     duration(
       { min: 1_000, max: 7 * 24 * 60 * MINUTE_MS },

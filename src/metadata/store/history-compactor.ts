@@ -6,6 +6,8 @@ import type { LeaderWorkDependencies } from './lease-expirer.js';
  * takes more memory at every director.
  */
 export interface HistoryOptions {
+  /** With false the other options are ignored, and the history is compacted only when the store is nearly full. */
+  readonly autoCompact: boolean;
   /** Revisions older than this are compacted, in milliseconds. */
   readonly ageMs: number;
   /** About how many revisions are kept at most. */
@@ -66,11 +68,16 @@ export class HistoryCompactor {
 
   /** The revision to be compacted to now; `undefined` when the history is within its limits. */
   private dueRevision(nowMs: number): number | undefined {
-    const { revision, compactRevision, historyBytes, isReclaiming, memory } = this.deps.machine;
-    const { ageMs, revisionsMax, bytesMax } = this.options;
+    const { revision, compactRevision, historyBytes, isReclaiming, memory, fullness } = this.deps.machine;
+    const { autoCompact, ageMs, revisionsMax, bytesMax } = this.options;
     const agedRevision = this.aged(nowMs, ageMs, revision);
     // Memory of the last compaction is still being freed. Proposing the same revision again speeds that up.
     if (isReclaiming) return compactRevision;
+    if (!autoCompact) {
+      // The cluster keeps its own records in this store, and they have a history even if no client ever compacts.
+      const isNeeded = fullness > FULL_SHARE && historyBytes > 0 && revision > compactRevision;
+      return isNeeded ? compactRevision + Math.ceil((revision - compactRevision) / 2) : undefined;
+    }
     const tooMany = revision - revisionsMax;
     const isShort = memory.share > SHORT_SHARE && historyBytes > 0;
     const surplus = Math.ceil((revision - compactRevision) * (memory.share > FULL_SHARE ? 1 : 0.5));
