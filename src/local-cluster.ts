@@ -4,7 +4,7 @@ import { ClusterClient, type ClusterClientOptions } from './client/index.js';
 import { type Options, type OwnOptions, optionGroups } from './config/index.js';
 import { Director, type DirectorOptions, type UserGroup } from './director/index.js';
 import type { Implementation } from './rpc/index.js';
-import { Worker, type WorkerOptions } from './worker/index.js';
+import { grantToWorkers, neededRights, Worker, type WorkerOptions } from './worker/index.js';
 
 /** Options of a cluster within one process. The groups of `Options` apply to all its nodes. */
 export interface LocalClusterOptions extends Options {
@@ -46,6 +46,9 @@ export class Cluster implements AsyncDisposable {
   private readonly ca: DevelopmentCa;
   private readonly workerList: Worker[] = [];
   private readonly clients = new Set<ClusterClient>();
+  /** The permissions that were given to the workers, and the latest request for that. */
+  private readonly granted = new Set<string>();
+  private granting: Promise<void> = Promise.resolve();
   private workersMade = 0;
   private clientsMade = 0;
 
@@ -104,6 +107,7 @@ export class Cluster implements AsyncDisposable {
   async addWorker(options: Partial<WorkerOptions> = {}): Promise<Worker> {
     const index = this.workersMade;
     this.workersMade += 1;
+    await this.grant(neededRights(options.services ?? this.options.services));
     const worker = await Worker.start({
       // Workers with ids such as `thumbs-*` share a certificate.
       ...(await this.nodeOptions('worker', options.id?.replace(/-\*$/, '') ?? `w${index + 1}`)),
@@ -132,6 +136,21 @@ export class Cluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** Gives all workers the permissions that actors and schedules need. */
+  private async grant(rights: readonly string[]): Promise<void> {
+    const [operator] = this.options.operators ?? ['*'];
+    if (operator === undefined || rights.length === 0) return;
+    if (rights.some((right) => !this.granted.has(right))) {
+      for (const right of rights) this.granted.add(right);
+      this.granting = this.granting.then(async () => {
+        const node = await this.nodeOptions('client', operator.replace(/\*$/, 'operator'));
+        const client = await ClusterClient.connect({ ...node, directors: this.addresses });
+        await grantToWorkers(client.admin, [...this.granted]).finally(() => client.close());
+      });
+    }
+    await this.granting;
   }
 
   /** Every director listens on a free port. Once all ports are known, the directors found the cluster. */

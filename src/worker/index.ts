@@ -1,3 +1,12 @@
+export {
+  type AttachedImplementation,
+  type Attachment,
+  grantCommand,
+  grantToWorkers,
+  isAttached,
+  neededRights,
+  type WorkerHost,
+} from './attachment.js';
 export type { WorkerOptions } from './options.js';
 export {
   exportedImplementations,

@@ -40,6 +40,7 @@ import {
 } from '../rpc/index.js';
 import { type WatchHandlers, watchHandlers } from '../system/index.js';
 import type { EndpointCounters } from '../transport/index.js';
+import { Attachments } from './attachments.js';
 import { drainOnSignal } from './drain-on-signal.js';
 import { WorkerGossip } from './gossip.js';
 import { advertisedAddress, type CheckedOptions, checkOptions, type WorkerOptions } from './options.js';
@@ -83,6 +84,7 @@ export class Worker implements AsyncDisposable {
   private readonly audit: AuditLog;
   private readonly accessFollower: AccessFollower;
   private readonly nodeClient: NodeClient;
+  private readonly attachments: Attachments;
   private http: HttpEndpoint | undefined;
   private threads: ThreadPools | undefined;
   private ignoreSignals: (() => void) | undefined;
@@ -112,10 +114,12 @@ export class Worker implements AsyncDisposable {
     const directors = () => this.registration.directors.list();
     this.nodeClient = new NodeClient({ runtime, settings, interceptors, directors });
     this.busy = new BusyReporter({ runtime, self: this.self, busyMsMax: settings.lease.busyMsMax, directors, watch });
+    const host = { id: identity.id, instance: this.instance, clock, random, logger, client: () => this.client() };
+    this.attachments = new Attachments(services, host);
     this.server = new RpcServer({
       identity,
       services: [
-        ...services,
+        ...this.attachments.services,
         implementNodeService({
           reporter: { report: () => this.reporter.report(), activity: () => this.reporter.activity() },
           directors: () => this.knownDirectors(),
@@ -154,11 +158,7 @@ export class Worker implements AsyncDisposable {
       server: () => this.server,
       paths: () => pathsOf(this.gossip?.node),
     });
-    endpoint.listen((connection) => this.server.accept(connection));
-    bulkEndpoint?.listen((connection) => this.server.accept(connection));
-    this.registration.start();
-    this.accessFollower.start();
-    this.gossip?.start();
+    this.begin();
   }
 
   /**
@@ -293,7 +293,7 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Shuts the worker down without losing calls. It tells the director, refuses new calls with `DRAINING` (clients send
+   * Shuts the worker down without losing calls. It hands its actors over, tells the director, refuses new calls with `DRAINING` (clients send
    * them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters. Then it releases the locks and
    * resigns the leaderships of `client()` and `context.client`, after aborting their `lost` signals, and closes.
    *
@@ -303,15 +303,20 @@ export class Worker implements AsyncDisposable {
     const { clock } = this.runtime;
     const timeoutMs = drainTimeoutMs(options);
     const endMs = clock.nowMs() + timeoutMs;
+    const { attachments } = this;
+    if (!attachments.isEmpty) await attachments.beginDrain(timeoutMs);
+    const leftMs = attachments.isEmpty ? timeoutMs : Math.max(0, endMs - clock.nowMs());
     await this.registration.drain();
     const leaving = this.gossip?.leave();
-    const idle = await this.server.drain({ timeoutMs });
+    const hasAnswered = await this.server.drain({ timeoutMs: leftMs });
+    const idle = (attachments.isEmpty || (await attachments.drained(endMs - clock.nowMs()))) && hasAnswered;
     await this.registration.close();
     if (!idle) {
       // The remaining handlers are cancelled before others can get their locks.
       this.server.close();
       await this.threads?.close();
     }
+    await attachments.close();
     await this.nodeClient.drain();
     // Members that do not hear of the leave have to detect it by probes.
     await Promise.race([leaving, pause(clock, LEAVE_TIMEOUT_MS)]);
@@ -329,6 +334,16 @@ export class Worker implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  private begin(): void {
+    const { endpoint, bulkEndpoint } = this.runtime;
+    endpoint.listen((connection) => this.server.accept(connection));
+    bulkEndpoint?.listen((connection) => this.server.accept(connection));
+    this.registration.start();
+    this.accessFollower.start();
+    this.gossip?.start();
+    this.attachments.start();
   }
 
   private handleSignals(options: DrainOptions): void {
@@ -349,6 +364,7 @@ export class Worker implements AsyncDisposable {
     await Promise.all([this.registration.close(), this.accessFollower.close()]);
     this.server.close();
     await this.threads?.close();
+    await this.attachments.close();
     await this.nodeClient.close();
     this.audit.close();
     this.busy.close();

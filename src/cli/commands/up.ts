@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { formatAddress, parseAddress } from '../../base/index.js';
+import { formatAddress, messageOf, parseAddress } from '../../base/index.js';
 import { initCertificates } from '../../certs/index.js';
+import { grantCommand, grantToWorkers, neededRights } from '../../worker/index.js';
+import { withAdmin } from '../connect-client.js';
 import { EXIT_FAILED, EXIT_OK, EXIT_USAGE, errorLine, type Finish, UsageError } from '../failure.js';
 import { address, ETCD_HTTP_WRITES, etcdAddress, httpAddress, wholeNumber } from '../input/flags.js';
 import {
@@ -73,20 +75,21 @@ async function runUp(flags: UpFlags): Promise<number> {
   // Mistakes in the options or the service file are reported here once, instead of by every process.
   optionsOf(flags);
   if (flags.httpToken !== undefined) readToken(flags.httpToken);
-  await loadServices(flags.service);
+  const rights = neededRights(await loadServices(flags.service));
   await makeCertificates(flags);
   const { directors, listen, data: dir } = flags;
   const data = await ClusterData.open({ dir, directors, listen, isListenGiven: listen !== DEFAULT_LISTEN });
   try {
-    return await runCluster(flags, data);
+    return await runCluster(flags, data, rights);
   } finally {
     data.remove();
   }
 }
 
-async function runCluster(flags: UpFlags, data: ClusterData): Promise<number> {
+async function runCluster(flags: UpFlags, data: ClusterData, rights: readonly string[]): Promise<number> {
   const cluster = new LocalCluster({
     directors: [...data.addresses.keys()].map((id, index) => directorSpec(flags, data, id, index)),
+    prepare: (ready) => grant(flags, ready, rights),
     workers: (ready) => Array.from({ length: flags.workers }, (_, index) => workerSpec(flags, ready, index + 1)),
     stopTimeoutMs: flags.drainTimeout + STOP_GRACE_MS,
   });
@@ -131,6 +134,17 @@ async function makeCertificates({ certs, directors, workers }: UpFlags): Promise
   if (existsSync(join(certs, 'ca.crt'))) return;
   await initCertificates({ dir: certs, directors, workers, clients: 1 });
   printError(`flotilla: created development certificates in ${certs}`);
+}
+
+/** Gives the workers the permissions that their actors and schedules need. */
+async function grant(flags: UpFlags, directors: readonly Ready[], rights: readonly string[]): Promise<void> {
+  if (rights.length === 0) return;
+  const connect = directors.map((director) => joinable(director.address));
+  try {
+    await withAdmin({ ...flags, connect, json: false }, (admin) => grantToWorkers(admin, rights));
+  } catch (error) {
+    printError(`flotilla: the workers need permissions (${messageOf(error)}); run \`${grantCommand(rights)}\``);
+  }
 }
 
 function announce({ directors, workers }: UpFlags, [director]: readonly Ready[]): void {

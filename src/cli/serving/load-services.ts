@@ -2,7 +2,7 @@ import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { messageOf } from '../../base/index.js';
 import { type Implementation, implement } from '../../rpc/index.js';
-import { exportedImplementations, inThreads, isThreaded } from '../../worker/index.js';
+import { exportedImplementations, inThreads, isAttached, isThreaded } from '../../worker/index.js';
 import { CommandFailure, UsageError } from '../failure.js';
 import { BUILTIN_SERVICES } from './builtin-services.js';
 
@@ -31,6 +31,8 @@ export async function loadServices(
   const count = threads === 'auto' ? undefined : threads;
   const declared = new Set(found.filter(isThreaded).map(({ service }) => service.name));
   return found.flatMap((item) => {
+    // Its state belongs to the worker, so it stays in the main thread.
+    if (isAttached(item)) return item;
     if (isThreaded(item)) {
       const { module, graceMs } = item.inThreads;
       return threads === undefined ? item : inThreads(item.service, module, { threads: count, graceMs });

@@ -9,6 +9,8 @@ import { SHUTDOWN } from '../serving/stop-request.js';
 export interface LocalClusterSpec {
   /** At least one director. All start at the same time, because directors that found a cluster wait for each other. */
   readonly directors: readonly ProcessSpec[];
+  /** Awaited between the start of the directors and that of the workers. */
+  readonly prepare?: (directors: readonly Ready[]) => Promise<void>;
   /** Called once the directors are ready, with their ready lines. */
   readonly workers: (directors: readonly Ready[]) => readonly ProcessSpec[];
   /** Time that each process has to end before it is killed, in milliseconds. */
@@ -34,6 +36,7 @@ export class LocalCluster {
   async start(): Promise<readonly Ready[]> {
     this.directors = this.spec.directors.map((director) => new ManagedProcess(director));
     const ready = await Promise.all(this.directors.map((director) => director.start()));
+    if (!this.isStopping) await this.spec.prepare?.(ready);
     if (this.isStopping) throw new CommandFailure('stopped while starting');
     this.workers = this.spec.workers(ready).map((worker) => new ManagedProcess(worker));
     await Promise.all(this.workers.map((worker) => worker.start()));

@@ -1,0 +1,60 @@
+import type { Clock, Logger, NodeId, Random } from '../base/index.js';
+import type { ClusterClient } from '../client/index.js';
+import type { Implementation } from '../rpc/index.js';
+
+/** An implementation that has state or background work on each worker that serves it, such as an actor type. */
+export interface AttachedImplementation extends Implementation {
+  /** The permissions that its workers need. `Cluster.local` and `flotilla up` grant them. */
+  readonly rights: readonly string[];
+  /** Called once by each worker, before it serves calls. It must not start anything. */
+  attach(host: WorkerHost): Attachment;
+}
+
+/** What a worker offers its attachments. */
+export interface WorkerHost {
+  readonly id: NodeId;
+  /** Different for each start of a worker. */
+  readonly instance: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** As `Worker.client`. @throws RpcError `CONNECT_FAILED` when no director answers within ten seconds */
+  client(): Promise<ClusterClient>;
+}
+
+/** The part of an {@link AttachedImplementation} that runs on one worker. */
+export interface Attachment {
+  /** Replace the handlers of the implementation on this worker. */
+  readonly handlers?: Implementation['handlers'];
+  /** Whether the worker accepts calls until {@link drain} has resolved, for at most half of its drain timeout. Default false. */
+  readonly servesWhileDraining?: boolean;
+  /** Called when the worker begins to register. */
+  start(): void;
+  /** Called when the worker begins to drain. The worker waits for it at most `timeoutMs`, and keeps its client open that long. */
+  drain(timeoutMs: number): Promise<void>;
+  /** Called last, with or without a drain, before the client of the worker is closed. It must not reject. */
+  close(): void | Promise<void>;
+}
+
+export function isAttached(implementation: Implementation): implementation is AttachedImplementation {
+  return typeof (implementation as Partial<AttachedImplementation> | undefined)?.attach === 'function';
+}
+
+/** The permissions that workers need for these services. */
+export function neededRights(services: readonly Implementation[]): string[] {
+  // `Worker.start` reports services that are no list of implementations.
+  if (!Array.isArray(services)) return [];
+  return services.filter(isAttached).flatMap(({ rights }) => rights);
+}
+
+/** The command that gives `rights` to all workers. */
+export function grantCommand(rights: readonly string[]): string {
+  return `flotilla access grant ${['worker:*', ...rights].map((word) => `'${word}'`).join(' ')}`;
+}
+
+/** Adds `rights` to the rule for all workers. @throws RpcError as `ClusterAdmin.setAccess` */
+export async function grantToWorkers(admin: ClusterClient['admin'], rights: readonly string[]): Promise<void> {
+  const { all } = await admin.accessRules();
+  const present = all.find(({ who }) => who === 'worker:*')?.rights ?? [];
+  await admin.setAccess('worker:*', [...new Set([...present, ...rights])]);
+}

@@ -1,0 +1,58 @@
+import { pause } from '../base/index.js';
+import type { Implementation } from '../rpc/index.js';
+import { type Attachment, isAttached, type WorkerHost } from './attachment.js';
+
+/** The attachments of one worker. */
+export class Attachments {
+  /** The services of the worker, with the handlers of their attachments. */
+  readonly services: readonly Implementation[];
+  private readonly host: WorkerHost;
+  private readonly all: Attachment[] = [];
+  private draining: readonly Promise<void>[] | undefined;
+  private closing: Promise<unknown> | undefined;
+
+  constructor(services: readonly Implementation[], host: WorkerHost) {
+    this.host = host;
+    this.services = services.map((implementation) => {
+      if (!isAttached(implementation)) return implementation;
+      const attachment = implementation.attach(host);
+      this.all.push(attachment);
+      return { service: implementation.service, handlers: attachment.handlers ?? implementation.handlers };
+    });
+  }
+
+  get isEmpty(): boolean {
+    return this.all.length === 0;
+  }
+
+  start(): void {
+    for (const attachment of this.all) attachment.start();
+  }
+
+  /** Begins to drain all attachments. Resolves when the worker may stop accepting calls. */
+  async beginDrain(timeoutMs: number): Promise<void> {
+    const report = (err: unknown): void => this.host.logger.error({ err }, 'the drain of a service failed');
+    this.draining ??= this.all.map((attachment) => attachment.drain(timeoutMs).catch(report));
+    const serving = this.draining.filter((_, index) => this.all[index]?.servesWhileDraining === true);
+    await this.settle(serving, timeoutMs / 2);
+  }
+
+  /** Resolves to whether all attachments have drained within `timeoutMs`. */
+  drained(timeoutMs: number): Promise<boolean> {
+    return this.settle(this.draining ?? [], timeoutMs);
+  }
+
+  /** Idempotent. */
+  async close(): Promise<void> {
+    this.closing ??= Promise.all(this.all.map((attachment) => attachment.close()));
+    await this.closing;
+  }
+
+  private async settle(drains: readonly Promise<void>[], timeoutMs: number): Promise<boolean> {
+    const waiting = new AbortController();
+    const late = pause(this.host.clock, Math.max(0, timeoutMs), waiting.signal).then(() => false);
+    const isInTime = await Promise.race([Promise.all(drains).then(() => true), late]);
+    waiting.abort();
+    return isInTime;
+  }
+}
