@@ -110,19 +110,23 @@ export const LIMITS = {
   kvKeyBytesMax: 4 * KiB,
   /** Longest value of the metadata store. */
   kvValueBytesMax: 1 * MiB,
+  /** Maximum size of a value from feature level 5 on. Below that level `kvValueBytesMax` applies. */
+  kvLargeValueBytesMax: 2_000 * KiB,
   /** Most comparisons of a transaction, and most operations in each of its branches. */
   kvTxnOpsMax: 128,
   /** Most levels of transactions within a transaction. */
   kvTxnDepthMax: 16,
   /** Most comparisons and operations of a transaction with all transactions within it. */
   kvTxnStepsMax: 1_024,
+  /** Maximum number of comparisons and operations in a transaction of an etcd client, nested ones included; see `metadata.etcd.txnOpsMax`. */
+  kvLargeTxnStepsMax: 65_536,
   /** Longest encoded command of the metadata store, such as a transaction with many values. */
   kvCommandBytesMax: 3 * MiB,
   /**
    * Most bytes of keys and values in one reply of the metadata store. A longer range ends there, and the reply says so.
    */
   kvReplyBytesMax: 2 * MiB,
-  /** Most keys that one command may delete, so that no command blocks the event loop for long. */
+  /** Maximum number of keys that a command deletes in one event-loop iteration. Below feature level 5, larger commands are rejected. */
   kvDeletedKeysMax: 10_000,
   /**
    * Most keys that a transaction may count, and that are counted for one request of a read. Clients count on with further
@@ -192,6 +196,10 @@ export function checkLimits(limits: { readonly [K in keyof Limits]: number }): v
     [limits.streamBufferLowWaterBytes < limits.streamBufferHighWaterBytes, 'low water < high water'],
     [limits.initialDatagramBytesMin <= limits.datagramBytesWan, 'initialDatagramBytesMin <= datagramBytesWan'],
     [limits.outstandingCallsMax <= 65_536, 'outstandingCallsMax <= 65,536 (16-bit slots)'],
+    [
+      limits.kvKeyBytesMax + limits.kvLargeValueBytesMax < limits.kvReplyBytesMax,
+      'a key and a large value fit into a reply',
+    ],
     [limits.kvKeyBytesMax + limits.kvValueBytesMax < limits.kvCommandBytesMax, 'a key and a value fit into a command'],
     [limits.kvKeyBytesMax + limits.kvValueBytesMax < limits.kvReplyBytesMax, 'a key and a value fit into a reply'],
     [limits.kvCommandBytesMax < limits.messageBytesDefault, 'kvCommandBytesMax < messageBytesDefault'],

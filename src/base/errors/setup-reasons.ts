@@ -116,6 +116,11 @@ export const SETUP_REASONS = {
     meaning: 'a backup file is damaged or incomplete',
     remedy: 'use another backup',
   }),
+  IMPORT_UNSUPPORTED: setup({
+    meaning:
+      'an etcd snapshot is intact, but has data that the metadata cannot hold, such as a key above the size limit',
+    remedy: 'remove what the message names in etcd, compact its history, and save another snapshot',
+  }),
   INTERNAL_LIMIT: setup({
     meaning: 'two limits contradict each other',
     remedy: 'report it: this is a bug',
