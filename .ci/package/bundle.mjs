@@ -31,9 +31,10 @@ export async function bundle(root, dependencies) {
   const watchdog = await rollup({ ...options, input: compiled('src/system/watchdog-thread') });
   await watchdog.write({ dir, format: 'es', sourcemap: true });
   const modules = await rollup({ ...options, input });
-  const core = Object.keys(ENTRIES)
-    .filter((name) => name !== 'testing' && name !== 'tracing')
-    .map((name) => input[name]);
+  // The other entry points have code of their own, which only those load who import them.
+  const core = Object.values(ENTRIES)
+    .filter((path) => path === ENTRIES.index || path.startsWith('src/entries/'))
+    .map(compiled);
   const { output } = await modules.write({
     dir,
     format: 'es',

@@ -5,6 +5,7 @@ export const ENTRIES = {
   balancing: 'src/entries/balancing',
   certs: 'src/entries/certs',
   config: 'src/entries/config',
+  schedule: 'src/schedule/index',
   system: 'src/entries/system',
   testing: 'src/testing/index',
   tracing: 'src/tracing/index',

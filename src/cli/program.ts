@@ -12,6 +12,7 @@ import { addLoadtest } from './commands/loadtest.js';
 import { addMember } from './commands/member.js';
 import { addMembers } from './commands/members.js';
 import { addRecover } from './commands/recover.js';
+import { addSchedules } from './commands/schedules.js';
 import { addStatus } from './commands/status.js';
 import { addTop } from './commands/top.js';
 import { addTune } from './commands/tune.js';
@@ -42,6 +43,7 @@ export function createProgram(finish: Finish): Command {
   addStatus(program, finish);
   addDoctor(program, finish);
   addMembers(program, finish);
+  addSchedules(program, finish);
   addTop(program, finish);
   addMember(program, finish);
   addKeyValue(program, finish);

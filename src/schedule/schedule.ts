@@ -1,0 +1,28 @@
+import { defineService, type Implementation, implement } from '../rpc/index.js';
+import type { AttachedImplementation } from '../worker/index.js';
+import { checkJob, type JobHandler, type ScheduleOptions } from './job.js';
+import { JobRunner } from './runner.js';
+import { SCHEDULE_RIGHTS } from './state.js';
+
+/**
+ * Defines a job that runs once per cluster. Put the result among the `services` of any number of workers: exactly one of them claims
+ * each occurrence, and no run starts while another holds its claim.
+ *
+ * ```ts
+ * const report = schedule('report', { cron: '0 6 * * MON', timeZone: 'Europe/Berlin' }, ({ signal }) => sendReport(signal));
+ * ```
+ *
+ * @param name identifies the job in the cluster
+ * @throws FlotillaError `OPTION_INVALID`
+ */
+export function schedule(name: string, options: ScheduleOptions, handler: JobHandler): Implementation {
+  const job = checkJob(name, options, handler);
+  // A service without methods. Its name keeps a worker from having two jobs of one name.
+  const service = defineService(`schedule.${name.replaceAll('_', '__').replaceAll('-', '_0')}`, {});
+  const attached: AttachedImplementation = {
+    ...implement(service, {}),
+    rights: SCHEDULE_RIGHTS,
+    attach: (host) => new JobRunner(job, host),
+  };
+  return attached;
+}
