@@ -1,4 +1,18 @@
 export { AccessControl, type AccessState } from './access-control.js';
+export {
+  decodeEtcdAccount,
+  ETCD_ACCOUNT_KEYS,
+  ETCD_ROOT,
+  type EtcdAccountRecord,
+  type EtcdAccounts,
+  type EtcdPermission,
+  type EtcdRole,
+  type EtcdUser,
+  etcdAccountKey,
+  etcdAccountsOf,
+  etcdUserId,
+  withEtcdAccounts,
+} from './etcd-accounts.js';
 export { AccessFollower } from './follower.js';
 export {
   type AccessRule,
@@ -8,7 +22,9 @@ export {
   checkRule,
   checkSpelling,
   covers,
+  ETCD_USERS,
   installedRules,
+  isEtcdWho,
   OPERATOR,
 } from './rules.js';
 export {

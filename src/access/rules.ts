@@ -1,10 +1,12 @@
-import { LIMITS, type NodeRole, RpcError } from '../base/index.js';
+import { LIMITS, type NodeRole, parseRangePermission, RpcError } from '../base/index.js';
+import { coverKeys } from './key-ranges.js';
 
 /** What some certificates may do. */
 export interface AccessRule {
   /**
    * `ROLE:ID` of clients or workers. A `*` at the end stands for every id with this beginning: `client:web-*`.
    * `client:O=shop` stands for clients whose certificates have the organization (O) `shop` in their subject.
+   * `client:etcd:NAME` is an etcd user.
    */
   readonly who: string;
   /** See `covers` for their form. An empty list takes all rights away. */
@@ -43,13 +45,25 @@ export class AccessRules {
       const rule = this.exact.get(name);
       if (rule !== undefined) return rule;
     }
-    return this.patterns.find((rule) => who.startsWith(rule.who.slice(0, -1)));
+    const pattern = this.patterns.find((rule) => who.startsWith(rule.who.slice(0, -1)));
+    // An etcd user without a rule never has more than a client without credentials.
+    if (who.startsWith(ETCD_USERS) && !pattern?.who.startsWith(ETCD_USERS)) return this.ruleFor({ role, id: 'etcd' });
+    return pattern;
   }
 
   may(holder: Holder, right: string): boolean {
     if (holder.role === 'director') return true;
-    return this.ruleFor(holder)?.rights.some((granted) => covers(granted, right)) ?? false;
+    const rights = this.ruleFor(holder)?.rights;
+    if (rights === undefined) return false;
+    // As a text, a range could be covered by a custom permission such as `read-*`.
+    const isRange = parseRangePermission(right) !== undefined;
+    return (!isRange && rights.some((granted) => covers(granted, right))) || coverKeys(rights, right);
   }
+}
+
+/** Whether a rule is for etcd clients without a certificate of the cluster. */
+export function isEtcdWho(who: string): boolean {
+  return who === ETCD_CLIENT || who.startsWith(ETCD_USERS);
 }
 
 /**
@@ -67,7 +81,7 @@ export function installedRules(operators: readonly string[] = [OPERATOR]): Acces
 
 /** @throws RpcError `INPUT_INVALID` */
 export function checkRule({ who, rights }: AccessRule): void {
-  if (!WHO.test(who) || /O=\s|\s$|,\s*(?:client|worker):/.test(who)) {
+  if (!(WHO.test(who) || ETCD_WHO.test(who)) || /O=\s|\s$|,\s*(?:client|worker):/.test(who)) {
     const example = '`client:web`, `client:web-*`, `client:O=shop` or `worker:*`';
     throw RpcError.of('INPUT_INVALID', `${JSON.stringify(who)} names no certificates; write something like ${example}`);
   }
@@ -90,6 +104,12 @@ export function checkRule({ who, rights }: AccessRule): void {
 
 /** Any text is a valid custom permission, so a misspelled built-in one would be stored and allow nothing. @throws RpcError `INPUT_INVALID` */
 export function checkSpelling(right: string): void {
+  if (/^(?:read|write|watch)-range:/.test(right)) {
+    const range = parseRangePermission(right);
+    if (range !== undefined && (range.to === undefined || range.from < range.to)) return;
+    const form = 'write FROM..TO with FROM before TO, and bytes other than letters, digits and /_-: as in %2E';
+    throw RpcError.of('INPUT_INVALID', `the right ${JSON.stringify(right)} would match nothing; ${form}`);
+  }
   const meant = right.split(
     /(?:\s*[,;]\s*|\s+)(?=(?:read|write|watch|call)\s*:|administer\s*(?:,|$))|(?<=^administer)\s*,\s*/i,
   );
@@ -122,6 +142,7 @@ function respelled(right: string): string[] {
  *
  * ```
  *   read:KEY · write:KEY · watch:KEY     keys of the metadata
+ *   read-range:FROM..TO                  keys from FROM to before TO; the same for write and watch (`coverKeys`)
  *   call:SERVICE.METHOD                  methods of workers, and of services that you add to directors
  *   administer                           members, keys, backups, rules, the deny list
  *   anything else                        a right of your own, for which a handler asks with `context.peer.may`
@@ -134,7 +155,8 @@ function respelled(right: string): string[] {
  */
 export function covers(granted: string, wanted: string): boolean {
   if (granted.endsWith('*') && wanted.startsWith(granted.slice(0, -1))) return true;
-  return granted === wanted || (!wanted.includes(':') && granted.startsWith(`${wanted}:`));
+  if (granted === wanted || wanted.includes(':')) return granted === wanted;
+  return granted.startsWith(`${wanted}:`) || parseRangePermission(granted)?.kind === wanted;
 }
 
 /** The id of the client certificate that administers a new cluster. */
@@ -142,6 +164,11 @@ export const OPERATOR = 'operator';
 /** What every client of a new cluster may do. */
 export const CLIENT_RIGHTS: readonly string[] = ['read:*', 'write:*', 'watch:*', 'call:*'];
 const WHO = /^(?:client|worker):(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63}\*?|\*|O=[^\p{Cc}*]{1,64})$/u;
+const ETCD_WHO = /^client:etcd:(?:[^\s\p{Cc}*,]{1,1536}\*?|\*)$/u;
+/** etcd clients without credentials. */
+export const ETCD_CLIENT = 'client:etcd';
+/** What the rules for etcd users begin with. */
+export const ETCD_USERS = 'client:etcd:';
 /** Rights that are for something: `read:KEY`. */
 const WITH_TARGET = ['read', 'write', 'watch', 'call'];
 export const ADMINISTER = 'administer';

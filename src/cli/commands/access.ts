@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
-import { type AccessRules, checkSpelling, type KeyLimitUse } from '../../access/index.js';
+import { type AccessRules, checkSpelling, ETCD_USERS, type KeyLimitUse } from '../../access/index.js';
 import { escapeText, type NodeRole, nodeId } from '../../base/index.js';
 import { readCertificate } from '../../certs/index.js';
 import { ADMIN_TIMEOUT, withAdmin } from '../connect-client.js';
@@ -32,11 +32,11 @@ export function addAccess(program: Command, finish: Finish): void {
   addConnect(access.command('set'))
     .argument(
       '<WHO>',
-      'role and id, such as client:web; a * at the end stands for all ids with this beginning; client:O=shop for all clients whose certificate has the organization shop',
+      'role and id, such as client:web; a * at the end stands for all ids with this beginning; client:O=shop for all clients whose certificate has the organization shop; client:etcd:NAME for an etcd user',
     )
     .argument(
       '[RIGHT...]',
-      'read:KEY, write:KEY, watch:KEY, call:SERVICE.METHOD or administer; a * at the end stands for any rest; none at all takes everything away',
+      'read:KEY, write:KEY, watch:KEY, read-range:FROM..TO (also write- and watch-), call:SERVICE.METHOD or administer; a * at the end stands for any rest; none at all takes everything away',
     )
     .description('Replace the rule for WHO on all nodes, within a second.')
     .option('--reset', 'remove the rule instead: a more general one applies again, or that of a new cluster', false)
@@ -166,7 +166,7 @@ function holderOf(who: string, certs: string): Parameters<AccessRules['ruleFor']
   const [, role, name = ''] = /^(director|worker|client):(.*)$/.exec(who) ?? [];
   if (role === undefined) throw new UsageError(`WHO is ${who}; write a role and an id, such as client:web`);
   if (name.startsWith('O=')) return { role: role as NodeRole, id: '', organizations: [name.slice(2)] };
-  if (name.endsWith('*')) return { role: role as NodeRole, id: name, organizations: [] };
+  if (name.endsWith('*') || who.startsWith(ETCD_USERS)) return { role: role as NodeRole, id: name, organizations: [] };
   const file = join(certs, `${nodeId(name)}.crt`);
   const holder = { role: role as NodeRole, id: name };
   return existsSync(file) ? { ...holder, organizations: readCertificate(file).organizations } : holder;

@@ -5,6 +5,8 @@ import {
   type AccessState,
   ADMINISTER,
   checkRule,
+  ETCD_USERS,
+  isEtcdWho,
 } from '../../access/index.js';
 import { type Clock, linkSignals, pause, RpcError } from '../../base/index.js';
 import type { LeaderContact } from '../../registry/index.js';
@@ -32,6 +34,10 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
     },
     setRule: async ({ who, rights }, { peer }) => {
       records.demandAdministrator(peer);
+      if (rights !== undefined && isEtcdWho(who) && records.etcdAccounts.isEnabled) {
+        const message = `while etcd authentication is enabled, roles decide about ${who}; use \`etcdctl role\` and \`etcdctl user\``;
+        throw RpcError.of('INPUT_INVALID', message);
+      }
       // Whatever was stored can be removed.
       if (rights !== undefined || !records.control.state?.rules.some((rule) => rule.who === who))
         checkRule({ who, rights: rights ?? [] });
@@ -97,10 +103,10 @@ async function* watchAccess(
   }
 }
 
-/** Clients have to know which workers are not to be trusted, but not what others may do. */
+/** Clients have to know which workers are not to be trusted, but not what others may do. No etcd user calls a worker. */
 function stateFor({ state }: AccessControl, { peer }: CallContext): Partial<AccessState> {
   const { rules = [], denied = [] } = state ?? {};
-  return { rules: peer.role === 'client' ? [] : rules, denied };
+  return { rules: peer.role === 'client' ? [] : rules.filter(({ who }) => !who.startsWith(ETCD_USERS)), denied };
 }
 
 /** Resolves after the next change, after `timeoutMs`, or when `signal` is aborted. */

@@ -5,8 +5,14 @@ import {
   ADMINISTER,
   CLIENT_RIGHTS,
   type DeniedCertificate,
+  decodeEtcdAccount,
+  ETCD_ACCOUNT_KEYS,
+  type EtcdAccountRecord,
+  type EtcdAccounts,
+  etcdAccountsOf,
   installedRules,
   OPERATOR,
+  withEtcdAccounts,
 } from '../../access/index.js';
 import { type Clock, type Logger, RpcError } from '../../base/index.js';
 import {
@@ -35,7 +41,7 @@ export interface AccessRecordsDependencies {
 }
 
 /**
- * The rules, the deny list and the limits for keys in the replicated metadata: one key for each rule, denied certificate and limit.
+ * The rules, the deny list, etcd's users and roles, and the limits for keys in the replicated metadata: one key for each of them.
  */
 export class AccessRecords {
   readonly control: AccessControl;
@@ -44,6 +50,8 @@ export class AccessRecords {
   private readonly installed: readonly AccessRule[];
   private readonly rules: WatchedRecords<AccessRule>;
   private readonly denied: WatchedRecords<DeniedCertificate>;
+  private readonly etcd: WatchedRecords<EtcdAccountRecord>;
+  private accounts: EtcdAccounts;
   private isInUse = false;
   private inheriting: Promise<void> | undefined;
   private hasInherited = false;
@@ -57,6 +65,16 @@ export class AccessRecords {
     this.installed = installedRules(operators);
     this.rules = new WatchedRecords(metadata, RULES_PREFIX, decodeRule, () => this.apply());
     this.denied = new WatchedRecords(metadata, DENIED_PREFIX, decodeDenied, () => this.apply());
+    this.etcd = new WatchedRecords(metadata, ETCD_ACCOUNT_KEYS.from, decodeAccount, () => {
+      this.accounts = etcdAccountsOf(this.etcd.records.values());
+      this.apply();
+    });
+    this.accounts = etcdAccountsOf(this.etcd.records.values());
+  }
+
+  /** The users and roles of etcd's Auth service, as this director knows them. */
+  get etcdAccounts(): EtcdAccounts {
+    return this.accounts;
   }
 
   /** Puts the rules into force, once this director's copy of the metadata is up to date. */
@@ -120,6 +138,7 @@ export class AccessRecords {
   close(): void {
     this.rules.close();
     this.denied.close();
+    this.etcd.close();
     this.limits.close();
   }
 
@@ -161,7 +180,8 @@ export class AccessRecords {
     this.isOpenToAll = isOpenToAll;
     // Plaintext etcd clients count as `client:etcd`. They have no certificate, so the inherited rule is not for them.
     const anonymous = isInherited(rules.ruleFor({ role: 'client', id: 'etcd' })) ? [ANONYMOUS_RULE] : [];
-    this.control.replace({ rules: [...rules.all, ...anonymous], denied: [...this.denied.records.keys()] });
+    const all = withEtcdAccounts([...rules.all, ...anonymous], this.accounts);
+    this.control.replace({ rules: all, denied: [...this.denied.records.keys()] });
   }
 }
 
@@ -176,6 +196,13 @@ function decodeRule({ key, value }: KeyValue): AccessRule {
   return { who: key.slice(RULES_PREFIX.length), rights: isReadable ? rights : [] };
 }
 
+function decodeAccount({ key, value }: KeyValue): EtcdAccountRecord | undefined {
+  return decodeEtcdAccount(
+    key,
+    readJson(value, (json): unknown => json),
+  );
+}
+
 function decodeDenied({ key, value }: KeyValue): DeniedCertificate {
   const note = readJson(value, (json) => json.note);
   return { fingerprint: key.slice(DENIED_PREFIX.length), note: typeof note === 'string' ? note : '' };
@@ -185,6 +212,7 @@ function decodeDenied({ key, value }: KeyValue): DeniedCertificate {
 export const ACCESS_KEYS = {
   rules: { from: `${RESERVED_PREFIX}access/`, to: `${RESERVED_PREFIX}access0` },
   denied: { from: `${RESERVED_PREFIX}denied/`, to: `${RESERVED_PREFIX}denied0` },
+  etcd: ETCD_ACCOUNT_KEYS,
 } as const;
 const RULES_PREFIX = ACCESS_KEYS.rules.from;
 const DENIED_PREFIX = ACCESS_KEYS.denied.from;

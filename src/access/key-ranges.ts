@@ -1,0 +1,76 @@
+import { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission } from '../base/index.js';
+
+/**
+ * Whether the permissions together cover all keys that `wanted` names. It decides what a comparison of texts cannot: wanted ranges,
+ * and keys or prefixes within granted ranges.
+ */
+export function coverKeys(granted: readonly string[], wanted: string): boolean {
+  const { intervals, hasRanges } = grantedKeys(granted);
+  // A wanted key with U+FFFD stands for bytes that are not UTF-8. The metadata asks again with the exact range.
+  const keys = parseRangePermission(wanted) ?? (hasRanges && !wanted.includes('\uFFFD') ? keysOf(wanted) : undefined);
+  if (keys === undefined) return false;
+  return intervals[keys.kind].some(
+    ({ from, to }) => from <= keys.from && (to === undefined || (keys.to !== undefined && keys.to <= to)),
+  );
+}
+
+/** The permission for a range of keys: `read:KEY` or `read:PREFIX*` where that is exact, and otherwise `read-range:FROM..TO`. */
+export function keyPermission(kind: KeyAccess, { from, to }: KeyInterval): string {
+  // The keys before this one are the cluster's own, which no permission reaches.
+  if (from <= '\u0001' && to === undefined) return `${kind}:*`;
+  if (/^[!-)+-~]+$/.test(from)) {
+    if (to === `${from}\0`) return `${kind}:${from}`;
+    if (to === prefixEnd(from)) return `${kind}:${from}*`;
+  }
+  return rangePermission(kind, { from, to });
+}
+
+interface GrantedKeys {
+  /** In key order; no two overlap or touch. */
+  readonly intervals: Readonly<Record<KeyAccess, readonly KeyInterval[]>>;
+  readonly hasRanges: boolean;
+}
+
+function grantedKeys(granted: readonly string[]): GrantedKeys {
+  let known = byPermissions.get(granted);
+  if (known === undefined) {
+    const all = granted.flatMap((right) => parseRangePermission(right) ?? keysOf(right) ?? []);
+    const of = (kind: KeyAccess): KeyInterval[] =>
+      granted.some((right) => right.endsWith('*') && `${kind}:`.startsWith(right.slice(0, -1)))
+        ? [{ from: '', to: undefined }]
+        : merged(all.filter((keys) => keys.kind === kind));
+    const hasRanges = granted.some((right) => parseRangePermission(right) !== undefined);
+    known = { intervals: { read: of('read'), write: of('write'), watch: of('watch') }, hasRanges };
+    byPermissions.set(granted, known);
+  }
+  return known;
+}
+
+function merged(intervals: KeyInterval[]): KeyInterval[] {
+  const result: KeyInterval[] = [];
+  for (const next of intervals.sort((a, b) => (a.from < b.from ? -1 : 1))) {
+    const last = result.at(-1);
+    if (last === undefined || (last.to !== undefined && last.to < next.from)) result.push(next);
+    else if (last.to !== undefined && (next.to === undefined || next.to > last.to)) {
+      result[result.length - 1] = { from: last.from, to: next.to };
+    }
+  }
+  return result;
+}
+
+/** The keys of `read:KEY` or `read:PREFIX*`, and of the same for `write` and `watch`. */
+function keysOf(right: string): (KeyInterval & { readonly kind: KeyAccess }) | undefined {
+  const [, kind, target = ''] = /^(read|write|watch):(.*)$/s.exec(right) ?? [];
+  if (kind === undefined) return undefined;
+  const isPrefix = target.endsWith('*');
+  const from = Buffer.from(isPrefix ? target.slice(0, -1) : target).toString('latin1');
+  return { kind: kind as KeyAccess, from, to: isPrefix ? prefixEnd(from) : `${from}\0` };
+}
+
+/** @param prefix in UTF-8, whose bytes are below 0xff */
+function prefixEnd(prefix: string): string | undefined {
+  if (prefix === '') return undefined;
+  return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
+}
+
+const byPermissions = new WeakMap<readonly string[], GrantedKeys>();
