@@ -8,7 +8,7 @@ import {
   mistakesIn,
   serverLimits,
 } from '../config/index.js';
-import type { EtcdGatewayOptions } from '../etcd/index.js';
+import type { EtcdGatewayOptions, EtcdHost } from '../etcd/index.js';
 import { KvMachine, type MemoryBudget } from '../metadata/index.js';
 import { type AuditEntry, channelPool, type NodeRuntime, VERSION, warnOfAdvertised } from '../node/index.js';
 import type { Implementation, ServerInterceptor, ServerLimits, ServerOptions } from '../rpc/index.js';
@@ -27,7 +27,9 @@ export interface DirectorDependencies
   /** Where the audit log goes. Default: to the logger. */
   readonly audit?: ((entry: AuditEntry) => void) | undefined;
   /** Where clients of etcd are served, and the certificate for it. */
-  readonly etcd?: Pick<EtcdGatewayOptions, 'listen' | 'httpWrites' | 'tls' | 'bufferBytesMax'> | undefined;
+  readonly etcd?:
+    | (Pick<EtcdGatewayOptions, 'listen' | 'httpWrites' | 'tls' | 'bufferBytesMax'> & Pick<EtcdHost, 'settings'>)
+    | undefined;
   /** The user's own services. */
   readonly services: readonly Implementation[];
   /** What the handlers of these services use to call others. The director closes it. */
@@ -81,6 +83,7 @@ export async function directorDependencies(
             listen: given.etcd,
             httpWrites: given.etcdHttpWrites === true,
             tls: given.tls,
+            settings: settings.metadata.etcd,
             bufferBytesMax: ETCD_BUFFER_SHARE * bufferBytesMax(settings, systemMemoryBytes()),
           },
     services: given.services ?? [],

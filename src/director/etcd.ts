@@ -1,6 +1,7 @@
 import type { AccessControl } from '../access/index.js';
 import { type Clock, pause } from '../base/index.js';
 import type { EtcdGateway, EtcdMember } from '../etcd/index.js';
+import { COMMAND_LEVEL } from '../metadata/index.js';
 import type { AuditLog } from '../node/index.js';
 import type { ClusterRuntime } from './cluster-runtime.js';
 import type { DirectorDependencies } from './dependencies.js';
@@ -31,6 +32,7 @@ export async function startEtcd(
       guard: cluster.guard,
       node: deps.node,
       clusterId: cluster.clusterId,
+      settings: deps.etcd.settings,
       clock,
       random,
       logger,
@@ -53,7 +55,7 @@ export async function startEtcd(
  */
 async function untilCapable({ metadata }: ClusterRuntime, clock: Clock): Promise<void> {
   const endMs = clock.nowMs() + CAPABLE_MS;
-  while (metadata.machine.level < ETCD_LEVEL && clock.nowMs() < endMs) await pause(clock, LOOK_MS);
+  while (metadata.machine.level < COMMAND_LEVEL && clock.nowMs() < endMs) await pause(clock, LOOK_MS);
 }
 
 function membersOf(cluster: ClusterRuntime): EtcdMember[] {
@@ -70,5 +72,3 @@ function membersOf(cluster: ClusterRuntime): EtcdMember[] {
 
 const CAPABLE_MS = 3_000;
 const LOOK_MS = 20;
-/** The feature level that has all commands of the gateway. */
-const ETCD_LEVEL = 3;

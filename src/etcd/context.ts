@@ -16,6 +16,7 @@ import {
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
 import type { Call } from './grpc/method.js';
 import { CANCELLED, type GrpcError } from './grpc/status.js';
+import { Alarms } from './kv/alarms.js';
 import { type EtcdMember, idOf, type MemberChange } from './members.js';
 import type { ClientMemory } from './memory.js';
 import type { ResponseHeader } from './messages.js';
@@ -33,6 +34,12 @@ export interface EtcdHost {
   readonly guard: RequestGuard;
   readonly node: NodeId;
   readonly clusterId: string;
+  /** The options `metadata.etcd`. */
+  readonly settings: {
+    readonly requestBytesMax: number;
+    readonly txnOpsMax: number;
+    readonly progressIntervalMs: number;
+  };
   /** The directors of the cluster. */
   members(): readonly EtcdMember[];
   /** @throws RpcError as `flotilla member` */
@@ -51,6 +58,7 @@ export class EtcdContext {
   readonly host: EtcdHost;
   readonly memory: ClientMemory;
   readonly audit: CallAudit;
+  readonly alarms: Alarms;
   readonly longReads = new OneByOne();
   private readonly queueWrites = new OneByOne(QUEUE_WRITES_MAX);
   private readonly clusterId: number;
@@ -64,6 +72,7 @@ export class EtcdContext {
     this.audit = audit;
     this.clusterId = idOf(host.clusterId);
     this.memberId = idOf(host.node);
+    this.alarms = new Alarms(host.store, this.memberId);
   }
 
   /** The header of a response. */
@@ -86,6 +95,7 @@ export class EtcdContext {
     const { store, guard } = this.host;
     const { user, timeoutMs } = call;
     try {
+      if (this.alarms.isAnyActive) await this.alarms.check(command, timeoutMs);
       const admitted = guard.admitCommand(command, user);
       const request = encodeRequest({ command, origin: 'user', session: undefined });
       const bytes = await new Promise<Uint8Array>((resolve, reject) =>

@@ -96,7 +96,7 @@ export class EtcdGateway {
     this.grpc = new GrpcServer({
       methods,
       memory,
-      messageBytesMax: REQUEST_BYTES_MAX,
+      messageBytesMax: host.settings.requestBytesMax + GRPC_EXTRA_BYTES,
       errorOf: etcdErrorOf,
       onLeaderLost: (end) => this.leaders.add(end),
       onDenied: context.audit.denied,
@@ -295,7 +295,7 @@ const ANONYMOUS: PeerIdentity = {
   notAfterMs: Number.POSITIVE_INFINITY,
   fingerprint: '',
 };
-/** etcd's default of `--max-request-bytes`, with what gRPC adds. */
-const REQUEST_BYTES_MAX = (1024 + 512 + 512) * 1024;
+/** By so much a gRPC message may exceed the request size, as in etcd. */
+const GRPC_EXTRA_BYTES = 512 * 1024;
 /** An election is usually over sooner. */
 const LEADER_LOST_MS = 3_000;

@@ -44,6 +44,10 @@ interface DirectorFlags extends NodeServingFlags, HttpFlags, BackupFlags {
   readonly metadataMemory?: number;
   readonly etcd?: string;
   readonly etcdHttpWrites?: boolean;
+  readonly etcdMaxRequestBytes?: number;
+  readonly etcdMaxTxnOps?: number;
+  readonly etcdProgressInterval?: number;
+  readonly autoCompact: boolean;
   readonly httpMetadata: MetadataAccess;
   readonly operators?: readonly string[];
 }
@@ -85,14 +89,43 @@ export function addDirector(program: Command, finish: Finish): void {
     .option('--http <HOST:PORT>', `${HTTP}, with the dashboard at /`, httpAddress)
     .option('--http-token <FILE>', HTTP_TOKEN)
     .addOption(httpMetadata())
-    .option('--etcd <HOST:PORT>', ETCD, etcdAddress)
-    .option('--etcd-http-writes', ETCD_HTTP_WRITES)
+    .option('--no-auto-compact', 'keep the history of the metadata until a client compacts it, as Kubernetes does')
     .option(
       '--operators <ID,...>',
       'ids of the client certificates that administer the cluster, unless a rule of `flotilla access` says otherwise; give every director the same list (default: operator)',
       identifierList,
     );
-  addServingNode(addBackupFlags(command)).action((flags: DirectorFlags) => finish(runDirector(flags)));
+  addServingNode(addBackupFlags(addEtcdFlags(command))).action((flags: DirectorFlags) => finish(runDirector(flags)));
+}
+
+function addEtcdFlags(command: Command): Command {
+  return command
+    .option('--etcd <HOST:PORT>', ETCD, etcdAddress)
+    .option('--etcd-http-writes', ETCD_HTTP_WRITES)
+    .option('--etcd-max-request-bytes <SIZE>', 'maximum size of a request of an etcd client (default: 1.5MiB)', size())
+    .option(
+      '--etcd-max-txn-ops <N>',
+      'maximum number of operations in a transaction of an etcd client (default: 128)',
+      wholeNumber(1, Number.MAX_SAFE_INTEGER),
+    )
+    .option(
+      '--etcd-progress-interval <DURATION>',
+      'interval of progress notifications for idle etcd watches that ask for them (default: 5s)',
+      durationWithUnit,
+    );
+}
+
+/** The options that the flags about the metadata set. The others keep their values from the configuration file. */
+function metadataOptions(flags: DirectorFlags): Options {
+  const etcd = definedOnly({
+    requestBytesMax: flags.etcdMaxRequestBytes,
+    txnOpsMax: flags.etcdMaxTxnOps,
+    progressIntervalMs: flags.etcdProgressInterval,
+  });
+  return {
+    metadata: { etcd, ...definedOnly({ memoryBytesMax: flags.metadataMemory }) },
+    ...(flags.autoCompact ? {} : { raft: { history: { autoCompact: false } } }),
+  };
 }
 
 const ETCD = 'serve the metadata to clients of etcd v3 at this address; a port alone means 127.0.0.1 (default: off)';
@@ -101,8 +134,10 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
   checkMembership(flags);
   letHeapGrow();
   const { id, listen, certs, data: dataDir, bulkPort, peers, join, advertise, operators, etcd, etcdHttpWrites } = flags;
-  const memory = flags.metadataMemory === undefined ? {} : { metadata: { memoryBytesMax: flags.metadataMemory } };
-  const options = mergeOptions(undefined, servingOptionsOf(flags), { ...backupOptions(flags), ...memory });
+  const options = mergeOptions(undefined, servingOptionsOf(flags), {
+    ...backupOptions(flags),
+    ...metadataOptions(flags),
+  });
   const logger = createLogger({ level: flags.logLevel, base: { role: 'director', id } });
   const audit = flags.audit === undefined ? undefined : auditFile(flags.audit, logger);
   if (dataDir !== undefined) makeDataDirectory(dataDir);

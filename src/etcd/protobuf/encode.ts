@@ -14,6 +14,11 @@ export function encodeMessage<S extends Schema>(schema: S, draft: Draft<S>, head
   return encoder.buffer;
 }
 
+/** The length of what {@link encodeMessage} returns. */
+export function encodedBytes<S extends Schema>(schema: S, draft: Draft<S>): number {
+  return sizeOfMessage(layoutOf(schema), draft);
+}
+
 type Values = Readonly<Record<string, unknown>>;
 
 function sizeOfMessage(layout: Layout, values: Values): number {
