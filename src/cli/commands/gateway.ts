@@ -1,0 +1,105 @@
+import { once } from 'node:events';
+import { createServer, type Server } from 'node:http';
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { Command } from 'commander';
+import { formatAddress, isLoopback, isRecord, messageOf, parseAddress } from '../../base/index.js';
+import type { ClusterClient } from '../../client/index.js';
+import type { GatewayOptions } from '../../http/index.js';
+import { listenOn } from '../../system/index.js';
+import { withClient } from '../connect-client.js';
+import { CommandFailure, EXIT_OK, type Finish, UsageError } from '../failure.js';
+import { duration, httpAddress } from '../input/flags.js';
+import { addConnect, type ConnectFlags } from '../input/shared-options.js';
+import { print, printJson } from '../output/print.js';
+import { createLogger } from '../serving/logging.js';
+import { readyLine } from '../serving/ready-line.js';
+import { StopRequest } from '../serving/stop-request.js';
+
+interface GatewayFlags extends ConnectFlags {
+  readonly listen: string;
+  readonly options?: string;
+  readonly hosts?: readonly string[];
+  readonly origins?: readonly string[];
+  readonly drainTimeout: number;
+}
+
+export function addGateway(program: Command, finish: Finish): void {
+  const list = (text: string): string[] => text.split(',');
+  const command = program
+    .command('gateway')
+    .description(
+      'Serve the listed methods to browsers and curl over HTTP. It connects as the client gateway by default.',
+    )
+    .argument('[METHOD...]', "what to expose: SERVICE.METHOD or 'SERVICE.*'")
+    .option(
+      '--listen <HOST:PORT>',
+      'TCP address to listen on; a port alone means 127.0.0.1',
+      httpAddress,
+      '127.0.0.1:8080',
+    )
+    .option(
+      '--options <FILE>',
+      'ES module whose default export is the options of createGateway, or a function from the client to them (default: none)',
+    )
+    .option('--hosts <NAME,...>', 'host names to serve besides localhost and IP addresses (default: none)', list)
+    .option('--origins <ORIGIN,...>', 'other origins whose pages may call (default: none)', list)
+    .option(
+      '--drain-timeout <MS>',
+      'time that in-flight calls have to finish after SIGTERM, in milliseconds; 0 stops immediately',
+      duration('milliseconds', 1, 3_600_000, 'off'),
+      10_000,
+    );
+  addConnect(command).action((names: string[], flags: GatewayFlags) => finish(runGateway(names, flags)));
+}
+
+async function runGateway(names: readonly string[], flags: GatewayFlags): Promise<number> {
+  if (names.length === 0 && flags.options === undefined) {
+    throw new UsageError("name what to expose, such as text.count or 'text.*', or give --options FILE");
+  }
+  const { createGateway, toNodeListener } = await import('../../http/index.js');
+  // The operator's certificate, which other commands prefer, has more permissions than a server for strangers should hold.
+  const id = flags.as ?? 'gateway';
+  const logger = createLogger({ level: flags.logLevel, base: { role: 'gateway', id } });
+  return await withClient({ ...flags, as: id }, { logger }, async (client) => {
+    const given = await loadOptions(flags.options, client);
+    const { hosts = given.hosts, origins = given.origins } = flags;
+    const services = [...names, ...(given.services ?? [])];
+    const server = createServer(toNodeListener(createGateway(client, { logger, ...given, services, hosts, origins })));
+    const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);
+    if (!isLoopback(address.host) && given.authenticate === undefined) {
+      logger.warn({}, 'everybody who reaches this address can call the listed methods; set authenticate in --options');
+    }
+    const stop = new StopRequest();
+    const ready = { role: 'gateway', id, address: formatAddress(address) };
+    if (flags.json) printJson(ready);
+    else print(readyLine(ready));
+    await stop.requested;
+    await drain(server, client, flags.drainTimeout);
+    return EXIT_OK;
+  });
+}
+
+async function loadOptions(file: string | undefined, client: ClusterClient): Promise<Partial<GatewayOptions>> {
+  if (file === undefined) return {};
+  try {
+    const { default: exported } = await import(pathToFileURL(resolve(file)).href);
+    const options: unknown = typeof exported === 'function' ? await exported(client) : exported;
+    if (isRecord(options)) return options;
+  } catch (error) {
+    throw new CommandFailure(`--options ${file} cannot be loaded: ${messageOf(error)}`);
+  }
+  throw new CommandFailure(`--options ${file} must export by default an object, or a function that returns one`);
+}
+
+async function drain(server: Server, client: ClusterClient, timeoutMs: number): Promise<void> {
+  const closed = once(server, 'close');
+  server.close();
+  await client.drain({ timeoutMs });
+  const timer = setTimeout(() => server.closeAllConnections(), FLUSH_MS);
+  await closed;
+  clearTimeout(timer);
+}
+
+/** Time in which the last responses are sent, after their calls have ended. */
+const FLUSH_MS = 1_000;

@@ -1,0 +1,109 @@
+import {
+  FlotillaError,
+  type Logger,
+  OPTION,
+  OptionReader,
+  type OptionRule,
+  parseSize,
+  SIZE_FORMS,
+  type Size,
+} from '../base/index.js';
+import { standardLogger } from '../system/index.js';
+import type { Exposed } from './exposure.js';
+
+export interface GatewayOptions {
+  /** What HTTP clients may call. Nothing else is exposed. */
+  readonly services: readonly Exposed[];
+  /**
+   * Runs before the body is read, and returns the user, whom handlers get from `userOf(context)`. Without a user the call fails
+   * with `UNAUTHENTICATED`; throw an `RpcError` for another code. `method` is `service.method`. Default: all calls are admitted,
+   * and have no user.
+   */
+  readonly authenticate?: ((request: Request, method: string) => User | Promise<User>) | undefined;
+  /** The path before `/SERVICE/METHOD`, such as `/rpc`, unless the framework removes it. Default: none. */
+  readonly prefix?: string | undefined;
+  /** Host names that the gateway serves besides `localhost` and IP addresses; `*` allows all. Prevents DNS rebinding. */
+  readonly hosts?: readonly string[] | undefined;
+  /** Other origins whose pages may call, such as `https://app.example.com`; `*` allows all, without cookies. Default: none. */
+  readonly origins?: readonly string[] | undefined;
+  /** The HTTP headers that handlers receive. Default: none. */
+  readonly requestHeaders?: readonly string[] | undefined;
+  /** The headers of `context.setHeader` that HTTP clients receive. Default: none. */
+  readonly responseHeaders?: readonly string[] | undefined;
+  /** Maximum size of one JSON message of a request. Parsing it blocks the event loop. Default 1 MiB. */
+  readonly messageBytesMax?: Size | undefined;
+  /** Maximum size of the body that feeds a client stream. Default 64 MiB. */
+  readonly uploadBytesMax?: Size | undefined;
+  /** Receives the errors whose messages are withheld from HTTP clients. Default: `standardLogger`. */
+  readonly logger?: Logger | undefined;
+}
+
+type User = string | null | undefined;
+
+/** The options of a gateway, checked and with their defaults. */
+export type Settings = ReturnType<typeof readSettings>;
+
+/** @throws FlotillaError `OPTION_INVALID` */
+export function readSettings(given: GatewayOptions) {
+  const options = READER.read(given);
+  // The gateway would be open to everybody if a misspelt `authenticate` were ignored.
+  const unknown = Object.keys(options).find((name) => !Object.hasOwn(RULES, name));
+  if (unknown !== undefined) {
+    throw new FlotillaError('OPTION_INVALID', `there is no option ${unknown}; known: ${Object.keys(RULES).join(', ')}`);
+  }
+  return {
+    services: READER.argument('services', options.services),
+    authenticate: options.authenticate,
+    prefix: options.prefix ?? '',
+    hosts: options.hosts ?? [],
+    origins: options.origins ?? [],
+    requestHeaders: options.requestHeaders ?? [],
+    responseHeaders: options.responseHeaders ?? [],
+    messageBytesMax: Number(options.messageBytesMax ?? 2 ** 20),
+    uploadBytesMax: Number(options.uploadBytesMax ?? 64 * 2 ** 20),
+    logger: options.logger ?? standardLogger(),
+  };
+}
+
+function listOf(what: string, isValid: (item: string) => boolean): OptionRule {
+  const parse = (value: unknown): unknown => {
+    if (!Array.isArray(value) || !value.every((item) => typeof item === 'string')) return undefined;
+    const items = value.map((item) => item.toLowerCase());
+    return items.every(isValid) ? items : undefined;
+  };
+  return { expected: `a list of ${what}`, parse };
+}
+
+const SIZE: OptionRule = {
+  expected: SIZE_FORMS,
+  parse: (value) => (parseSize(value) > 0 ? parseSize(value) : undefined),
+};
+const HEADER_NAMES = listOf('header names that do not begin with flotilla- or connect-', (name) =>
+  /^(?!flotilla-|connect-)[a-z\d][\w-]*$/.test(name),
+);
+
+const RULES = {
+  services: {
+    expected: 'a list with at least one service',
+    parse: (value) => (Array.isArray(value) && value.length > 0 ? value : undefined),
+  },
+  authenticate: OPTION.callback,
+  prefix: {
+    expected: 'a path such as /rpc',
+    parse: (value) => (typeof value === 'string' ? /^((?:\/[\w.~-]+)*)\/?$/.exec(value)?.[1] : undefined),
+  },
+  hosts: listOf('host names without a port, such as api.example.com', (host) => /^(?:\*|[\w.-]+)$/.test(host)),
+  origins: listOf('origins without a path, such as https://app.example.com', (origin) =>
+    /^(?:\*|[a-z][\w+.-]*:\/\/[^/*\s]+)$/.test(origin),
+  ),
+  requestHeaders: HEADER_NAMES,
+  responseHeaders: HEADER_NAMES,
+  messageBytesMax: SIZE,
+  uploadBytesMax: SIZE,
+  logger: {
+    expected: 'a logger',
+    parse: (value) => (typeof (value as Logger).warn === 'function' ? value : undefined),
+  },
+} satisfies Record<keyof GatewayOptions, OptionRule>;
+
+const READER = new OptionReader('OPTION_INVALID', RULES);
