@@ -13,8 +13,9 @@ import { ENTRIES } from './entries.mjs';
  */
 export async function bundle(root, dependencies) {
   const compiled = (path) => join(root, 'dist', `${path}.js`);
+  const { browser, ...forNode } = ENTRIES;
   const entries = {
-    ...ENTRIES,
+    ...forNode,
     flotilla: 'src/cli/main',
     'handler-thread': 'src/worker/threads/handler-thread',
   };
@@ -30,9 +31,12 @@ export async function bundle(root, dependencies) {
   // The watchdog thread shares no file with the library, which would fill its small heap.
   const watchdog = await rollup({ ...options, input: compiled('src/system/watchdog-thread') });
   await watchdog.write({ dir, format: 'es', sourcemap: true });
+  // The module for browsers is one file without imports, because the shared files import Node.js.
+  const page = await rollup({ ...options, input: { browser: compiled(browser) }, external: [] });
+  const { output: pageOutput } = await page.write({ dir, format: 'es', sourcemap: true });
   const modules = await rollup({ ...options, input });
   // The other entry points have code of their own, which only those load who import them.
-  const core = Object.values(ENTRIES)
+  const core = Object.values(forNode)
     .filter((path) => path === ENTRIES.index || path.startsWith('src/entries/'))
     .map(compiled);
   const { output } = await modules.write({
@@ -51,7 +55,9 @@ export async function bundle(root, dependencies) {
     writeFileSync(join(dir, fileName), code.replace(/^\/\/# sourceMappingURL=.*\n/m, ''));
     rmSync(join(dir, `${fileName}.map`));
   }
-  return new Map(output.filter(({ isEntry }) => isEntry).map(({ name, exports }) => [name, exports]));
+  return new Map(
+    [...output, ...pageOutput].filter(({ isEntry }) => isEntry).map(({ name, exports }) => [name, exports]),
+  );
 }
 
 /** The licence files of the code in `lib` that comes from other packages. */

@@ -3,7 +3,7 @@
  * cannot change them; the options in `src/config` stay within them. The book's page of limits is generated from
  * `LIMITS`.
  */
-import { FlotillaError } from './errors/errors.js';
+import { FlotillaError } from './errors/flotilla-error.js';
 
 const KiB = 1024;
 const MiB = 1024 * KiB;

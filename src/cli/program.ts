@@ -6,6 +6,7 @@ import { addCall } from './commands/call.js';
 import { addCertificates } from './commands/certs.js';
 import { addDirector } from './commands/director.js';
 import { addDoctor } from './commands/doctor.js';
+import { addGateway } from './commands/gateway.js';
 import { addKeys } from './commands/keys.js';
 import { addKeyValue } from './commands/kv.js';
 import { addLoadtest } from './commands/loadtest.js';
@@ -39,6 +40,7 @@ export function createProgram(finish: Finish): Command {
   addUp(program, finish);
   addDirector(program, finish);
   addWorker(program, finish);
+  addGateway(program, finish);
   addCall(program, finish);
   addStatus(program, finish);
   addDoctor(program, finish);

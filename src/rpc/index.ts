@@ -35,6 +35,7 @@ export {
   chainClient,
   type ServerInterceptor,
 } from './interceptor.js';
+export { lateImplementation } from './late-implementation.js';
 export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency } from './latency.js';
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { PendingAnswer } from './pending-answer.js';
@@ -53,7 +54,6 @@ export {
   INTERNAL_PREFIX,
   type InputOf,
   implement,
-  lateImplementation,
   type MethodDefinition,
   type MethodKind,
   type MethodOptions,

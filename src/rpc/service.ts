@@ -1,5 +1,8 @@
+// Browsers load this file, so it imports single files of `base` instead of all of it.
 import type { StandardSchemaV1 } from '@standard-schema/spec';
-import { FlotillaError, LIMITS, RpcError, type SocketAddress } from '../base/index.js';
+import { FlotillaError } from '../base/errors/flotilla-error.js';
+import type { SocketAddress } from '../base/index.js';
+import { LIMITS } from '../base/limits.js';
 import type { CallPeer } from './access-policy.js';
 
 /** The kind of a method: how many messages the client and the server send. */
@@ -251,23 +254,3 @@ export function implement<M extends Methods>(service: Service<M>, handlers: Hand
 export const INTERNAL_PREFIX = 'flotilla.';
 const SERVICE_NAME = /^[A-Za-z_]\w*(?:\.[A-Za-z_]\w*)*$/;
 const METHOD_NAME = /^[A-Za-z_]\w*$/;
-
-/**
- * Implements a service whose handlers are created after the server has started. Until then its calls are refused with
- * `NO_LEADER`, and callers repeat them.
- */
-export function lateImplementation(
-  service: Service,
-  current: () => Implementation | undefined,
-  why = 'the director is starting: it serves no metadata yet',
-): Implementation {
-  const handlers: Record<string, UntypedHandler> = {};
-  for (const name of Object.keys(service.methods)) {
-    handlers[name] = (input, context) => {
-      const handler = current()?.handlers[name];
-      if (handler === undefined) throw RpcError.of('NO_LEADER', why);
-      return handler(input, context);
-    };
-  }
-  return { service, handlers };
-}

@@ -1,19 +1,8 @@
-import { REASONS, type Reason, type RpcReason } from './error-table.js';
+import { REASONS, type RpcReason } from './error-table.js';
+import { FlotillaError } from './flotilla-error.js';
 import type { RpcCode } from './reason-row.js';
 
-/**
- * An error that does not belong to a call, but to an option, a certificate, an address, a file or a socket. Its `code` is
- * stable and explained on the book's page of errors. Its `message` is one line that says what to do.
- */
-export class FlotillaError extends Error {
-  override readonly name: string = 'FlotillaError';
-  readonly code: Reason;
-
-  constructor(code: Reason, message: string, options?: { cause?: unknown }) {
-    super(message, options);
-    this.code = code;
-  }
-}
+export { FlotillaError };
 
 export interface RpcErrorOptions {
   /** The precise cause. Its row in the error table has the defaults of `retryable` and `maybeExecuted`. */

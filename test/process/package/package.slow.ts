@@ -1,5 +1,6 @@
 import { cpSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { build, transform } from 'esbuild';
 import { ROOT } from '../examples/program.js';
@@ -146,6 +147,27 @@ describe('the npm package', () => {
     for (const file of ['first.test.js', 'second.test.js']) project.write(file, JEST_TEST);
     const report = JSON.parse(await project.run('npx', '--no', '--', 'jest', '--runInBand', '--json'));
     expect(report).to.include({ numPassedTests: 4, success: true });
+  });
+
+  it('has a client for browsers that a bundler resolves without Node.js, and that calls its gateway', async () => {
+    const contents = "export * from 'flotilla-rpc/browser';";
+    const stdin = { contents, resolveDir: installed.folder };
+    const { outputFiles } = await build({ stdin, bundle: true, minify: true, format: 'esm', write: false });
+    expect(gzipSync(outputFiles[0]?.text ?? '').length).to.be.below(5_000);
+    installed.write('page.mjs', outputFiles[0]?.text ?? '');
+    installed.write(
+      'gateway.mjs',
+      `import { Cluster, implement } from 'flotilla-rpc';
+      import { createGateway } from 'flotilla-rpc/http';
+      import { createClient, defineService, unary } from './page.mjs';
+      const S = defineService('s', { hi: unary() });
+      const cluster = await Cluster.local({ workers: 1, services: [implement(S, { hi: () => 1n })] });
+      const gateway = createGateway(await cluster.client(), { services: [S] });
+      const fetch = (url, init) => gateway(new Request(url, init));
+      console.log(typeof (await createClient(S, { url: 'http://localhost', fetch }).hi({})));
+      await cluster.close();`,
+    );
+    expect(await installed.node('gateway.mjs')).to.equal('bigint\n');
   });
 
   it("leaves the application's msgpackr as it is", async () => {

@@ -1,0 +1,10 @@
+/** `flotilla-rpc/browser`: defining services, and calling them through a gateway. Nothing here imports Node.js. */
+export {
+  type BrowserCallOptions,
+  type BrowserClientOptions,
+  createClient,
+  GatewayError,
+  parseMessage,
+  stringifyMessage,
+} from '../http/browser/index.js';
+export { bidiStream, clientStream, defineService, serverStream, unary } from '../rpc/service.js';
