@@ -118,6 +118,7 @@ export function assembleClient(
     attemptsMax: settings.retry.attemptsMax,
     backoff: settings.retry.backoff,
     methods: new Map(),
+    owners: new WeakMap(),
     reporter,
     counters: { retries: 0, rescues: 0, hedges: 0, retriesDenied: 0 },
     draining: false,

@@ -14,6 +14,7 @@ import {
   capturingChain,
   copyInput,
   endCapture,
+  failedStream,
   type MethodKind,
   type MethodRef,
   type Methods,
@@ -27,6 +28,7 @@ import { broadcast, type WorkerResult } from './calls/broadcast.js';
 import { ClusterCall } from './calls/cluster-call.js';
 import { clusterBidiStream, clusterClientStream, clusterServerStream } from './calls/cluster-stream.js';
 import type { CallEnvironment } from './calls/environment.js';
+import { type OwnedCallOptions, type OwnedMethod, resumedStream } from './calls/owner-search.js';
 import { noWorker } from './calls/retries.js';
 import { openParts } from './connect.js';
 import { type DrainOptions, drainTimeoutMs } from './drain.js';
@@ -196,10 +198,15 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   unary(method: MethodRef, input: unknown, options?: ClusterCallOptions): Promise<unknown> {
-    if (this.deps.interceptors.length > 0)
+    const { shardOf }: OwnedMethod = method.definition;
+    const isIntercepted = this.deps.interceptors.length > 0;
+    if (isIntercepted && shardOf === undefined) {
       return this.invoke({ method, input, options: options ?? {} }) as Promise<unknown>;
+    }
     try {
-      const checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
+      let checked = options === undefined ? undefined : CALL_OPTIONS.read(options);
+      if (shardOf !== undefined) checked = withShard(checked, shardOf(input));
+      if (isIntercepted) return this.invoke({ method, input, options: checked ?? {} }) as Promise<unknown>;
       const message = beginCapture(input);
       const result = this.call(method, message, checked);
       endCapture(message);
@@ -210,7 +217,23 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   serverStream(method: MethodRef, input: unknown, options?: ClusterCallOptions): AsyncIterable<unknown> {
-    return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
+    const { shardOf, resume }: OwnedMethod = method.definition;
+    if (shardOf === undefined) return this.invoke({ method, input, options: options ?? {} }) as AsyncIterable<unknown>;
+    try {
+      const checked = withShard(CALL_OPTIONS.read(options), shardOf(input));
+      const open = (message: unknown) =>
+        this.invoke({ method, input: message, options: checked }) as AsyncIterable<unknown>;
+      if (resume === undefined) return open(input);
+      const first = copyInput('serverStream', input);
+      const { clock } = this.env;
+      const endMs = checked.timeoutMs ? clock.nowMs() + checked.timeoutMs : undefined;
+      return resumedStream((last) => {
+        if (endMs !== undefined) Object.assign(checked, { timeoutMs: Math.max(endMs - clock.nowMs(), Number.EPSILON) });
+        return open(last.length === 0 ? first : resume(first, last[0]));
+      });
+    } catch (error) {
+      return failedStream(error);
+    }
   }
 
   clientStream(method: MethodRef, inputs: Inputs, options?: ClusterCallOptions): Promise<unknown> {
@@ -310,6 +333,11 @@ function withFilter(options: ClusterCallOptions | undefined, filter: string | un
   const checked = CALL_OPTIONS.read(options);
   if (filter === undefined || filter === null) return checked;
   return Object.assign(checked, { filter: CALL_OPTIONS.argument('filter', filter) });
+}
+
+/** @param options a copy, which is changed */
+function withShard(options: ClusterCallOptions | undefined, shard: number): OwnedCallOptions {
+  return options === undefined ? { shard } : Object.assign(options, { shard });
 }
 
 function kindMismatch({ name, definition }: MethodRef): RpcError {

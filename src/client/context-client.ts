@@ -25,6 +25,14 @@ declare module '../rpc/service.js' {
   }
 }
 
+/** Lists the turns of actors that wait for a call, separated by commas, so that an actor can reject a call that it waits for. */
+export const CHAIN_HEADER = 'flotilla-chain';
+
+/** The context of a call that an actor serves. */
+export interface ChainedContext extends CallContext {
+  holder?: { readonly turnId: string };
+}
+
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
 /** What a handler needs of the client of its node. */
@@ -133,7 +141,12 @@ export class ContextClient implements Caller<ClusterCallOptions> {
 
   /** @throws RpcError `INPUT_INVALID` */
   private within(options: ClusterCallOptions | undefined): ClusterCallOptions {
-    return Object.assign(CALL_OPTIONS.read(options), { context: this.context });
+    const { context } = this;
+    const checked = Object.assign(CALL_OPTIONS.read(options), { context });
+    const [before, own] = [context.headers[CHAIN_HEADER], (context as ChainedContext).holder?.turnId];
+    if (before === undefined && own === undefined) return checked;
+    const chain = before === undefined || own === undefined ? (before ?? own) : `${before},${own}`;
+    return Object.assign(checked, { headers: { ...checked.headers, [CHAIN_HEADER]: chain } });
   }
 }
 

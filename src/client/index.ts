@@ -1,9 +1,10 @@
 export { type Filter, parseFilter, type Tags } from './balancing/filter.js';
 export { type Candidate, eligible, type PickContext, type Strategy, type Usability } from './balancing/strategy.js';
 export type { WorkerResult } from './calls/broadcast.js';
+export type { OwnedMethod } from './calls/owner-search.js';
 export { ClusterClient } from './cluster-client.js';
 export { connectDirectors, connectWorkerRegistry } from './connect.js';
-export { ContextClient } from './context-client.js';
+export { CHAIN_HEADER, type ChainedContext, ContextClient } from './context-client.js';
 export { type DrainOptions, drainTimeoutMs } from './drain.js';
 export { NodeClient } from './node-client.js';
 export type { ClusterClientOptions, DirectoryOptions } from './options.js';

@@ -40,9 +40,12 @@ export { ClassLatency, type ClassLatencySummary, MethodCalls, type MethodLatency
 export { BackgroundCompressor, type CompressionPolicy } from './messages/payload.js';
 export { PendingAnswer } from './pending-answer.js';
 export { type BackoffOptions, backoffMs, RetryBudget } from './retry.js';
+export { asRejection } from './server/handler-error.js';
 export type { ServerCounters, ServerLimits, ServerOptions } from './server/options.js';
 export { RpcServer } from './server/rpc-server.js';
 export {
+  type Accepted,
+  type AnyMethod,
   bidiStream,
   type CallContext,
   clientStream,

@@ -12,6 +12,7 @@ import { type ClusterCallOptions, MethodCalls, type MethodRef } from '../../rpc/
 import { isAnswer } from '../workers/health.js';
 import type { Attempt, WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
+import { knownOwner, type OwnedCallOptions, type OwnedMethod } from './owner-search.js';
 import type { QueueTicket } from './queue/queue-ticket.js';
 import { type AttemptHandler, CallRetries } from './retries.js';
 
@@ -72,7 +73,15 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     }
     const { options } = this;
     const isDirect = options?.waitForReady !== true && this.method.definition.concurrency === undefined;
-    if (isDirect && !env.closed && !env.draining) {
+    const { shardOf }: OwnedMethod = this.method.definition;
+    if (shardOf !== undefined) {
+      const isOpen = !env.closed && !env.draining;
+      const owner = isOpen ? knownOwner(env, shardOf, (options as OwnedCallOptions | undefined)?.shard) : undefined;
+      if (owner !== undefined) {
+        this.send(owner, options);
+        return;
+      }
+    } else if (isDirect && !env.closed && !env.draining) {
       let link: WorkerLink | undefined;
       try {
         const route = env.router.route(this.method.name, this.filter);

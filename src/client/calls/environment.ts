@@ -1,4 +1,4 @@
-import type { Clock, Random } from '../../base/index.js';
+import type { Clock, NodeId, Random } from '../../base/index.js';
 import type { BackoffOptions, MethodCalls, RetryBudget } from '../../rpc/index.js';
 import type { TrafficClass } from '../../transport/index.js';
 import type { Router } from '../balancing/router.js';
@@ -25,6 +25,8 @@ export interface CallEnvironment {
   readonly counters: CallCounters;
   /** The unary calls so far, by the name of their method. */
   readonly methods: Map<string, MethodCalls>;
+  /** The workers that were last known to own the shards of an actor type, by the type's `shardOf`. */
+  readonly owners: WeakMap<object, (NodeId | undefined)[]>;
   /** Tells the director what only this client sees. */
   readonly reporter: ClientReporter;
   /** New calls are refused. Those that have begun go on. */

@@ -5,6 +5,7 @@ import { filterAdvice } from '../balancing/filter-advice.js';
 import type { Route } from '../balancing/router.js';
 import type { WorkerLink } from '../workers/link.js';
 import type { CallEnvironment } from './environment.js';
+import { noOwner, type OwnedMethod, OwnerSearch } from './owner-search.js';
 import { lacksSlot, QueueTicket } from './queue/queue-ticket.js';
 
 /** Carries out what {@link CallRetries} decides. Every `begin` and every `retry` leads to exactly one of the two. */
@@ -43,6 +44,8 @@ export class CallRetries {
   private lostAt: readonly string[] = [];
   /** The errors that {@link failedBesideOthers} has recorded. One of them may come again, as that of the last attempt. */
   private recorded: readonly RpcError[] = [];
+  /** Exists for a call to an actor. */
+  private search: OwnerSearch | undefined = undefined;
 
   constructor(
     env: CallEnvironment,
@@ -63,6 +66,7 @@ export class CallRetries {
     const ownDeadlineMs = timeoutMs === 0 ? Number.POSITIVE_INFINITY : startedAtMs + timeoutMs;
     this.deadlineMs = Math.min(ownDeadlineMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
     this.attempts = new Attempts(env, this.deadlineMs);
+    if ((method.definition as OwnedMethod).shardOf !== undefined) this.searchOwner();
   }
 
   /** Picks a worker for the call, or lets it wait in the queue for a slot or a worker. */
@@ -81,6 +85,10 @@ export class CallRetries {
       return;
     }
     if (route.links.length === 0) this.reportIfUnserved();
+    if (this.search !== undefined) {
+      this.beginAtOwner(this.search, route);
+      return;
+    }
     if (this.needsSlot(route)) {
       this.queued().wait(true, this.failedAt);
       return;
@@ -92,6 +100,29 @@ export class CallRetries {
     else if (waits) this.queued().wait(false, undefined);
     else if (!this.attempts.hasRetried) this.giveUp(noWorker(route, env.router.known));
     else this.retry(noWorker(route, env.router.known), undefined, true);
+  }
+
+  private searchOwner(): void {
+    this.search ??= new OwnerSearch(this.env, this.method.definition, this.options, this.deadlineMs);
+  }
+
+  private beginAtOwner(search: OwnerSearch, route: Route<WorkerLink>): void {
+    const link = search.pick(route);
+    if (link !== undefined) {
+      this.handler.attempt(link);
+      return;
+    }
+    const error = noWorker(route, this.env.router.known);
+    const waits = search.wasServed || route.links.length > 0 || this.options?.waitForReady === true;
+    if (waits) this.retryAtOwner(search, error, false);
+    else this.giveUp(error);
+  }
+
+  private retryAtOwner(search: OwnerSearch, error: RpcError, isRepeatable: boolean): void {
+    const pauseMs = search.mayRetry(error, isRepeatable) ? search.pauseMs(error) : undefined;
+    if (pauseMs === undefined) this.giveUp(noOwner(error));
+    else if (pauseMs === 0) this.begin();
+    else this.wait(pauseMs);
   }
 
   /** A stream of inputs cannot be sent again after a rejection, so with `waitForReady` it gets its slot first. */
@@ -136,18 +167,24 @@ export class CallRetries {
       this.handler.attempt(link);
       return;
     }
-    const isAtCapacity = failure.reason === 'OVERLOADED' && !failure.maybeExecuted;
+    const hasMoved = failure.reason === 'ACTOR_MOVED';
+    if (hasMoved) this.searchOwner();
+    const isAtCapacity = failure.reason === 'OVERLOADED' && !failure.maybeExecuted && this.search === undefined;
     if (isAtCapacity && link !== undefined && inputReusable && (this.isPatient() || lacksSlot(failure))) {
       // Waiting uses neither an attempt nor the budget.
       this.queued().waitAgain(failure, link);
       return;
     }
     const error = env.closed || link === undefined ? failure : connectionLost(failure, link.record.id);
-    if (!this.recorded.includes(failure)) this.record(error, link);
+    if (!hasMoved && !this.recorded.includes(failure)) this.record(error, link);
     const isRepeatable = inputReusable && this.isIdempotent();
     if (isRepeatable && error.reason === 'CONNECTION_LOST' && !this.mayRiskAnother([])) {
       const why = `${this.lostAt.length} workers were lost while they had this call, so it is not sent to another one`;
       this.giveUp(error.copy({ retryable: false }, `${error.message}; ${why}`));
+      return;
+    }
+    if (this.search !== undefined && inputReusable) {
+      this.retryAtOwner(this.search, error, isRepeatable);
       return;
     }
     // Attempts that cost no worker anything are not limited for a call that waits.
@@ -210,6 +247,8 @@ export class CallRetries {
    */
   pickExtraWorker(running: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
     const { env, options, failedAt } = this;
+    // No other worker can answer for an actor.
+    if (this.search !== undefined) return undefined;
     if (!this.isIdempotent() || !this.attempts.hasLeft || env.budget.tokens < 1) return undefined;
     // A worker that is busy with this method may be computing the answer.
     if (why === 'rescues' && running.some(({ busyWith }) => busyWith?.includes(this.method.name))) return undefined;

@@ -68,6 +68,10 @@ export class LinkSet {
     this.slowStarts = true;
   }
 
+  get(id: NodeId | undefined): WorkerLink | undefined {
+    return id === undefined ? undefined : this.linksById.get(id);
+  }
+
   links(): readonly WorkerLink[] {
     return [...this.linksById.values()];
   }

@@ -18,6 +18,7 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
     logger.error({ method, err: thrown }, 'handler failed');
     return RpcError.of('HANDLER_FAILED', `the handler of ${method} failed`);
   }
+  if (rejections.has(thrown)) return thrown;
   const { reason, code, message, details, retryable, retryAfterMs } = thrown;
   // Only directors raise these reasons. A user's handler got them from a call to the metadata, and may have done other work.
   if (Object.hasOwn(CONSENSUS_REASONS, reason)) {
@@ -28,6 +29,14 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
   const retryAfter = retryAfterMs === undefined ? {} : { retryAfterMs };
   return new RpcError(code, message, { reason: 'APPLICATION', details, retryable, maybeExecuted: true, ...retryAfter });
 }
+
+/** Marks an error with which a layer around a user's handler rejects a call without running it. The caller gets it unchanged. */
+export function asRejection(error: RpcError): RpcError {
+  rejections.add(error);
+  return error;
+}
+
+const rejections = new WeakSet<RpcError>();
 
 /**
  * Whether a reason concerns a connection, another node or the caller of another node. It then describes a call that the

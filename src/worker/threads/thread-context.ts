@@ -1,4 +1,4 @@
-import type { ContextClient } from '../../client/index.js';
+import type { ContextClient, OwnedMethod } from '../../client/index.js';
 import {
   type CallContext,
   type Caller,
@@ -75,7 +75,9 @@ function threadClient(client: ContextClient): ContextClient {
   return override(client, { ...caller, service: (service: Service) => serviceClient(service, caller) });
 }
 
-function withoutSchemas({ name, definition: { input: _input, output: _output, ...definition } }: MethodRef): MethodRef {
+/** The functions of an actor's method stay behind too, so its calls find their owner as calls by name do. */
+function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
+  const { input: _input, output: _output, shardOf: _shardOf, resume: _resume, ...definition }: OwnedMethod = given;
   return { name, definition };
 }
 
