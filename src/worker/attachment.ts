@@ -30,6 +30,8 @@ export interface Attachment {
   readonly servesWhileDraining?: boolean;
   /** Called when the worker begins to register. */
   start(): void;
+  /** `Worker.start` waits for it after the first registration, for at most two seconds. It must not reject. */
+  ready?(): Promise<void>;
   /** Called when the worker begins to drain. The worker waits for it at most `timeoutMs`, and keeps its client open that long. */
   drain(timeoutMs: number): Promise<void>;
   /** Called last, with or without a drain, before the client of the worker is closed. It must not reject. */

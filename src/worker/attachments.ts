@@ -29,6 +29,13 @@ export class Attachments {
     for (const attachment of this.all) attachment.start();
   }
 
+  async ready(): Promise<void> {
+    await this.settle(
+      this.all.flatMap((attachment) => attachment.ready?.() ?? []),
+      READY_MS,
+    );
+  }
+
   /** Begins to drain all attachments. Resolves when the worker may stop accepting calls. */
   async beginDrain(timeoutMs: number): Promise<void> {
     const report = (err: unknown): void => this.host.logger.error({ err }, 'the drain of a service failed');
@@ -48,11 +55,13 @@ export class Attachments {
     await this.closing;
   }
 
-  private async settle(drains: readonly Promise<void>[], timeoutMs: number): Promise<boolean> {
+  private async settle(waits: readonly Promise<void>[], timeoutMs: number): Promise<boolean> {
     const waiting = new AbortController();
     const late = pause(this.host.clock, Math.max(0, timeoutMs), waiting.signal).then(() => false);
-    const isInTime = await Promise.race([Promise.all(drains).then(() => true), late]);
+    const isInTime = await Promise.race([Promise.all(waits).then(() => true), late]);
     waiting.abort();
     return isInTime;
   }
 }
+
+const READY_MS = 2_000;

@@ -179,7 +179,10 @@ export class Worker implements AsyncDisposable {
       worker.busy.start();
       worker.threads = threads;
       worker.http = await serveHttp(options.http, worker, options.tls, runtime.logger);
-      if (checked.registerTimeoutMs > 0) await worker.firstRegistration(checked.registerTimeoutMs);
+      if (checked.registerTimeoutMs > 0) {
+        await worker.firstRegistration(checked.registerTimeoutMs);
+        await worker.attachments.ready();
+      }
       if (checked.signalDrain !== undefined) worker.handleSignals(checked.signalDrain);
       return worker;
     } catch (error) {

@@ -1,0 +1,192 @@
+import { deferred, FlotillaError, isRefusal, messageOf, pause, RpcError, type Timer } from '../base/index.js';
+import { CHAIN_HEADER } from '../client/index.js';
+import { asRejection, type CallContext, type Service, type UntypedHandler } from '../rpc/index.js';
+import { type Attachment, grantCommand, type WorkerHost } from '../worker/index.js';
+import type { Activation } from './activation.js';
+import type { ActorHandler, ActorSettings } from './api.js';
+import { type KeyedInput, shardOfKey } from './definition/index.js';
+import type { ShardHost } from './shard.js';
+import { subscribe } from './subscription.js';
+import { Tenure } from './tenure.js';
+
+/** One actor type on one worker: it passes calls to their actors, and begins a new `Tenure` whenever one has ended. */
+export class ActorHost implements Attachment, ShardHost {
+  readonly servesWhileDraining = true;
+  readonly handlers: Record<string, UntypedHandler> = {};
+  readonly worker: WorkerHost;
+  readonly settings: ActorSettings;
+  readonly busy = new Map<Activation, number>();
+  turns = 0;
+  sweeps = 0;
+  activeCount = 0;
+  private tenure: Tenure | undefined;
+  /** Resolves when the latest tenure has ended and its lease is revoked. */
+  private released: Promise<void> = Promise.resolve();
+  /** Why the last tenure could not begin or has failed. */
+  private problem: { readonly message: string; readonly refusal: RpcError | undefined } | undefined;
+  private readonly stopping = new AbortController();
+  private readonly settled = deferred<void>();
+  private timer: Timer | undefined;
+  private sweptAtMs = 0;
+
+  constructor(worker: WorkerHost, settings: ActorSettings, service: Service, handlers: Record<string, ActorHandler>) {
+    this.worker = worker;
+    this.settings = settings;
+    for (const [name, handler] of Object.entries(handlers)) {
+      this.handlers[name] =
+        service.methods[name]?.kind === 'unary'
+          ? (message, context) => this.find(message, context).call(handler, (message as KeyedInput).input, context)
+          : (message, context) =>
+              subscribe(this.find(message, context), handler, (message as KeyedInput).input, context);
+    }
+  }
+
+  start(): void {
+    this.sweptAtMs = this.worker.clock.nowMs();
+    this.tick();
+    void this.takePart();
+  }
+
+  ready(): Promise<void> {
+    return this.settled.promise;
+  }
+
+  async drain(): Promise<void> {
+    this.stopping.abort();
+    this.tenure?.leave();
+    if (this.tenure !== undefined) await this.released;
+  }
+
+  async close(): Promise<void> {
+    this.stopping.abort();
+    this.timer?.cancel();
+    if (this.tenure === undefined) return;
+    this.tenure.end();
+    // Without the revocation, the next owners wait for the lease to expire.
+    const waiting = new AbortController();
+    await Promise.race([this.released, pause(this.worker.clock, REVOKE_MS, waiting.signal)]);
+    waiting.abort();
+  }
+
+  /** Returns the actor of a call, and activates it if needed. @throws RpcError `ACTOR_MOVED`, `INPUT_INVALID`, `OVERLOADED` */
+  private find(message: unknown, context: CallContext): Activation {
+    const key = (message as Partial<KeyedInput> | undefined)?.key;
+    if (typeof key !== 'string') throw badKey(context);
+    const number = shardOfKey(key);
+    const shard = this.tenure?.shards[number];
+    if (shard === undefined || !shard.isHeld) throw this.redirection(number);
+    if (!shard.isOpen && (context.headers[CHAIN_HEADER] === undefined || !shard.acceptsNested(key))) {
+      throw this.redirection(number);
+    }
+    const active = shard.actors.get(key);
+    if (active !== undefined) return active;
+    // Keys with lone surrogates would share their UTF-8 form, and so their state.
+    if (key === '' || key.length > KEY_CHARS_MAX || /\p{Cs}/u.test(key)) throw badKey(context);
+    const { name, actorsMax } = this.settings;
+    if (this.activeCount >= actorsMax) {
+      throw asRejection(RpcError.of('OVERLOADED', `the worker has ${actorsMax} active actors of ${name} (actorsMax)`));
+    }
+    return shard.activate(key);
+  }
+
+  private redirection(shard: number): RpcError {
+    const { tenure, problem, settings } = this;
+    if (problem?.refusal !== undefined && tenure?.hasJoined !== true) return asRejection(problem.refusal.copy());
+    const isCurrent = tenure?.lease.isHeld === true;
+    const owner = isCurrent ? tenure.ownerOf(shard) : undefined;
+    const worker = owner === this.worker.id ? undefined : owner;
+    let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
+    if (!isCurrent)
+      why = `is unknown to worker ${this.worker.id}, which has no lease (${problem?.message ?? 'it waits for the directors'})`;
+    const message = `shard ${shard} of ${settings.name} ${why}`;
+    return asRejection(RpcError.of('ACTOR_MOVED', message, worker === undefined ? {} : { details: { worker } }));
+  }
+
+  private async takePart(): Promise<void> {
+    const { signal } = this.stopping;
+    while (!signal.aborted) {
+      try {
+        await this.holdTenure();
+      } catch (error) {
+        if (!signal.aborted) this.report(error);
+      }
+      await pause(this.worker.clock, this.problem?.refusal === undefined ? RETRY_MS : REFUSED_RETRY_MS, signal);
+    }
+  }
+
+  private async holdTenure(): Promise<void> {
+    const { signal } = this.stopping;
+    const { name, prefix, leaseMs } = this.settings;
+    const { metadata } = await this.worker.client();
+    const owners = await metadata.range({ prefix: `${prefix}owners/` }, { signal });
+    const lease = await metadata.lease(leaseMs, { signal, timeoutMs: leaseMs });
+    const released = deferred<void>();
+    try {
+      if (signal.aborted) return;
+      this.tenure = new Tenure(this, metadata, lease, owners);
+      this.released = released.promise;
+      await this.tenure.run(() => {
+        this.problem = undefined;
+        this.settled.resolve();
+      });
+      if (lease.lost.aborted) this.worker.logger.warn({ type: name, leaseMs }, 'the actors have lost their lease');
+    } finally {
+      await lease.revoke().catch(() => undefined);
+      this.tenure = undefined;
+      released.resolve();
+    }
+  }
+
+  /** Logs each problem once. Callers get one that needs an operator, instead of waiting for their deadlines. */
+  private report(error: unknown): void {
+    const { name, rights } = this.settings;
+    let message = messageOf(error);
+    let refusal: RpcError | undefined;
+    if (error instanceof RpcError && error.reason === 'FORBIDDEN') {
+      message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(rights)}\``;
+    }
+    if (error instanceof FlotillaError || (error instanceof RpcError && isRefusal(error))) {
+      refusal = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
+      this.settled.resolve();
+    }
+    if (message !== this.problem?.message) {
+      this.worker.logger[refusal ? 'error' : 'warn']({ type: name, error: message }, 'the worker cannot serve actors');
+    }
+    this.problem = { message, refusal };
+  }
+
+  /** Deactivates the actors that are stuck or idle. */
+  private tick(): void {
+    const { clock, logger } = this.worker;
+    const { name, handlerTimeoutMs, idleMs } = this.settings;
+    const nowMs = clock.nowMs();
+    for (const [actor, sinceMs] of this.busy) {
+      if (nowMs - sinceMs < handlerTimeoutMs) continue;
+      const why = `${actor.activity} took more than ${handlerTimeoutMs} ms (handlerTimeoutMs)`;
+      logger.error({ type: name, key: actor.key, why }, 'an actor is stuck and is deactivated');
+      actor.deactivate(why);
+    }
+    if (nowMs - this.sweptAtMs >= idleMs / 2) {
+      this.sweptAtMs = nowMs;
+      this.sweeps += 1;
+      for (const shard of this.tenure?.shards ?? []) {
+        for (const actor of shard?.actors.values() ?? []) {
+          if (actor.isIdle && this.sweeps - actor.usedAt > 2) actor.deactivate('it was idle');
+        }
+      }
+    }
+    const tickMs = Math.min(TICK_MS_MAX, idleMs / 2, handlerTimeoutMs / 4);
+    this.timer = clock.setTimer(tickMs, () => this.tick(), { unref: true });
+  }
+}
+
+function badKey({ method }: CallContext): RpcError {
+  const form = `{ key, input }, where key is well-formed text of 1 to ${KEY_CHARS_MAX} characters`;
+  return RpcError.of('INPUT_INVALID', `${method} belongs to an actor type and takes ${form}`);
+}
+
+const KEY_CHARS_MAX = 512;
+const TICK_MS_MAX = 1_000;
+const RETRY_MS = 100;
+const REFUSED_RETRY_MS = 1_000;
+const REVOKE_MS = 1_000;

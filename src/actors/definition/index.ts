@@ -1,0 +1,10 @@
+export {
+  type ActorCaller,
+  type ActorMethods,
+  type ActorType,
+  type ActorTypeOptions,
+  defineActor,
+  type KeyedInput,
+  type KeyedMethods,
+} from './define-actor.js';
+export { SHARDS, shardOfKey } from './shard-of-key.js';

@@ -1,0 +1,35 @@
+/** What one worker has to do so that all have their shares. */
+export interface Plan {
+  /** The number of shards that it should own. */
+  readonly share: number;
+  /** The free shards that it should claim. */
+  readonly claims: readonly number[];
+  /** Whether every worker owns exactly its share. */
+  readonly isSettled: boolean;
+}
+
+/**
+ * Divides the shards evenly. The oldest members get the remainder, so no share grows when a member joins, and shards move only to
+ * that member. Members with the same view claim different shards.
+ *
+ * @param members their leases, the oldest first
+ * @param owners for each shard the lease of its owner, who may have stopped being a member
+ */
+export function planFor(self: number, members: readonly number[], owners: readonly (number | undefined)[]): Plan {
+  const free: number[] = [];
+  const counts = new Map<number, number>();
+  for (const [shard, owner] of owners.entries()) {
+    if (owner === undefined) free.push(shard);
+    else counts.set(owner, (counts.get(owner) ?? 0) + 1);
+  }
+  let own: Omit<Plan, 'isSettled'> = { share: 0, claims: [] };
+  let isSettled = members.includes(self);
+  for (const [index, member] of members.entries()) {
+    const share = Math.floor(owners.length / members.length) + (index < owners.length % members.length ? 1 : 0);
+    const lacking = share - (counts.get(member) ?? 0);
+    const claims = free.splice(0, Math.max(0, lacking));
+    if (member === self) own = { share, claims };
+    if (lacking !== 0) isSettled = false;
+  }
+  return { ...own, isSettled };
+}

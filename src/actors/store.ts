@@ -1,0 +1,52 @@
+import { unsupportedFormat } from '../base/index.js';
+import type { Metadata } from '../metadata/index.js';
+import { decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
+import { shardOfKey } from './definition/index.js';
+
+/**
+ * Holds the state of one actor type. For each key it must remember the highest token that `load` or `save` has brought, also while
+ * the key has no state, and compare and update it atomically with the state.
+ */
+export interface ActorStore {
+  /** Raises the key's token to `token`, and returns its latest state; `undefined` when it has none. */
+  load(key: string, token: number): Promise<Uint8Array | undefined>;
+  /**
+   * Durably replaces the state, or deletes it for `undefined`. Returns false and changes nothing if the key has a higher token.
+   * An error counts as an unknown outcome, unless it is an `RpcError` whose `maybeExecuted` is false.
+   */
+  save(key: string, state: Uint8Array | undefined, token: number): Promise<boolean>;
+}
+
+/** The token of a key is the revision of its shard's claim, so a load has nothing to raise. */
+export function metadataStore(metadata: Metadata, prefix: string): ActorStore {
+  return {
+    load: async (key) => (await metadata.get(`${prefix}state/${key}`, { consistency: 'linearizable' }))?.value,
+    async save(key, value, token) {
+      const stateKey = `${prefix}state/${key}`;
+      const { succeeded } = await metadata.txn({
+        if: [{ key: claimKey(prefix, shardOfKey(key)), modRevision: token }],
+        do: [value === undefined ? { delete: stateKey } : { put: stateKey, value }],
+      });
+      return succeeded;
+    },
+  };
+}
+
+/** The key that names the owner of a shard. */
+export function claimKey(prefix: string, shard: number): string {
+  return `${prefix}owners/shards/${shard}`;
+}
+
+/** One byte with the format, then the state as a message. @throws RpcError `INPUT_INVALID` for a value that no message can hold */
+export function encodeState(state: unknown): Uint8Array {
+  return Buffer.concat([Uint8Array.of(FORMAT), joinedMessage(encodeMessage(state, 'state'))]);
+}
+
+/** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `MESSAGE_UNDECODABLE` */
+export function decodeState(stored: Uint8Array): unknown {
+  if (stored[0] !== FORMAT) throw unsupportedFormat('the state', stored[0] ?? 0, FORMAT);
+  return decodeMessage(Buffer.from(stored.buffer, stored.byteOffset, stored.length), 1, stored.length);
+}
+
+/** Of states, claims and members. */
+export const FORMAT = 1;
