@@ -1,16 +1,17 @@
 /**
- * `npm run sim -- [groups|clusters|outages] [--seeds N] [--first SEED]` simulates Raft groups or whole clusters, one per seed, and
- * stops at the first that breaks a promise. Without a kind it simulates both. The same seed always gives the same run.
+ * `npm run sim -- [groups|clusters|actors|outages] [--seeds N] [--first SEED]` simulates Raft groups, whole clusters or actors, one per seed, and
+ * stops at the first that breaks a promise. Without a kind it simulates all three. The same seed always gives the same run.
  * `clusters` has three more options: `--faults 0,3` lets only these faults of a seed happen, `--log` prints what the
  * nodes log, and `--all` goes on after failures, which it prints. `outages` lets each kind of fault happen alone, `--seeds` times, and prints what users notice. Exit code 0: all promises were kept, 1: one was broken, 2: usage.
  */
 import { parseArgs } from 'node:util';
+import { simulateActorSeeds } from './actors/command.js';
 import { Progress } from './progress.js';
 import { addCounts, NO_COUNTS, type SimCounts } from './raft/sim-counts.js';
 import { simulate } from './raft/simulate.js';
 import { printOutages, simulateClusters } from './whole/command.js';
 
-const KINDS = ['both', 'groups', 'clusters', 'outages'];
+const KINDS = ['both', 'groups', 'clusters', 'actors', 'outages'];
 const OUTAGES_DEFAULT = '20';
 const GROUPS_DEFAULT = '1000';
 const CLUSTERS_DEFAULT = '100';
@@ -28,7 +29,7 @@ async function main(): Promise<number> {
   });
   const [kind = 'both'] = positionals;
   if (!KINDS.includes(kind))
-    throw new Error(`${JSON.stringify(kind)} cannot be simulated; choose groups, clusters or outages`);
+    throw new Error(`${JSON.stringify(kind)} cannot be simulated; choose groups, clusters, actors or outages`);
   const first = wholeNumber('--first', values.first);
   const faults = values.faults
     ?.split(',')
@@ -37,6 +38,10 @@ async function main(): Promise<number> {
   const isOne = faults !== undefined || values.log;
   if (kind !== 'clusters' && (isOne || values.all)) throw new Error('--faults, --log and --all are for clusters');
   if (kind === 'outages') return await printOutages(wholeNumber('--seeds', values.seeds ?? OUTAGES_DEFAULT));
+  if (kind === 'actors' || kind === 'both') {
+    const code = await simulateActorSeeds(wholeNumber('--seeds', values.seeds ?? CLUSTERS_DEFAULT), first);
+    if (code !== 0 || kind === 'actors') return code;
+  }
   if (kind !== 'clusters') {
     const code = await simulateGroups(wholeNumber('--seeds', values.seeds ?? GROUPS_DEFAULT), first);
     if (code !== 0 || kind === 'groups') return code;

@@ -1,0 +1,11 @@
+/** A process of `runSeeds`: it simulates actors for each seed that it gets. */
+import type { SeedResult } from '../seeds.js';
+import { simulateActors } from './simulate.js';
+
+process.on('message', (seed: number) => {
+  const answer = (result: Omit<SeedResult, 'seed'>): void => void process.send?.({ seed, ...result });
+  simulateActors(seed).then(
+    (counts) => answer({ counts, error: undefined }),
+    (error: unknown) => answer({ counts: undefined, error: error instanceof Error ? error.stack : String(error) }),
+  );
+});
