@@ -1,0 +1,41 @@
+import { CLOSE_CODES, type Reason } from '../base/index.js';
+import type { CloseReason } from './connection.js';
+
+/** The reason for a close that this node has decided or found out. */
+export function closedHere(by: CloseReason['by'], code: number, message: string, wasOpen: boolean): CloseReason {
+  return { by, code, message, reason: wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED', wasOpen };
+}
+
+/** The reason for a close with one of `CLOSE_CODES` and a text, as they were sent. */
+export function closedWithCode(by: 'local' | 'peer', code: number, sent: Uint8Array, wasOpen: boolean): CloseReason {
+  const message = printable(sent) || `closed by ${by === 'peer' ? 'the peer' : 'this node'} with code ${code}`;
+  const closed = closedHere(by, code, message, wasOpen);
+  return { ...closed, reason: APPLICATION_REASONS[code] ?? closed.reason };
+}
+
+export function certificateRefused(message: string, wasOpen: boolean): CloseReason {
+  return { by: 'local', code: CLOSE_CODES.UNAUTHENTICATED, message, reason: 'UNAUTHENTICATED', wasOpen };
+}
+
+/** The text of a close as the peer gets it. It has to fit in one datagram. */
+export function peerText(message: string): Buffer {
+  return Buffer.from(message).subarray(0, CLOSE_REASON_BYTES_MAX);
+}
+
+/** The text of a peer, made safe for logs: one line of at most 200 characters. */
+export function printable(text: Uint8Array): string {
+  return Buffer.from(text)
+    .toString('utf8', 0, 400)
+    .replaceAll(/[\p{C}\p{Zl}\p{Zp}]+/gu, ' ')
+    .trim()
+    .slice(0, 200);
+}
+
+const CLOSE_REASON_BYTES_MAX = 256;
+
+const APPLICATION_REASONS: Partial<Record<number, Reason>> = {
+  [CLOSE_CODES.UNAUTHENTICATED]: 'UNAUTHENTICATED',
+  [CLOSE_CODES.EXCESSIVE_LOAD]: 'OVERLOADED',
+  [CLOSE_CODES.PROTOCOL_VIOLATION]: 'PEER_VIOLATION',
+  [CLOSE_CODES.VERSION_UNSUPPORTED]: 'PEER_VIOLATION',
+};

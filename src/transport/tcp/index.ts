@@ -1,0 +1,1 @@
+export { createTcpEndpoint, type TcpEndpoint, type TcpEndpointOptions } from './endpoint.js';

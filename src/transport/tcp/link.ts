@@ -1,0 +1,241 @@
+import type { Http2Session, Http2Stream, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Duplex } from 'node:stream';
+import type { TLSSocket } from 'node:tls';
+import { CLOSE_CODES, type PeerIdentity, type Timer } from '../../base/index.js';
+import { closedHere, printable } from '../close-reasons.js';
+import type { CloseReason } from '../connection.js';
+import type { TcpContext } from './context.js';
+import { SocketPipe } from './socket-pipe.js';
+import { closeFrame, EMPTY_SETTINGS, encodeNotice, NOTICE, readClose, readNotices } from './wire.js';
+
+/**
+ * One TCP connection with TLS and an HTTP/2 session. A `TcpConnection` has one for each traffic class in use.
+ *
+ * After the TLS handshake, the side that dials or accepts it calls `start`, exchanges the greetings, and calls `open`, which hands
+ * it to its connection. Until then its end is reported to `onFailed`.
+ */
+export class Link {
+  /** Resolves when the socket is closed. */
+  readonly gone: Promise<void>;
+  readonly socket: TLSSocket;
+  session: Http2Session | undefined;
+  /** The identity that the peer has shown on this link. After a renewal, links differ in their certificates. */
+  peer: PeerIdentity | undefined;
+  rttMs = 0;
+  isEnded = false;
+  /** Writes of streams that the session has not sent yet. */
+  pendingWrites = 0;
+  private readonly context: TcpContext;
+  private readonly isClient: boolean;
+  private readonly onFailed: (reason: CloseReason) => void;
+  private owner: LinkOwner | undefined;
+  private pipe: SocketPipe | undefined;
+  private notices: Http2Stream | undefined;
+  private partialNotice: Buffer = Buffer.alloc(0);
+  private aliveTimer: Timer | undefined;
+  private isPinging = false;
+
+  constructor(context: TcpContext, socket: TLSSocket, isClient: boolean, onFailed: (reason: CloseReason) => void) {
+    this.context = context;
+    this.socket = socket;
+    this.isClient = isClient;
+    this.onFailed = onFailed;
+    let cause = 'the peer has closed the TCP connection without a reason';
+    socket.setNoDelay(true);
+    socket.on('error', (error) => {
+      cause = `the TCP connection has failed: ${causeOf(error)}`;
+    });
+    this.gone = new Promise((resolve) => socket.once('close', () => resolve()));
+    void this.gone.then(() => this.endWhenRead(cause, READ_ITERATIONS_MAX));
+  }
+
+  get heardMs(): number {
+    return this.pipe?.heardMs ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Bytes that the session has sent and the kernel has not accepted yet. */
+  get backlogBytes(): number {
+    return this.pipe?.backlogBytes ?? 0;
+  }
+
+  get isCongested(): boolean {
+    return this.backlogBytes > BACKLOG_BYTES;
+  }
+
+  /** Starts HTTP/2 with the session that `begin` makes. */
+  start<Session extends Http2Session>(begin: (pipe: Duplex) => Session): Session {
+    this.pipe = new SocketPipe(this.socket, this.context, this.onBacklog);
+    const session = begin(this.pipe);
+    this.session = session;
+    session.on('error', (error) => this.violation(`HTTP/2 has failed: ${causeOf(error)}`));
+    session.on('close', () => this.violation('the HTTP/2 session has ended'));
+    session.on('goaway', (code: number, _last: number, data?: Buffer) => {
+      const reason = readClose(data, this.owner !== undefined);
+      if (reason === undefined) this.violation(`the peer has ended HTTP/2 with error ${code}`);
+      else this.end(reason);
+    });
+    // The connection window begins with 65,535 bytes, whatever the settings are.
+    session.setLocalWindowSize(Math.max(65_535, this.context.options.connectionWindowBytes));
+    return session;
+  }
+
+  /** The greetings have been exchanged on `notices`, which stays open. */
+  open(owner: LinkOwner, notices: Http2Stream, peer: PeerIdentity): void {
+    const { counters } = this.context;
+    this.owner = owner;
+    this.notices = notices;
+    this.peer = peer;
+    if (this.socket.isSessionReused()) counters.handshakesResumed += 1;
+    else counters.handshakesFull += 1;
+    // A notice may name a stream whose request came just before it, and Node.js reports requests on the next tick.
+    notices.on('data', (chunk: Buffer) => queueMicrotask(() => this.onNotices(chunk)));
+    notices.on('close', () => this.onStreamBroken());
+    owner.onBacklog(this, this.backlogBytes);
+    this.ping();
+  }
+
+  /** A request after the greeting has arrived. */
+  onRequest(wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    if (!this.isEnded) this.owner?.onRequest(this, wire, headers);
+  }
+
+  notify(type: number, id: number, value: number): void {
+    const { notices } = this;
+    if (this.isEnded || notices?.writable !== true) return;
+    notices.write(encodeNotice(type, id, value));
+    if (notices.writableLength > NOTICES_BYTES + NOTICES_BYTES_PER_STREAM * this.context.options.streamsMax) {
+      this.close(closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the peer does not read its notices', true));
+    }
+  }
+
+  /** The kernel acknowledges data even while this process is paused, so the sender needs another sign of life. */
+  onStreamData(): void {
+    if (this.aliveTimer !== undefined) return;
+    const writeCount = this.pipe?.writeCount;
+    const answer = (): void => {
+      this.aliveTimer = undefined;
+      if (this.pipe?.writeCount === writeCount) this.notify(NOTICE.ALIVE, 0, 0);
+    };
+    this.aliveTimer = this.context.clock.setTimer(ALIVE_DELAY_MS, answer, { unref: true });
+  }
+
+  /** A stream has closed before both of its directions ended. Flotilla never sends RST_STREAM. */
+  onStreamBroken(): void {
+    // The session reports a better cause if it has failed.
+    if (this.session?.destroyed === false) this.violation('the peer has reset an HTTP/2 stream');
+  }
+
+  /** Makes the peer answer, and measures the round trip. */
+  ping(): void {
+    if (this.isPinging || this.isEnded || this.session?.destroyed !== false) return;
+    this.isPinging = true;
+    this.session.ping((error, durationMs) => {
+      this.isPinging = false;
+      if (error === null) this.rttMs = this.rttMs === 0 ? durationMs : (7 * this.rttMs + durationMs) / 8;
+    });
+  }
+
+  violation(message: string): void {
+    const reason = closedHere('transport', CLOSE_CODES.PROTOCOL_VIOLATION, message, this.owner !== undefined);
+    this.close(this.owner === undefined ? reason : { ...reason, reason: 'PEER_VIOLATION' });
+  }
+
+  /** Ends the link by a decision of this node. The peer first gets what was written before, then the reason. */
+  close(reason: CloseReason): void {
+    if (!this.report(reason)) return;
+    const { socket, session, context } = this;
+    if (this.isClient && session === undefined) {
+      socket.destroy();
+      return;
+    }
+    // Closing a socket with unread data resets the connection, and the peer may lose the reason. So the peer closes first.
+    const linger = context.clock.setTimer(LINGER_MS, () => socket.destroy(), { unref: true });
+    void this.gone.then(() => linger.cancel());
+    const endMs = context.clock.nowMs() + FLUSH_MS;
+    const flush = (iterationsLeft: number): void => {
+      if (this.pendingWrites > 0 && context.clock.nowMs() < endMs)
+        context.clock.setTimer(1, () => flush(iterationsLeft));
+      else if (iterationsLeft > 0) setImmediate(flush, iterationsLeft - 1);
+      else {
+        if (socket.writable && session === undefined) socket.write(EMPTY_SETTINGS);
+        if (socket.writable) socket.end(closeFrame(reason, this.isClient));
+        this.release();
+      }
+    };
+    flush(session === undefined ? 0 : FLUSH_ITERATIONS);
+  }
+
+  /** Ends the link without a word, because the peer has ended it. */
+  private end(reason: CloseReason): void {
+    if (!this.report(reason)) return;
+    // The streams still have to report their ends.
+    setImmediate(() => {
+      this.socket.destroy();
+      this.release();
+    });
+  }
+
+  /** The peer's reason may be among the bytes that the session has not parsed yet. */
+  private endWhenRead(cause: string, iterationsLeft: number): void {
+    if (this.isEnded) return;
+    if (this.pipe?.isRead === false && iterationsLeft > 0)
+      setImmediate(() => this.endWhenRead(cause, iterationsLeft - 1));
+    else this.end(closedHere('transport', 0, cause, this.owner !== undefined));
+  }
+
+  /** Every end passes here. Returns whether it is the first one. */
+  private report(reason: CloseReason): boolean {
+    if (this.isEnded) return false;
+    this.isEnded = true;
+    this.aliveTimer?.cancel();
+    if (this.owner === undefined) this.onFailed(reason);
+    else this.owner.onLinkEnded(this, reason);
+    return true;
+  }
+
+  private release(): void {
+    this.session?.destroy();
+    this.pipe?.destroy();
+    this.socket.resume();
+  }
+
+  private onNotices(chunk: Buffer): void {
+    const bytes = this.partialNotice.length === 0 ? chunk : Buffer.concat([this.partialNotice, chunk]);
+    this.partialNotice = readNotices(bytes, (type, id, value) => this.owner?.onNotice(this, type, id, value));
+  }
+
+  private readonly onBacklog = (changeBytes: number): void => {
+    if (this.owner !== undefined) this.owner.onBacklog(this, changeBytes);
+    else if (this.isCongested) this.violation('the peer does not read during the handshake');
+  };
+}
+
+/** The connection of an open link. Its methods do not throw. */
+export interface LinkOwner {
+  onRequest(link: Link, wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void;
+  onNotice(link: Link, type: number, id: number, value: number): void;
+  onBacklog(link: Link, changeBytes: number): void;
+  onLinkEnded(link: Link, reason: CloseReason): void;
+}
+
+/** Listens to the errors of HTTP/2 streams, whose `close` event follows. */
+export function ignoreError(): void {}
+
+/** The messages of OpenSSL have several lines, and name its source files. */
+function causeOf(error: Error & { readonly reason?: string }): string {
+  return printable(Buffer.from(error.reason ?? error.message));
+}
+
+/** Above this backlog, streams pass nothing more to the session. */
+const BACKLOG_BYTES = 256 * 1024;
+/** The delay of an acknowledgement in QUIC (RFC 9000, section 18.2). */
+const ALIVE_DELAY_MS = 25;
+/** The limit of unsent notices. A stream causes at most four. */
+const NOTICES_BYTES = 64 * 1024;
+const NOTICES_BYTES_PER_STREAM = 128;
+/** How long a close waits for writes that flow control blocks, and then for the peer's close. */
+const FLUSH_MS = 50;
+const LINGER_MS = 1_000;
+/** A session completes a write in one event-loop iteration, and sends the frames that have gathered in the next. */
+const FLUSH_ITERATIONS = 3;
+const READ_ITERATIONS_MAX = 100;

@@ -1,0 +1,156 @@
+import http2, { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import type { AddressInfo, Server, Socket } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import {
+  CLOSE_CODES,
+  FlotillaError,
+  formatAddress,
+  LIMITS,
+  type PeerIdentity,
+  type SocketAddress,
+} from '../../base/index.js';
+import { certificateRefused, closedHere } from '../close-reasons.js';
+import type { TcpContext } from './context.js';
+import { ignoreError, Link } from './link.js';
+import { whyUnauthorized } from './tls-context.js';
+import { ALPN, GREETING_PATH, type Greeting, readGreeting, sessionOptions } from './wire.js';
+
+/**
+ * Takes accepted sockets through TLS, the check of the client and its greeting. At most `halfOpenMax` are in that phase, each for at
+ * most `handshakeTimeoutMs`.
+ */
+export class Listener {
+  private readonly context: TcpContext;
+  private readonly host: ListenerHost;
+  /** By {@link keyOf}, oldest first. */
+  private readonly halfOpen = new Map<string, HalfOpen>();
+
+  constructor(context: TcpContext, host: ListenerHost) {
+    this.context = context;
+    this.host = host;
+    context.tls.server
+      .on('connection', (socket: Socket) => this.onSocket(socket))
+      .on('secureConnection', (socket) => this.onSecure(socket))
+      .on('tlsClientError', (_error, socket) => socket.destroy())
+      .on('error', ({ message }) => context.logger.warn({ error: message }, 'TCP socket error'));
+  }
+
+  /** Ends the handshakes that began at `startedMs` or earlier. Returns how many remain. */
+  endHandshakes(startedMs: number): number {
+    for (const [key, entry] of this.halfOpen) if (entry.startedMs <= startedMs) this.drop(key, entry);
+    return this.halfOpen.size;
+  }
+
+  private onSocket(socket: Socket): void {
+    const { counters, clock } = this.context;
+    const { remoteAddress: host } = socket;
+    if (host === undefined || !this.host.isServing || !this.makeRoom(host)) {
+      counters.connectionsRefused += 1;
+      if (host !== undefined && this.host.isServing) counters.droppedOverLimit += 1;
+      socket.destroy();
+      return;
+    }
+    const key = keyOf(socket);
+    const entry = { socket, host, startedMs: clock.nowMs() };
+    this.halfOpen.set(key, entry);
+    socket.once('close', () => this.drop(key, entry));
+    this.host.onHandshake();
+  }
+
+  private drop(key: string, entry: HalfOpen): void {
+    if (this.halfOpen.get(key) !== entry) return;
+    this.halfOpen.delete(key);
+    this.context.counters.handshakesFailed += 1;
+    entry.socket.destroy();
+  }
+
+  /** A stranger can fill all slots and send nothing. So the host with the most handshakes loses its oldest one to a newcomer. */
+  private makeRoom(newcomer: string): boolean {
+    const { options, clock } = this.context;
+    if (this.halfOpen.size < options.halfOpenMax) return true;
+    const counts = new Map<string, number>();
+    for (const { host } of this.halfOpen.values()) counts.set(host, (counts.get(host) ?? 0) + 1);
+    const most = [...counts.values()].reduce((a, b) => Math.max(a, b), 0);
+    for (const [key, entry] of this.halfOpen) {
+      if (counts.get(entry.host) !== most) continue;
+      const isOld = clock.nowMs() - entry.startedMs >= LIMITS.handshakeGraceMs;
+      if (!isOld && most <= (counts.get(newcomer) ?? 0) + 1) return false;
+      this.drop(key, entry);
+      return true;
+    }
+    return false;
+  }
+
+  private onSecure(socket: TLSSocket): void {
+    const key = keyOf(socket);
+    const link = new Link(this.context, socket, false, () => {});
+    const leaf: Buffer | undefined = socket.getPeerCertificate()?.raw;
+    if (!this.halfOpen.has(key) || socket.alpnProtocol !== ALPN) socket.destroy();
+    else if (leaf === undefined) link.close(certificateRefused('a certificate is required', false));
+    else if (!socket.authorized) {
+      link.close(certificateRefused(`the peer refused: ${whyUnauthorized(socket.authorizationError)}`, false));
+    } else {
+      const session = link.start((pipe) => http2.performServerHandshake(pipe, sessionOptions(this.context.options)));
+      session.on('stream', (wire, headers) => {
+        wire.on('error', ignoreError);
+        if (link.peer !== undefined) link.onRequest(wire, headers);
+        else if (!link.isEnded && !wire.destroyed) this.onGreeting(link, leaf, wire, headers);
+        if (link.peer !== undefined && this.halfOpen.size > 0) this.halfOpen.delete(key);
+      });
+    }
+  }
+
+  private onGreeting(link: Link, leaf: Buffer, notices: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    const greeting = headers[':path'] === GREETING_PATH ? readGreeting(headers) : undefined;
+    if (greeting === undefined) {
+      link.violation('the first request is no greeting');
+      return;
+    }
+    try {
+      const peer = this.context.tls.verify([leaf, ...greeting.intermediates]);
+      if ('fingerprint' in peer) this.host.onGreeted(link, notices, peer, greeting);
+      else link.close(peer);
+    } catch (error) {
+      link.close(closedHere('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, false));
+    }
+  }
+}
+
+/** The endpoint. */
+export interface ListenerHost {
+  readonly isServing: boolean;
+  /** A handshake has begun, which may need {@link Listener.endHandshakes}. */
+  onHandshake(): void;
+  /** Opens the link or closes it. */
+  onGreeted(link: Link, notices: ServerHttp2Stream, peer: PeerIdentity, greeting: Greeting): void;
+}
+
+interface HalfOpen {
+  readonly socket: Socket;
+  readonly host: string;
+  readonly startedMs: number;
+}
+
+/** Returns the bound address. @throws FlotillaError `ADDRESS_IN_USE` or `ADDRESS_UNREACHABLE` */
+export function bind(server: Server, listen: SocketAddress): Promise<SocketAddress> {
+  return new Promise((resolve, reject) => {
+    const fail = (cause: NodeJS.ErrnoException): void => {
+      const at = `TCP ${formatAddress(listen)}`;
+      reject(
+        cause.code === 'EADDRINUSE'
+          ? new FlotillaError('ADDRESS_IN_USE', `${at} is in use: choose another port or stop its owner`, { cause })
+          : new FlotillaError('ADDRESS_UNREACHABLE', `cannot bind ${at}: ${cause.code ?? cause.message}`, { cause }),
+      );
+    };
+    // Without `exclusive`, the workers of `node:cluster` would share the port.
+    server.once('error', fail).listen({ host: listen.host, port: listen.port, exclusive: true }, () => {
+      const { address, port } = server.off('error', fail).address() as AddressInfo;
+      resolve({ host: address, port });
+    });
+  });
+}
+
+/** A TLS socket does not name the socket below it, but both have the same addresses. */
+function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress}`;
+}

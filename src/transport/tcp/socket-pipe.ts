@@ -1,0 +1,90 @@
+import type { Socket } from 'node:net';
+import { Duplex } from 'node:stream';
+import type { TcpContext } from './context.js';
+
+/**
+ * Stands between a TLS socket and its HTTP/2 session.
+ *
+ * `node:http2` reads nothing while one of its writes is incomplete. With windows larger than the kernel's buffers, two nodes that
+ * both send would wait for each other forever. So this stream completes each write immediately, and reports the backlog to its
+ * owner, which pauses the streams. It also limits how long the session parses in one event-loop iteration.
+ */
+export class SocketPipe extends Duplex {
+  /** When bytes last arrived. */
+  heardMs: number;
+  /** The number of writes so far. */
+  writeCount = 0;
+  /** The memory of the writes that the kernel has not accepted yet. */
+  backlogBytes = 0;
+  private readonly socket: Socket;
+  private readonly context: TcpContext;
+  private readonly onBacklog: (changeBytes: number) => void;
+  private spentMs = 0;
+  private isYielding = false;
+
+  constructor(socket: Socket, context: TcpContext, onBacklog: (changeBytes: number) => void) {
+    super();
+    this.socket = socket;
+    this.context = context;
+    this.onBacklog = onBacklog;
+    this.heardMs = context.clock.nowMs();
+    socket.on('data', this.onData);
+  }
+
+  /** Whether the session has parsed all that has arrived. */
+  get isRead(): boolean {
+    return this.destroyed || (this.readableLength === 0 && !this.isPaused() && this.socket.readableLength === 0);
+  }
+
+  override _read(): void {
+    if (!this.isYielding) this.socket.resume();
+  }
+
+  override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
+    if (this.socket.writable) {
+      // One buffer gives full TLS records, and one system call.
+      const bytes =
+        chunks.length === 1 ? (chunks[0]?.chunk as Buffer) : Buffer.concat(chunks.map(({ chunk }) => chunk));
+      const heldBytes = bytes.length + WRITE_BYTES;
+      this.writeCount += 1;
+      this.context.counters.bytesSent += bytes.length;
+      this.socket.write(bytes, () => this.count(-heldBytes));
+      this.count(heldBytes);
+    }
+    done();
+  }
+
+  /** The socket stays open, and what it receives is discarded. */
+  override _destroy(_error: Error | null, done: () => void): void {
+    this.socket.off('data', this.onData).resume();
+    done();
+  }
+
+  private count(changeBytes: number): void {
+    this.backlogBytes += changeBytes;
+    this.onBacklog(changeBytes);
+  }
+
+  private readonly onData = (chunk: Buffer): void => {
+    const { clock, budget, counters } = this.context;
+    this.heardMs = clock.nowMs();
+    counters.bytesReceived += chunk.length;
+    const hasRoom = this.push(chunk);
+    this.spentMs += clock.nowMs() - this.heardMs;
+    if (!this.isYielding && this.spentMs >= budget.sliceMs('peerConnections')) {
+      this.isYielding = true;
+      setImmediate(this.endYield);
+    }
+    if (!this.destroyed && (!hasRoom || this.isYielding)) this.socket.pause();
+  };
+
+  private readonly endYield = (): void => {
+    this.context.budget.spend('peerConnections', this.spentMs);
+    this.spentMs = 0;
+    this.isYielding = false;
+    if (this.readableLength < this.readableHighWaterMark) this.socket.resume();
+  };
+}
+
+/** About what a waiting write takes in addition to its bytes. A peer can cause many small ones. */
+const WRITE_BYTES = 256;

@@ -1,0 +1,301 @@
+import type { ClientHttp2Session, IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import { CLOSE_CODES, LIMITS } from '../../base/index.js';
+import {
+  type CloseReason,
+  SILENT_STREAM_HANDLER,
+  type Stream,
+  type StreamHandler,
+  TRAFFIC_CLASSES,
+  type TrafficClass,
+} from '../connection.js';
+import type { EndpointCounters } from '../endpoint-counters.js';
+import type { Account, TcpContext } from './context.js';
+import { ignoreError, type Link } from './link.js';
+import { isUnidirectional, type StreamHost, TcpStream } from './stream.js';
+import { NOTICE, streamIdIn } from './wire.js';
+
+/** The streams of one connection: their ids and limits, their links, and when they send and read. */
+export class StreamSet implements StreamHost {
+  readonly buffers: Account;
+  readonly counters: EndpointCounters;
+  /** How many streams this side may open now. */
+  readonly left = { bidirectional: 0, unidirectional: 0 };
+  isOpen = true;
+  /** Bytes of streams that the kernel has not accepted yet. */
+  unsentBytes = 0;
+  private readonly carrier: StreamCarrier;
+  private readonly context: TcpContext;
+  private readonly byId = new Map<number, TcpStream>();
+  private readonly nextId: Record<Kind, number>;
+  /** The peer's streams that count against its limit, and those among them that have ended since the last credit. */
+  private readonly accepted = { bidirectional: 0, unidirectional: 0 };
+  private readonly ended = { bidirectional: 0, unidirectional: 0 };
+  private readonly toSend = new Set<TcpStream>();
+  private readonly toRead = new Set<TcpStream>();
+  private readonly toAnnounce = new Set<TcpStream>();
+  /** Streams that wait for their link to open, and for its backlog to shrink. */
+  private readonly unplaced = new Map<TcpStream, TrafficClass>();
+  private readonly congested = new Set<TcpStream>();
+  private isScheduled = false;
+  /** The time that handlers have taken in this event-loop iteration, and when the running one began. */
+  private spentMs = 0;
+  private readingSinceMs = 0;
+  private isSliceOver = false;
+
+  constructor(carrier: StreamCarrier, context: TcpContext) {
+    this.carrier = carrier;
+    this.context = context;
+    this.counters = context.counters;
+    this.buffers = context.buffers.open(carrier);
+    this.nextId = carrier.initiator ? { bidirectional: 0, unidirectional: 2 } : { bidirectional: 1, unidirectional: 3 };
+  }
+
+  /** Whether a handler has more to get. */
+  get isBehind(): boolean {
+    return this.toRead.size > 0;
+  }
+
+  /** Returns `undefined` if the peer allows no further stream now. */
+  open(trafficClass: TrafficClass, handler: StreamHandler, kind: Kind): Stream | undefined {
+    if (this.left[kind] <= 0) return undefined;
+    const stream = new TcpStream(this, this.nextId[kind], true, trafficClass, handler);
+    this.left[kind] -= 1;
+    this.nextId[kind] += 4;
+    this.byId.set(stream.id, stream);
+    return stream;
+  }
+
+  /** The client has made the request for a stream of its own, or for one that this side has announced. */
+  onRequest(link: Link, wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+    const id = streamIdIn(headers);
+    let stream: TcpStream | undefined;
+    if (id !== undefined) stream = this.isOwn(id) ? this.byId.get(id) : this.accept(id);
+    if (stream?.isAnnounced !== true || stream.link !== undefined) {
+      link.violation('the peer has requested a stream that is unknown, in use, or beyond transport.streamsMax');
+    } else if (wire.destroyed || wire.closed) link.onStreamBroken();
+    else {
+      wire.respond({ ':status': 200 });
+      stream.attach(link, wire);
+      if (!this.isOwn(stream.id)) this.introduce(stream);
+    }
+  }
+
+  onNotice(link: Link, type: number, id: number, value: number): void {
+    if (type === NOTICE.CREDIT) this.left[kindOf(id)] += value;
+    else if (type === NOTICE.OPEN) {
+      const stream = this.carrier.initiator && !this.isOwn(id) ? this.accept(id) : undefined;
+      if (stream === undefined) {
+        link.violation('the peer has announced a stream that is in use, or beyond transport.streamsMax');
+        return;
+      }
+      this.place(stream, TRAFFIC_CLASSES[value] ?? 'data');
+      this.introduce(stream);
+    } else if (this.byId.get(id)?.link === link) this.byId.get(id)?.onNotice(type, value);
+  }
+
+  /** The link of a class has opened, or has failed so that another one stands in. */
+  onLinkSettled(): void {
+    for (const [stream, trafficClass] of [...this.unplaced]) {
+      this.unplaced.delete(stream);
+      this.place(stream, trafficClass);
+    }
+  }
+
+  onLinkDrained(): void {
+    for (const stream of this.congested) this.sendLater(stream);
+    this.congested.clear();
+  }
+
+  /** The peer has closed the link. What has arrived is still delivered. */
+  salvage(link: Link): void {
+    for (const stream of this.byId.values()) if (stream.link === link) stream.salvage();
+    this.schedule();
+  }
+
+  /** The connection has ended. With `flushes`, each stream passes its next bytes to its link first. */
+  close(flushes: boolean): void {
+    this.isOpen = false;
+    this.buffers.close();
+    for (const stream of this.byId.values()) {
+      if (flushes) stream.send(true);
+      stream.abandon();
+    }
+    for (const each of [this.byId, this.toSend, this.toRead, this.toAnnounce, this.unplaced, this.congested])
+      each.clear();
+    this.unsentBytes = 0;
+  }
+
+  countUnsent(changeBytes: number): void {
+    if (!this.isOpen) return;
+    this.unsentBytes += changeBytes;
+    this.buffers.change(changeBytes);
+    if (changeBytes > 0 && this.unsentBytes > LIMITS.connectionBufferBytesMax) {
+      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes wait for a peer that does not read them`;
+      this.carrier.refuse({
+        by: 'local',
+        code: CLOSE_CODES.EXCESSIVE_LOAD,
+        message,
+        reason: 'OVERLOADED',
+        wasOpen: true,
+      });
+    }
+  }
+
+  announce(stream: TcpStream): void {
+    if (stream.isAnnounced || !this.isOpen || !this.byId.has(stream.id)) return;
+    stream.isAnnounced = true;
+    if (this.carrier.initiator) this.place(stream, stream.trafficClass);
+    else this.carrier.linkFor('control')?.notify(NOTICE.OPEN, stream.id, TRAFFIC_CLASSES.indexOf(stream.trafficClass));
+  }
+
+  announceLater(stream: TcpStream): void {
+    this.toAnnounce.add(stream);
+    this.schedule();
+  }
+
+  sendLater(stream: TcpStream): void {
+    this.toSend.add(stream);
+    this.schedule();
+  }
+
+  sendWhenDrained(stream: TcpStream): void {
+    this.congested.add(stream);
+  }
+
+  readLater(stream: TcpStream): void {
+    this.toRead.add(stream);
+    this.schedule();
+  }
+
+  readNow(stream: TcpStream): void {
+    const { clock } = this.context;
+    this.readingSinceMs = clock.nowMs();
+    try {
+      stream.read();
+    } catch (error) {
+      this.carrier.failWith(error);
+    }
+    this.spentMs += clock.nowMs() - this.readingSinceMs;
+    this.isSliceOver ||= this.spentMs >= this.context.budget.sliceMs('streamReads');
+    this.schedule();
+  }
+
+  mayRead(): boolean {
+    return !this.isSliceOver;
+  }
+
+  isTurnOver(): boolean {
+    const { clock, budget } = this.context;
+    this.isSliceOver ||= this.spentMs + clock.nowMs() - this.readingSinceMs >= budget.sliceMs('streamReads');
+    return this.isSliceOver;
+  }
+
+  endTurn(): void {
+    this.isSliceOver = true;
+  }
+
+  retire(stream: TcpStream): void {
+    if (!this.byId.delete(stream.id)) return;
+    const kind = kindOf(stream.id);
+    this.congested.delete(stream);
+    if (!stream.isAnnounced) this.left[kind] += 1;
+    else if (!this.isOwn(stream.id)) {
+      this.buffers.change(-STREAM_BYTES);
+      this.ended[kind] += 1;
+      this.schedule();
+    }
+  }
+
+  private isOwn(id: number): boolean {
+    return (id % 2 === 0) === this.carrier.initiator;
+  }
+
+  /** Makes a stream of the peer. Returns `undefined` if the peer may not open it. */
+  private accept(id: number): TcpStream | undefined {
+    const kind = kindOf(id);
+    if (this.byId.has(id) || this.accepted[kind] >= this.context.options.streamsMax) return undefined;
+    const stream = new TcpStream(this, id, false, 'data', SILENT_STREAM_HANDLER);
+    this.accepted[kind] += 1;
+    this.byId.set(id, stream);
+    return stream;
+  }
+
+  private introduce(stream: TcpStream): void {
+    this.buffers.change(STREAM_BYTES);
+    if (this.isOpen) stream.handler = this.carrier.onStream(stream);
+  }
+
+  /** Makes the request of a stream on the link of a class. Only a client can. */
+  private place(stream: TcpStream, trafficClass: TrafficClass): void {
+    const link = this.carrier.linkFor(trafficClass);
+    if (link === undefined) this.unplaced.set(stream, trafficClass);
+    else if (!link.isEnded && link.session?.destroyed === false) {
+      const wire = (link.session as ClientHttp2Session).request({ ':method': 'POST', ':path': `/${stream.id}` });
+      stream.attach(link, wire.on('error', ignoreError));
+    }
+  }
+
+  private schedule(): void {
+    if (this.isScheduled || !this.isOpen) return;
+    this.isScheduled = true;
+    setImmediate(this.runTurn);
+  }
+
+  /** Reads what was put off, and sends all that was written in this event-loop iteration. */
+  private readonly runTurn = (): void => {
+    this.spentMs = 0;
+    this.isSliceOver = false;
+    try {
+      // A stream that has more is added again, at the end, so that the streams read round-robin.
+      for (const stream of this.toRead) {
+        if (this.isSliceOver) break;
+        this.toRead.delete(stream);
+        this.readNow(stream);
+      }
+      for (const stream of this.toAnnounce) this.announce(stream);
+      this.toAnnounce.clear();
+      for (const stream of this.toSend) {
+        this.toSend.delete(stream);
+        stream.send();
+      }
+      this.grantCredit('bidirectional', 0);
+      this.grantCredit('unidirectional', 2);
+      this.carrier.onTurnEnd();
+    } catch (error) {
+      this.carrier.failWith(error);
+    }
+    this.isScheduled = false;
+    if (this.toRead.size > 0 || this.toAnnounce.size > 0 || this.spentMs > 0) this.schedule();
+  };
+
+  private grantCredit(kind: Kind, id: number): void {
+    const count = this.ended[kind];
+    if (count === 0) return;
+    this.accepted[kind] -= count;
+    this.ended[kind] = 0;
+    this.carrier.linkFor('control')?.notify(NOTICE.CREDIT, id, count);
+  }
+}
+
+/** What the streams need of their connection. */
+export interface StreamCarrier {
+  readonly initiator: boolean;
+  readonly peer: { readonly fingerprint: string } | undefined;
+  /** Returns `undefined` while the link is in its handshake. `onLinkSettled` follows. */
+  linkFor(trafficClass: TrafficClass): Link | undefined;
+  /** Returns the handler for a stream that the peer has opened. */
+  onStream(stream: Stream): StreamHandler;
+  onTurnEnd(): void;
+  refuse(reason: CloseReason): void;
+  /** Ends the connection, because its code or a handler has thrown. */
+  failWith(error: unknown): void;
+}
+
+type Kind = 'bidirectional' | 'unidirectional';
+
+function kindOf(id: number): Kind {
+  return isUnidirectional(id) ? 'unidirectional' : 'bidirectional';
+}
+
+/** About what a stream takes here and in the session. A peer can open many and send nothing on them. */
+const STREAM_BYTES = 6_144;

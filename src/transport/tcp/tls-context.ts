@@ -1,0 +1,216 @@
+import { createHmac } from 'node:crypto';
+import { duplexPair } from 'node:stream';
+import tls from 'node:tls';
+import {
+  type Clock,
+  FlotillaError,
+  type Logger,
+  messageOf,
+  type PeerIdentity,
+  serverNameOf,
+} from '../../base/index.js';
+import { certificateRefused } from '../close-reasons.js';
+import type { CloseReason } from '../connection.js';
+import type { ConnectTarget } from '../endpoint.js';
+import type { SessionStore } from '../session-store.js';
+import { Credentials } from '../tls/credentials.js';
+import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
+import { PeerCertificates } from '../tls/peer-certificate.js';
+import { SessionCache, sessionKey } from '../tls/session-cache.js';
+import { ALPN } from './wire.js';
+
+/** The credentials of a TCP endpoint in the forms that `node:tls` takes, and the check of peers. */
+export class TcpTls extends Credentials {
+  /** Makes the handshakes of accepted connections. It listens only if the endpoint does. */
+  readonly server: tls.Server;
+  /** The certificates above this node's own, in DER. */
+  intermediates: readonly Buffer[] = [];
+  private readonly certificates = new PeerCertificates();
+  private readonly sessions: SessionCache;
+  private readonly wallMs: () => number;
+  private context: tls.SecureContext | undefined;
+  /** Whether the material in use has passed a handshake. */
+  private isProved = false;
+
+  private constructor(source: TlsOptions, { clock, logger, sessions, ticketKey }: TlsParts, material: TlsMaterial) {
+    super(source, clock, logger, material, ticketKey);
+    this.wallMs = () => clock.wallMs();
+    this.sessions = new SessionCache(sessions, this.sessionOwner);
+    // The listener rejects certificates itself. Node.js would close the socket without telling the peer why.
+    this.server = tls.createServer({
+      requestCert: true,
+      rejectUnauthorized: false,
+      ALPNProtocols: [ALPN],
+      noDelay: true,
+    });
+  }
+
+  /** @throws FlotillaError `CERT_MISSING` or `CERT_INVALID` */
+  static async load(source: TlsOptions, parts: TlsParts): Promise<TcpTls> {
+    const material = await loadTlsMaterial(source, parts.clock);
+    const loaded = new TcpTls(source, parts, material);
+    await loaded.adopt(material);
+    return loaded;
+  }
+
+  /** The TLS options of a connection to `target`, and the server's chain from the handshake that made the stored session. */
+  optionsFor(target: ConnectTarget): { readonly options: tls.ConnectionOptions; readonly chain: readonly Buffer[] } {
+    const [session, ...chain] = unpack(this.sessions.find(keyOf(target)));
+    const servername = serverNameOf(target.role);
+    const options = {
+      secureContext: this.context,
+      servername,
+      ALPNProtocols: [ALPN],
+      rejectUnauthorized: true,
+      session,
+    };
+    return { options, chain };
+  }
+
+  /** Node.js does not report the server's chain after a resumed handshake, so it is stored with the session. */
+  saveSession(target: ConnectTarget, session: Buffer, chain: readonly Buffer[]): void {
+    this.sessions.save(keyOf(target), pack([session, ...chain]));
+  }
+
+  forgetSession(target: ConnectTarget): void {
+    this.sessions.delete(keyOf(target));
+  }
+
+  /** Returns the identity in the chain of a server (with `target`) or a client, or the reason to reject it. */
+  verify(chain: readonly Uint8Array[], target?: ConnectTarget): PeerIdentity | CloseReason {
+    const purpose = target === undefined ? 'client' : 'server';
+    const check = this.certificates.check(chain, purpose, target ?? {}, this.trust, this.wallMs());
+    return check.accepted ? check.identity : certificateRefused(check.why, false);
+  }
+
+  protected async adopt(material: TlsMaterial): Promise<void> {
+    const { ca, cert, key, names } = material;
+    const options = {
+      ca,
+      cert,
+      key,
+      minVersion: 'TLSv1.3',
+      sessionIdContext: ALPN,
+      sessionTimeout: SESSION_S,
+    } as const;
+    let context: tls.SecureContext;
+    try {
+      context = tls.createSecureContext(options);
+    } catch (cause) {
+      const files = `${names.cert}, ${names.key} and ${names.ca}`;
+      throw new FlotillaError('CERT_INVALID', `OpenSSL cannot use ${files}: ${messageOf(cause)}`, { cause });
+    }
+    await this.prove(material, context);
+    this.context = context;
+    this.server.setSecureContext(options);
+    this.sealTicketsWith(this.effectiveTicketKey(material));
+    const bodies = [...cert.matchAll(/-----BEGIN CERTIFICATE-----([^-]+)/g)];
+    this.intermediates = bodies.slice(1).map(([, base64 = '']) => Buffer.from(base64, 'base64'));
+    this.use(material);
+    this.sessions.setOwner(this.sessionOwner);
+  }
+
+  /** QUIC has the same key, and another format of tickets. */
+  protected sealTicketsWith(key: Uint8Array): void {
+    this.server.setTicketKeys(createHmac('sha384', key).update('tcp').digest());
+  }
+
+  /** Warns of a certificate that works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
+  private async prove(material: TlsMaterial, context: tls.SecureContext): Promise<void> {
+    const { distrust, usage, identity, names } = material;
+    let cause = distrust ?? usage.asServer ?? usage.asClient;
+    // OpenSSL reads the system's time. The material is valid by the endpoint's clock, which may be another one.
+    const isCurrent = Date.now() <= identity.notAfterMs;
+    // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
+    if (cause === undefined && isCurrent && (identity.role !== 'client' || material !== this.material)) {
+      const { asServer, asClient } = await shakeHands(material, context);
+      const failure = identity.role === 'client' ? asClient : (asServer ?? (this.isProved ? asClient : undefined));
+      if (failure !== undefined) {
+        const message = `${names.cert} fails a TLS handshake with the authorities of ${names.ca}: ${failure}`;
+        throw new FlotillaError('CERT_INVALID', message);
+      }
+      if (asClient !== undefined)
+        cause = `${names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
+    }
+    this.isProved = cause === undefined;
+    if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
+  }
+}
+
+export interface TlsParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly sessions: SessionStore;
+  readonly ticketKey: Uint8Array;
+}
+
+/** Describes an `authorizationError` of a socket, such as `CERT_HAS_EXPIRED`. */
+export function whyUnauthorized(error: unknown): string {
+  const code = String(error);
+  const isUnknown = /ISSUER_CERT|LEAF_SIGNATURE|SELF_SIGNED/.test(code);
+  const cause = isUnknown ? 'is not signed by a known authority' : (CAUSES[code] ?? 'is not acceptable');
+  return `the certificate ${cause} (${code})`;
+}
+
+/** A handshake in memory, in which the node is both client and server. It finds what only OpenSSL checks, such as name constraints. */
+function shakeHands({ ca, cert, key, identity }: TlsMaterial, secureContext: tls.SecureContext): Promise<Problems> {
+  const [near, far] = duplexPair();
+  return new Promise<Problems>((resolve) => {
+    const fail = ({ message }: Error): void => resolve({ asServer: message, asClient: message });
+    const problem = (socket: tls.TLSSocket): string | undefined =>
+      socket.authorized ? undefined : whyUnauthorized(socket.authorizationError);
+    const servername = serverNameOf(identity.role);
+    const client = tls
+      .connect({ socket: near, secureContext, servername, rejectUnauthorized: false })
+      .on('error', fail);
+    tls
+      .createServer({ ca, cert, key, requestCert: true, rejectUnauthorized: false })
+      .on('secureConnection', (server) =>
+        resolve({ asServer: problem(client), asClient: problem(server.on('error', fail)) }),
+      )
+      .on('tlsClientError', fail)
+      .emit('connection', far);
+  }).finally(() => {
+    near.destroy();
+    far.destroy();
+  });
+}
+
+type Problems = Readonly<Record<'asServer' | 'asClient', string | undefined>>;
+
+/** A store may also hold the sessions of QUIC. */
+function keyOf({ role, address }: ConnectTarget): string {
+  return `tcp ${sessionKey(role, address)}`;
+}
+
+/** Each part follows its length in 4 bytes. */
+function pack(parts: readonly Buffer[]): Buffer {
+  return Buffer.concat(
+    parts.flatMap((part) => {
+      const length = Buffer.alloc(4);
+      length.writeUInt32BE(part.length);
+      return [length, part];
+    }),
+  );
+}
+
+function unpack(stored: Uint8Array | undefined): Buffer[] {
+  const parts: Buffer[] = [];
+  for (let rest = Buffer.from(stored ?? []); rest.length > 0; ) {
+    const end = rest.length < 4 ? Number.POSITIVE_INFINITY : 4 + rest.readUInt32BE(0);
+    if (end > rest.length) return [];
+    parts.push(rest.subarray(4, end));
+    rest = rest.subarray(end);
+  }
+  return parts;
+}
+
+const CAUSES: Partial<Record<string, string>> = {
+  CERT_HAS_EXPIRED: 'has expired',
+  CERT_NOT_YET_VALID: 'is not valid yet',
+  CERT_SIGNATURE_FAILURE: 'has a signature that does not verify',
+  INVALID_PURPOSE: 'is not for this purpose',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'is not for this role',
+};
+/** The lifetime of tickets in seconds: two days, as with QUIC. */
+const SESSION_S = 2 * 24 * 3_600;

@@ -1,0 +1,124 @@
+import type { IncomingHttpHeaders, OutgoingHttpHeaders, SessionOptions } from 'node:http2';
+import { closedWithCode, peerText } from '../close-reasons.js';
+import type { CloseReason } from '../connection.js';
+import type { TcpOptions } from './context.js';
+
+/** The ALPN name of the mapping, which the wire protocol page of the book describes. */
+export const ALPN = 'flotilla/1';
+
+/** The headers of a link's first request and of its response. */
+export interface Greeting {
+  /** Names the connection. The server chooses it, and the client repeats it on further links. */
+  readonly token: string | undefined;
+  /** The port of the sender's endpoint; 0 if it has none. */
+  readonly port: number;
+  readonly streamsMax: number;
+  readonly idleTimeoutMs: number;
+  /** Those of a client's certificate, in DER. A resumed handshake does not carry them. */
+  readonly intermediates: readonly Buffer[];
+}
+
+export const GREETING_PATH = '/link';
+
+export function greetingHeaders({
+  token,
+  port,
+  streamsMax,
+  idleTimeoutMs,
+  intermediates,
+}: Greeting): OutgoingHttpHeaders {
+  return {
+    'flotilla-token': token ?? '',
+    'flotilla-port': port,
+    'flotilla-streams': streamsMax,
+    'flotilla-idle': Math.ceil(idleTimeoutMs),
+    'flotilla-chain': intermediates.map((der) => der.toString('base64')).join(','),
+  };
+}
+
+/** Returns `undefined` if the headers are no greeting. */
+export function readGreeting(headers: IncomingHttpHeaders): Greeting | undefined {
+  const text = (name: string): string => String(headers[`flotilla-${name}`] ?? '');
+  const [port, streamsMax, idleTimeoutMs] = ['port', 'streams', 'idle'].map((name) => wholeNumber(text(name)));
+  if (port === undefined || port > 65_535 || streamsMax === undefined || !idleTimeoutMs) return undefined;
+  const chain = text('chain').split(',', INTERMEDIATES_MAX).filter(Boolean);
+  const intermediates = chain.map((base64) => Buffer.from(base64, 'base64'));
+  return { token: text('token') || undefined, port, streamsMax, idleTimeoutMs, intermediates };
+}
+
+/** Reads the stream id in the path of a request. */
+export function streamIdIn(headers: IncomingHttpHeaders): number | undefined {
+  return wholeNumber(headers[':path']?.slice(1) ?? '');
+}
+
+function wholeNumber(text: string): number | undefined {
+  return /^\d{1,14}$/.test(text) ? Number(text) : undefined;
+}
+
+/** The records in the body of a link's first request and response: type (1 byte), stream id (6), value (4). */
+export const NOTICE = {
+  /** Stream data has arrived, and there is nothing else to send. */
+  ALIVE: 0,
+  /** The sender sends no more on the stream. The value is the code. */
+  RESET: 1,
+  /** The sender reads no more from the stream. The value is the code. */
+  STOP: 2,
+  /** The server has opened the stream, and asks for its request. The value is the number of the traffic class. */
+  OPEN: 3,
+  /** The receiver may open `value` more streams of the kind that the id has. */
+  CREDIT: 4,
+} as const;
+
+export const NOTICE_BYTES = 11;
+
+export function encodeNotice(type: number, id: number, value: number): Buffer {
+  const bytes = Buffer.allocUnsafe(NOTICE_BYTES);
+  bytes[0] = type;
+  bytes.writeUIntBE(id, 1, 6);
+  bytes.writeUInt32BE(value >>> 0, 7);
+  return bytes;
+}
+
+/** Passes each whole notice to `each`, and returns the remaining bytes. */
+export function readNotices(bytes: Buffer, each: (type: number, id: number, value: number) => void): Buffer {
+  let at = 0;
+  for (; at + NOTICE_BYTES <= bytes.length; at += NOTICE_BYTES) {
+    each(bytes[at] as number, bytes.readUIntBE(at + 1, 6), bytes.readUInt32BE(at + 7));
+  }
+  return bytes.subarray(at);
+}
+
+/**
+ * A GOAWAY frame (RFC 9113, section 6.8) whose debug data is the close code and its text. It is encoded here, so that a peer
+ * without an acceptable certificate learns the cause and yet never reaches the HTTP/2 parser.
+ */
+export function closeFrame({ code, message }: CloseReason, isClient: boolean): Buffer {
+  const text = peerText(message);
+  const head = Buffer.alloc(21);
+  head.writeUIntBE(12 + text.length, 0, 3);
+  head[3] = GOAWAY;
+  head.writeUInt32BE(isClient ? 0 : 2 ** 31 - 1, 9);
+  head.writeUInt32BE(code >>> 0, 17);
+  return Buffer.concat([head, text]);
+}
+
+/** Reads the debug data of a {@link closeFrame}. Returns `undefined` for a GOAWAY of another kind. */
+export function readClose(data: Buffer | undefined, wasOpen: boolean): CloseReason | undefined {
+  if (data === undefined || data.length < 4) return undefined;
+  return closedWithCode('peer', data.readUInt32BE(0), data.subarray(4), wasOpen);
+}
+
+/** The SETTINGS frame with which a server has to begin. */
+export const EMPTY_SETTINGS = Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
+
+export function sessionOptions({ streamWindowBytes }: TcpOptions): SessionOptions {
+  return {
+    settings: { enablePush: false, initialWindowSize: streamWindowBytes, maxHeaderListSize: HEADER_BYTES_MAX },
+    // In megabytes. Beyond it, Node.js would reset new streams because others wait. The buffer budget limits that memory.
+    maxSessionMemory: 2 ** 20,
+  };
+}
+
+const GOAWAY = 7;
+const HEADER_BYTES_MAX = 32 * 1024;
+const INTERMEDIATES_MAX = 8;

@@ -1,0 +1,137 @@
+import { createHash, createHmac } from 'node:crypto';
+import {
+  type Clock,
+  FlotillaError,
+  type Logger,
+  messageOf,
+  OPTION,
+  OptionReader,
+  type PeerIdentity,
+  type Random,
+} from '../../base/index.js';
+import { loadDenyList, loadTlsMaterial, sameCredentials, type TlsMaterial, type TlsOptions } from './key-material.js';
+import type { PeerTrust } from './peer-certificate.js';
+
+/**
+ * The key material, deny lists and ticket key of an endpoint. All are renewed without a restart. A transport extends this class
+ * with what its TLS library makes of them.
+ */
+export abstract class Credentials {
+  /** The interval in milliseconds at which `reload` should be called; 0 means never. */
+  readonly reloadIntervalMs: number;
+  protected readonly logger: Logger;
+  protected material: TlsMaterial;
+  private readonly source: TlsOptions;
+  private readonly clock: Clock;
+  /** The certificates that the cluster denies. */
+  private deniedByCluster: readonly string[] = [];
+  private present: PeerTrust;
+  private ticketKey: Uint8Array;
+  private lastFailure: string | undefined;
+
+  protected constructor(
+    source: TlsOptions,
+    clock: Clock,
+    logger: Logger,
+    material: TlsMaterial,
+    ticketKey: Uint8Array,
+  ) {
+    this.source = source;
+    this.reloadIntervalMs =
+      'caFile' in source ? OPTIONS.argument('reloadIntervalMs', source.reloadIntervalMs ?? RELOAD_INTERVAL_MS) : 0;
+    this.clock = clock;
+    this.logger = logger;
+    this.material = material;
+    this.present = material;
+    this.ticketKey = ticketKey;
+  }
+
+  get identity(): PeerIdentity {
+    return this.material.identity;
+  }
+
+  /** A digest of what a client's session depends on: this node's certificate and the authorities that it trusts. */
+  get sessionOwner(): string {
+    const { identity, authoritiesDigest } = this.material;
+    return createHash('sha256').update(identity.fingerprint).update(authoritiesDigest).digest('hex');
+  }
+
+  /** What the certificates of peers are checked against. It is another object after each change. */
+  get trust(): PeerTrust {
+    return this.present;
+  }
+
+  /** Replaces the list of certificates that are denied in addition to those in the files. */
+  denyAlso(fingerprints: readonly string[]): void {
+    this.deniedByCluster = fingerprints;
+    this.use(this.material);
+  }
+
+  /** @throws RangeError unless the key has 48 bytes */
+  setTicketKey(key: Uint8Array): void {
+    if (key.length !== TICKET_KEY_BYTES) throw new RangeError(`a ticket key has 48 bytes, not ${key.length}`);
+    this.ticketKey = Uint8Array.from(key);
+    this.sealTicketsWith(this.effectiveTicketKey(this.material));
+  }
+
+  /**
+   * Reads the files again. If they cannot be used, the old ones stay in use, and the error is logged once. A changed deny list
+   * applies even then.
+   *
+   * @returns whether anything has changed
+   */
+  async reload(): Promise<boolean> {
+    const before = this.material;
+    try {
+      const denied = await loadDenyList(this.source);
+      if (!sameSet(denied, this.material.denied)) this.use({ ...this.material, denied });
+      const material = await loadTlsMaterial(this.source, this.clock, this.material);
+      if (!sameCredentials(material, this.material)) await this.adopt(material);
+      this.lastFailure = undefined;
+      if (this.material !== before)
+        this.logger.info({ fingerprint: material.identity.fingerprint }, 'certificate files reloaded');
+    } catch (error) {
+      const message = messageOf(error);
+      if (message !== this.lastFailure) {
+        this.logger.error({ error: message }, 'changed certificate files cannot be used; the old ones stay');
+      }
+      this.lastFailure = message;
+    }
+    return this.material !== before;
+  }
+
+  /** Proves the material, prepares it for new connections, and calls {@link use}. @throws FlotillaError `CERT_INVALID` */
+  protected abstract adopt(material: TlsMaterial): Promise<void>;
+
+  /** Passes a new effective ticket key to the TLS library. */
+  protected abstract sealTicketsWith(key: Uint8Array): void;
+
+  protected use(material: TlsMaterial): void {
+    const { authorities, denied } = material;
+    this.material = material;
+    this.present = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
+  }
+
+  /**
+   * Tickets are good only while the node trusts the same authorities. When one is withdrawn, its peers make full
+   * handshakes, which tell them what is wrong, instead of being rejected again and again with a session that looks good.
+   */
+  protected effectiveTicketKey(material: TlsMaterial): Uint8Array {
+    return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
+  }
+}
+
+/** The ticket key with which an endpoint starts: the given one, or a random one. @throws FlotillaError `OPTION_INVALID` */
+export function firstTicketKey(given: Uint8Array | undefined, random: Random): Uint8Array {
+  const key = given ?? random.bytes(TICKET_KEY_BYTES);
+  if (key.length === TICKET_KEY_BYTES) return key;
+  throw new FlotillaError('OPTION_INVALID', `ticketKey has ${key.length} bytes: it must have ${TICKET_KEY_BYTES}`);
+}
+
+function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
+  return a.size === b.size && [...a].every((entry) => b.has(entry));
+}
+
+const TICKET_KEY_BYTES = 48;
+const RELOAD_INTERVAL_MS = 5_000;
+const OPTIONS = new OptionReader('OPTION_INVALID', { reloadIntervalMs: OPTION.duration });

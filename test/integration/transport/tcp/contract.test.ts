@@ -1,0 +1,24 @@
+import { transportContract } from '../../../../src/testing/index.js';
+import { closeTcpEndpoints, tcpEndpoint } from './support.js';
+
+const transport = { streamsMax: 20, streamWindowBytes: 256 * 1024, handshakeTimeoutMs: 60_000 };
+
+transportContract(
+  'TCP transport',
+  async () => {
+    const server = await tcpEndpoint('worker', 'w1', { transport });
+    const client = await tcpEndpoint('client', 'c1', { transport });
+    return {
+      server,
+      client,
+      serverIdentity: server.identity,
+      clientIdentity: client.identity,
+      streamsMax: transport.streamsMax,
+      streamWindowBytes: transport.streamWindowBytes,
+      // The client's endpoint is bound, and refuses every connection.
+      closedAddress: client.address,
+      close: closeTcpEndpoints,
+    };
+  },
+  { earlyData: true, datagrams: true },
+);
