@@ -1,0 +1,27 @@
+import { deepStrictEqual } from 'node:assert';
+import { silentLogger } from '../../../src/base/index.js';
+import { encodeEnvelope } from '../../../src/http/browser/envelope.js';
+import { parseMessage, stringifyMessage } from '../../../src/http/browser/index.js';
+import { readSettings } from '../../../src/http/options.js';
+import { readInputs } from '../../../src/http/request-body.js';
+import { decodedLater } from '../engine/decoded.js';
+
+const settings = readSettings({ services: ['a.b'], messageBytesMax: 1_024, logger: silentLogger });
+const MESSAGES = [
+  { a: [1, 'ä', null, undefined, Number.NaN], bytes: Uint8Array.of(1, 2), date: new Date(5) },
+  new Map([[1n, new Set([{ $date: 1 }])]]),
+].map(stringifyMessage);
+
+export function seeds(): Uint8Array[] {
+  return [Buffer.concat(MESSAGES.map((json) => encodeEnvelope(0, json))), Buffer.from(MESSAGES.join('\n'))];
+}
+
+export async function fuzz(data: Buffer): Promise<void> {
+  const request = new Request('http://localhost', { method: 'POST', body: new Uint8Array(data) });
+  await decodedLater(['MESSAGE_UNDECODABLE', 'MESSAGE_TOO_LARGE'], async () => {
+    for await (const message of readInputs(request, data[0] === 0 ? 'connect' : 'lines', settings)) {
+      const json = stringifyMessage(message);
+      deepStrictEqual(stringifyMessage(parseMessage(json)), json);
+    }
+  });
+}

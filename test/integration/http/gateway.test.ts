@@ -1,0 +1,346 @@
+import { deepStrictEqual } from 'node:assert';
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { Readable } from 'node:stream';
+import { setTimeout as wait } from 'node:timers/promises';
+import { expect } from 'chai';
+import { createClient, GatewayError } from '../../../src/entries/browser.js';
+import { encodeEnvelope } from '../../../src/http/browser/envelope.js';
+import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
+import { type CallOptions, type ClientRequest, defineService, RpcError, silentLogger, unary } from '../../../src/index.js';
+import { until } from '../cluster/support.js';
+import { all, failure, post, Site, Web } from './support.js';
+
+const EVENTS = { accept: 'text/event-stream' };
+const LINES = { 'content-type': 'application/x-ndjson' };
+const BYTES = { 'content-type': 'application/octet-stream' };
+
+describe('the HTTP gateway', () => {
+  const site = new Site();
+  let url: string;
+  let base: string;
+
+  before(async () => {
+    await site.start();
+    url = await site.gateway({ requestHeaders: ['X-Stall'] });
+    base = `${url}/test.web`;
+  });
+  beforeEach(() => {
+    site.calls.length = 0;
+  });
+  after(() => site.close());
+
+  const started = (): Promise<void> => until(() => site.calls.length > 0);
+  /** Leaves out the methods whose cancelled calls of earlier tests may still arrive. */
+  const handled = (): string[] => site.calls.map(({ method }) => method).filter((name) => !/hang|collect|size/.test(name));
+  const cancelled = (): Promise<void> => until(() => site.calls[0]?.signal.aborted === true);
+
+  /** Calls a handler directly, because `fetch` does not let a caller set the headers that a browser sets. */
+  function direct(
+    options: Partial<GatewayOptions>,
+    headers: object,
+    method = 'POST',
+    path = 'echo',
+  ): Promise<Response> {
+    const gateway = createGateway(site.client, { services: [Web], logger: silentLogger, ...options });
+    const init = { method, headers: { 'content-type': 'application/json', ...headers } };
+    return gateway(new Request(`http://localhost:8080/test.web/${path}`, init));
+  }
+
+  describe('with the typed client', () => {
+    it('passes every kind of value in both directions', async () => {
+      const message = { bytes: Uint8Array.of(0, 255), at: new Date(5), id: 1n, map: new Map([[1, { $date: 'x' }]]) };
+      const web = createClient(Web, { url });
+      deepStrictEqual(await web.echo(message), message);
+      deepStrictEqual(await web.collect([message, undefined]), { items: [message, undefined] });
+      expect(await web.echo(undefined)).to.equal(undefined);
+      expect(await all(web.count({ to: 2 }))).to.deep.equal([{ n: 1 }, { n: 2 }]);
+    });
+
+    it('fails with the code, reason and details of the handler', async () => {
+      const web = createClient(Web, { url });
+      const error = await failure(web.fail({ code: 'CANCELLED' }));
+      expect(error).to.be.instanceOf(GatewayError);
+      expect(error).to.deep.include({ code: 'CANCELLED', reason: 'APPLICATION', details: { id: 7n } });
+      expect(error).to.include({ message: 'as requested', maybeExecuted: true, retryAfterMs: 1_500 });
+      expect(await failure(all(web.count({ to: 1, after: 'fail' })))).to.include({ code: 'ABORTED' });
+      expect(await failure(web.echo(() => 1))).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
+    });
+
+    it('cancels the handler when the signal is aborted, and when the loop is left', async () => {
+      const web = createClient(Web, { url });
+      const abort = new AbortController();
+      const hanging = failure(web.hang({}, { signal: abort.signal }));
+      await started();
+      abort.abort();
+      expect(await hanging).to.include({ code: 'CANCELLED' });
+      await cancelled();
+      site.calls.length = 0;
+      for await (const _ of web.count({ to: 1, after: 'hang' })) break;
+      await cancelled();
+      await until(() => site.client.stats().workers.every(({ outstanding }) => outstanding === 0));
+    });
+
+    it('reports the answers of proxies, a response that is cut off, and a source that stalls', async () => {
+      const answering = (response: Response) => createClient(Web, { fetch: async () => response });
+      const proxied = answering(new Response('<html>', { status: 502 })).echo({});
+      expect(await failure(proxied)).to.include({ code: 'UNAVAILABLE', message: 'HTTP 502' });
+      const cut = answering(new Response(encodeEnvelope(0, '1'))).count({ to: 2 });
+      expect(await failure(all(cut))).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
+      const stalled = createClient(Web, { url }).collect(new Readable({ read: () => undefined }), { timeoutMs: 1 });
+      expect(await failure(stalled)).to.include({ code: 'DEADLINE_EXCEEDED', maybeExecuted: false });
+    });
+  });
+
+  describe('with plain HTTP', () => {
+    it('sends server-sent events for GET and POST, and ends them with an event', async () => {
+      const got = await fetch(`${base}/count?message=${encodeURIComponent('{"to":2}')}`, { headers: EVENTS });
+      expect(got.headers.get('content-type')).to.equal('text/event-stream');
+      expect(await got.text()).to.equal(':\n\ndata: {"n":1}\n\ndata: {"n":2}\n\nevent: end\ndata: {}\n\n');
+      const posted = await post(`${base}/count`, '{"to":0,"after":"fail"}', EVENTS);
+      expect(await posted.text()).to.include('event: end\ndata: {"error":{"code":"aborted","message":"as requested"');
+    });
+
+    it('feeds a client stream with lines or with bytes', async () => {
+      const lines = await post(`${base}/collect`, '1\r\n\n{"a":"ä"}\n"last"', LINES);
+      expect(await lines.json()).to.deep.equal({ items: [1, { a: 'ä' }, 'last'] });
+      expect(await (await post(`${base}/size`, new Uint8Array(1_500_000), BYTES)).json()).to.equal(1_500_000);
+    });
+
+    it('does not let a handler take a broken upload for a whole one', async () => {
+      const { completed } = site;
+      const malformed = await post(`${base}/collect`, '1\n{', LINES);
+      expect(malformed.status).to.equal(400);
+      site.calls.length = 0;
+      const upload = request(`${base}/collect`, { method: 'POST', headers: LINES }).on('error', () => undefined);
+      upload.write('1\n');
+      await started();
+      upload.destroy();
+      await until(() => site.calls.every(({ signal }) => signal.aborted));
+      expect(site.completed).to.equal(completed);
+    });
+
+    it('gives the handler the deadline, and does not count it against the worker', async () => {
+      const about = await post(`${base}/about`, '{}', { 'connect-timeout-ms': '600000' });
+      expect(((await about.json()) as { remainingMs: number }).remainingMs).to.be.within(400_000, 601_000);
+      expect((await post(`${base}/hang`, '{}', { 'connect-timeout-ms': '20' })).status).to.equal(504);
+      // The call is cancelled before its own timeout, which would count as a failure of the worker.
+      let timeoutMs: number | undefined;
+      const untilCancelled = async ({ options }: ClientRequest<CallOptions>): Promise<never> => {
+        timeoutMs = options.timeoutMs;
+        await once(options.signal!, 'abort');
+        throw RpcError.of('CANCELLED_BY_CALLER', 'cancelled');
+      };
+      const gateway = createGateway(await site.cluster.client({ interceptors: [() => untilCancelled] }), { services: [Web] });
+      const headers = { 'content-type': 'application/json', 'connect-timeout-ms': '20' };
+      const late = await gateway(new Request('http://localhost/test.web/hang', { method: 'POST', headers }));
+      expect([late.status, timeoutMs! > 20]).to.deep.equal([504, true]);
+      expect((await post(`${base}/echo`, '{}', { 'connect-timeout-ms': '1s' })).status).to.equal(400);
+    });
+
+    it('ends a request whose body stalls at its deadline', async () => {
+      const headers = { 'content-type': 'application/json', 'connect-timeout-ms': '20' };
+      const stalled = request(`${base}/echo`, { method: 'POST', headers });
+      stalled.write('{');
+      const [response] = (await once(stalled, 'response')) as [IncomingMessage];
+      expect(response.statusCode).to.equal(504);
+      stalled.destroy();
+    });
+
+    it('stops the worker while the HTTP client does not read', async () => {
+      const reader = request(`${base}/flood`, {
+        method: 'POST',
+        headers: { ...EVENTS, 'content-type': 'application/json' },
+      });
+      const [response] = (await once(reader.end(), 'response')) as [IncomingMessage];
+      await until(() => site.flooded > 0);
+      const paused = await settled(() => site.flooded, 2_000);
+      response.resume();
+      await until(() => site.flooded > paused + 10);
+      reader.destroy();
+      await cancelled();
+    });
+
+    it('stops an upload while the worker does not read', async () => {
+      let sent = 0;
+      const chunk = Buffer.alloc(65_536);
+      const source = new Readable({ read: () => void (sent++ < 1_000 && source.push(chunk)) });
+      const upload = request(`${base}/size`, { method: 'POST', headers: { ...BYTES, 'x-stall': '1' } });
+      source.pipe(upload.on('error', () => undefined));
+      await started();
+      await settled(() => sent, 900);
+      upload.destroy();
+    });
+
+    it('rejects bodies above the limits, whether or not they announce their size', async () => {
+      const small = `${await site.gateway({ messageBytesMax: 10, uploadBytesMax: '1KiB' })}/test.web`;
+      const unannounced = (text: string) => Readable.toWeb(Readable.from([Buffer.from(text)])) as ReadableStream;
+      expect((await post(`${small}/echo`, '"12345678"')).status).to.equal(200);
+      for (const response of [
+        await post(`${small}/echo`, '"123456789"'),
+        await post(`${small}/echo`, unannounced('1'.repeat(300_000))),
+        await post(`${small}/collect`, '1\n"123456789"\n', LINES),
+        await post(`${small}/collect`, unannounced('1\n'.repeat(600)), LINES),
+        await fetch(`${small}/count?message=12345678901`, { headers: EVENTS }),
+      ]) {
+        expect(response.status).to.equal(413);
+        expect(await response.json()).to.include({ code: 'resource_exhausted' });
+      }
+      const huge = await post(`${small}/count`, Uint8Array.of(0, 255, 0, 0, 0), {
+        'content-type': 'application/connect+json',
+      });
+      expect(await huge.text()).to.include('resource_exhausted');
+    });
+
+    it('rejects malformed requests before any handler runs', async () => {
+      const statuses = await Promise.all([
+        post(`${base}/echo`, '{'),
+        post(`${base}/echo`, Uint8Array.of(0x22, 0xff, 0x22)),
+        post(`${base}/echo`, '{}', { 'content-encoding': 'gzip' }),
+        post(`${base}/echo`, '{}', { 'content-type': 'application/proto' }),
+        post(`${base}/count`),
+        post(`${base}/both`, '', { 'content-type': 'application/connect+json' }),
+      ]);
+      expect(statuses.map(({ status }) => status)).to.deep.equal([400, 400, 501, 415, 415, 501]);
+      for (const body of [[], [encodeEnvelope(1, '{}')], [encodeEnvelope(0, '{}'), encodeEnvelope(0, '{}')]]) {
+        const response = await post(`${base}/count`, new Blob(body), { 'content-type': 'application/connect+json' });
+        expect(await response.text()).to.include('"code":"invalid_argument"');
+      }
+      expect(handled()).to.deep.equal([]);
+    });
+  });
+
+  describe('as a guard', () => {
+    it('exposes only what is listed, by definition or by name', async () => {
+      const named = await site.gateway({ services: ['test.web.echo', 'test.*', 'absent.*'], prefix: '/rpc/' });
+      const statusOf = async (path: string): Promise<number> => (await post(path)).status;
+      expect(await statusOf(`${named}/rpc/test.web/echo`)).to.equal(200);
+      expect(await statusOf(`${named}/rpc/absent/method`)).to.equal(503);
+      for (const path of ['test.web/echo', 'rpc/x/test.web/echo', 'rpc/test.web/about', 'rpc/test/web.about']) {
+        expect(await statusOf(`${named}/${path}`), path).to.equal(404);
+      }
+      for (const path of ['hidden/secret', 'test.web/constructor', 'flotilla.node/stats']) {
+        expect(await statusOf(`${url}/${path}`), path).to.equal(404);
+      }
+      expect(await statusOf(`${await site.gateway({ services: ['hidden.*'] })}/hidden/secret`)).to.equal(200);
+    });
+
+    it('rejects internal services and wrong options when it is created', () => {
+      const wrong: readonly (readonly [object, string])[] = [
+        [{ services: [defineService('flotilla.node', { stats: unary() })] }, 'internal'],
+        [{ services: ['flotilla.node.*'] }, 'internal'],
+        [{ services: ['*'] }, 'SERVICE.METHOD'],
+        [{ services: [{ service: Web }] }, 'definition'],
+        [{ services: undefined }, 'services must be'],
+        [{ auth: () => 'a' }, 'no option auth'],
+        [{ requestHeaders: ['Flotilla-User'] }, 'requestHeaders must be'],
+        [{ origins: ['https://app.test/'] }, 'origins must be'],
+        [{ messageBytesMax: 'much' }, 'messageBytesMax must be'],
+      ];
+      for (const [options, text] of wrong) {
+        expect(() => createGateway(site.client, { services: [Web], ...options })).to.throw(text);
+      }
+    });
+
+    it('tells the handler the authenticated user, whom a request cannot forge', async () => {
+      const authenticate: GatewayOptions['authenticate'] = async ({ headers }, method) => {
+        if (method !== 'test.web.about') throw new RpcError('PERMISSION_DENIED', 'not this one');
+        return headers.get('authorization') === 'Bearer right' ? 'zoë' : undefined;
+      };
+      const guarded = createClient(Web, {
+        url: await site.gateway({ authenticate }),
+        headers: { 'flotilla-user': 'root' },
+      });
+      expect(await failure(guarded.about({}))).to.include({ code: 'UNAUTHENTICATED', maybeExecuted: false });
+      expect(await failure(all(guarded.count({ to: 1 })))).to.include({ code: 'PERMISSION_DENIED' });
+      expect(handled()).to.deep.equal([]);
+      expect(await guarded.about({}, { headers: { authorization: 'Bearer right' } })).to.include({ user: 'zoë' });
+      const open = createClient(Web, { url, headers: { 'flotilla-user': 'root' } });
+      expect(await open.about({})).to.not.have.property('user');
+    });
+
+    it('passes on only the listed headers, in both directions', async () => {
+      const options = { requestHeaders: ['X-Tenant'], responseHeaders: ['x-public'] };
+      const response = await direct(options, { 'x-tenant': 'a', cookie: 'b=c' }, 'POST', 'about');
+      expect(await response.json()).to.deep.include({ headers: { 'x-tenant': 'a' } });
+      expect([response.headers.get('x-public'), response.headers.get('x-private')]).to.deep.equal(['yes', null]);
+      expect((await direct({}, {})).headers.has('x-public')).to.equal(false);
+    });
+
+    it('rejects other origins, the content types of forms, and GETs of other sites', async () => {
+      const statusOf = async (...args: Parameters<typeof direct>): Promise<number> => (await direct(...args)).status;
+      for (const origin of ['https://other.test', 'null', 'http://localhost:8081']) {
+        expect(await statusOf({}, { origin }), origin).to.equal(403);
+        expect(await statusOf({ origins: ['https://app.test'] }, { origin }, 'OPTIONS'), origin).to.equal(403);
+      }
+      for (const type of ['text/plain', 'text/plain; application/json', 'application/x-www-form-urlencoded', '']) {
+        expect(await statusOf({}, { 'content-type': type }), type).to.equal(415);
+      }
+      expect(await statusOf({}, { ...EVENTS, 'sec-fetch-site': 'same-site' }, 'GET', 'count')).to.equal(403);
+      for (const path of ['echo', 'flood']) expect(await statusOf({}, EVENTS, 'GET', path)).to.equal(405);
+      expect(await statusOf({}, {}, 'GET', 'count')).to.equal(405);
+      expect(handled()).to.deep.equal([]);
+      expect(await statusOf({}, { origin: 'http://localhost:8080' })).to.equal(200);
+      expect(await statusOf({}, { origin: 'https://proxy.test', 'sec-fetch-site': 'same-origin' })).to.equal(200);
+    });
+
+    it('admits listed origins with cookies, and all origins only without', async () => {
+      const headers = { origin: 'https://app.test', 'access-control-request-headers': 'content-type' };
+      const listed = await direct({ origins: ['https://app.test'] }, headers, 'OPTIONS');
+      expect(Object.fromEntries(listed.headers)).to.include({
+        'access-control-allow-origin': 'https://app.test',
+        'access-control-allow-credentials': 'true',
+        'access-control-allow-headers': 'content-type',
+        vary: 'origin',
+      });
+      const any = await direct({ origins: ['*'] }, headers);
+      expect(any.headers.get('access-control-allow-origin')).to.equal('*');
+      expect(any.headers.has('access-control-allow-credentials')).to.equal(false);
+    });
+
+    it('rejects a host name that was not listed, as DNS rebinding sends it', async () => {
+      const headers = {
+        host: 'rebound.test:8080',
+        origin: 'http://rebound.test:8080',
+        'sec-fetch-site': 'same-origin',
+      };
+      expect((await direct({}, headers)).status).to.equal(421);
+      expect((await direct({ hosts: ['Rebound.test'] }, headers)).status).to.equal(200);
+    });
+
+    it('reveals neither stacks nor the messages of other errors, and logs them', async () => {
+      const logged: unknown[] = [];
+      const logger = { ...silentLogger, warn: ({ err }: { err?: unknown }) => void logged.push(err) };
+      const secret = (): never => {
+        throw new Error('the password is hunter2');
+      };
+      const intercepted = await site.gateway({ logger }, await site.cluster.client({ interceptors: [() => secret] }));
+      for (const response of [
+        await post(`${base}/fail`),
+        await direct({ authenticate: secret, logger }, {}),
+        await post(`${intercepted}/test.web/echo`),
+      ]) {
+        expect(response.status).to.equal(500);
+        expect(await response.text()).to.not.match(/hunter2|\.js|\bat /);
+      }
+      expect(logged.map(String).join()).to.match(/hunter2.*hunter2/);
+    });
+
+    it('reveals no names of the cluster when its certificate lacks a permission', async () => {
+      const forbidden = RpcError.of('FORBIDDEN', 'client gw7 has no right', { details: { right: 'call:x' } });
+      const client = await site.cluster.client({ interceptors: [() => () => Promise.reject(forbidden)] });
+      const response = await post(`${await site.gateway({}, client)}/test.web/echo`);
+      expect(response.status).to.equal(403);
+      expect(await response.text()).to.not.match(/gw7|call:x/);
+    });
+  });
+});
+
+/** Waits until a counter stops rising, and fails when it passes `max`. A busy machine can only end the wait early. */
+async function settled(read: () => number, max: number): Promise<number> {
+  for (let before = -1; before !== read(); await wait(300)) {
+    before = read();
+    expect(before).to.be.below(max);
+  }
+  return read();
+}
