@@ -1,6 +1,7 @@
 /** `flotilla-rpc/browser`: defining services, and calling them through a gateway. Nothing here imports Node.js. */
 export {
   type BrowserCallOptions,
+  type BrowserClient,
   type BrowserClientOptions,
   createClient,
   GatewayError,

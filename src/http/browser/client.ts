@@ -21,13 +21,23 @@ export interface BrowserClientOptions extends BrowserCallOptions {
   readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
 }
 
+/** The counterpart of a `ClusterClient` in a browser. */
+export interface BrowserClient {
+  /** Returns the typed client of a service that the gateway exposes. */
+  service<M extends Methods>(service: Service<M>): ServiceClient<M, BrowserCallOptions>;
+}
+
 /**
- * Returns the typed client of a service that a gateway exposes. Calls fail with a `GatewayError`, and are not retried.
- * The messages of a client stream are collected and sent together, because few browsers can stream a request.
+ * Returns a client that calls through a gateway. Calls fail with a `GatewayError`, and are not retried. The messages of a client
+ * stream are collected and sent together, because few browsers can stream a request.
  */
-export function createClient<M extends Methods>(
+export function createClient(options: BrowserClientOptions = {}): BrowserClient {
+  return { service: (service) => serviceClient(service, options) };
+}
+
+function serviceClient<M extends Methods>(
   service: Service<M>,
-  shared: BrowserClientOptions = {},
+  shared: BrowserClientOptions,
 ): ServiceClient<M, BrowserCallOptions> {
   const methods = Object.entries(service.methods).map(([name, { kind }]) => {
     const start = (input: unknown, options?: BrowserCallOptions): AsyncIterable<unknown> => {

@@ -7,7 +7,14 @@ import { expect } from 'chai';
 import { createClient, GatewayError } from '../../../src/entries/browser.js';
 import { encodeEnvelope } from '../../../src/http/browser/envelope.js';
 import { createGateway, type GatewayOptions } from '../../../src/http/index.js';
-import { type CallOptions, type ClientRequest, defineService, RpcError, silentLogger, unary } from '../../../src/index.js';
+import {
+  type CallOptions,
+  type ClientRequest,
+  defineService,
+  RpcError,
+  silentLogger,
+  unary,
+} from '../../../src/index.js';
 import { until } from '../cluster/support.js';
 import { all, failure, post, Site, Web } from './support.js';
 
@@ -32,7 +39,8 @@ describe('the HTTP gateway', () => {
 
   const started = (): Promise<void> => until(() => site.calls.length > 0);
   /** Leaves out the methods whose cancelled calls of earlier tests may still arrive. */
-  const handled = (): string[] => site.calls.map(({ method }) => method).filter((name) => !/hang|collect|size/.test(name));
+  const handled = (): string[] =>
+    site.calls.map(({ method }) => method).filter((name) => !/hang|collect|size/.test(name));
   const cancelled = (): Promise<void> => until(() => site.calls[0]?.signal.aborted === true);
 
   /** Calls a handler directly, because `fetch` does not let a caller set the headers that a browser sets. */
@@ -50,7 +58,7 @@ describe('the HTTP gateway', () => {
   describe('with the typed client', () => {
     it('passes every kind of value in both directions', async () => {
       const message = { bytes: Uint8Array.of(0, 255), at: new Date(5), id: 1n, map: new Map([[1, { $date: 'x' }]]) };
-      const web = createClient(Web, { url });
+      const web = createClient({ url }).service(Web);
       deepStrictEqual(await web.echo(message), message);
       deepStrictEqual(await web.collect([message, undefined]), { items: [message, undefined] });
       expect(await web.echo(undefined)).to.equal(undefined);
@@ -58,7 +66,7 @@ describe('the HTTP gateway', () => {
     });
 
     it('fails with the code, reason and details of the handler', async () => {
-      const web = createClient(Web, { url });
+      const web = createClient({ url }).service(Web);
       const error = await failure(web.fail({ code: 'CANCELLED' }));
       expect(error).to.be.instanceOf(GatewayError);
       expect(error).to.deep.include({ code: 'CANCELLED', reason: 'APPLICATION', details: { id: 7n } });
@@ -68,7 +76,7 @@ describe('the HTTP gateway', () => {
     });
 
     it('cancels the handler when the signal is aborted, and when the loop is left', async () => {
-      const web = createClient(Web, { url });
+      const web = createClient({ url }).service(Web);
       const abort = new AbortController();
       const hanging = failure(web.hang({}, { signal: abort.signal }));
       await started();
@@ -82,12 +90,14 @@ describe('the HTTP gateway', () => {
     });
 
     it('reports the answers of proxies, a response that is cut off, and a source that stalls', async () => {
-      const answering = (response: Response) => createClient(Web, { fetch: async () => response });
+      const answering = (response: Response) => createClient({ fetch: async () => response }).service(Web);
       const proxied = answering(new Response('<html>', { status: 502 })).echo({});
       expect(await failure(proxied)).to.include({ code: 'UNAVAILABLE', message: 'HTTP 502' });
       const cut = answering(new Response(encodeEnvelope(0, '1'))).count({ to: 2 });
       expect(await failure(all(cut))).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
-      const stalled = createClient(Web, { url }).collect(new Readable({ read: () => undefined }), { timeoutMs: 1 });
+      const stalled = createClient({ url })
+        .service(Web)
+        .collect(new Readable({ read: () => undefined }), { timeoutMs: 1 });
       expect(await failure(stalled)).to.include({ code: 'DEADLINE_EXCEEDED', maybeExecuted: false });
     });
   });
@@ -131,7 +141,9 @@ describe('the HTTP gateway', () => {
         await once(options.signal!, 'abort');
         throw RpcError.of('CANCELLED_BY_CALLER', 'cancelled');
       };
-      const gateway = createGateway(await site.cluster.client({ interceptors: [() => untilCancelled] }), { services: [Web] });
+      const gateway = createGateway(await site.cluster.client({ interceptors: [() => untilCancelled] }), {
+        services: [Web],
+      });
       const headers = { 'content-type': 'application/json', 'connect-timeout-ms': '20' };
       const late = await gateway(new Request('http://localhost/test.web/hang', { method: 'POST', headers }));
       expect([late.status, timeoutMs! > 20]).to.deep.equal([504, true]);
@@ -247,15 +259,15 @@ describe('the HTTP gateway', () => {
         if (method !== 'test.web.about') throw new RpcError('PERMISSION_DENIED', 'not this one');
         return headers.get('authorization') === 'Bearer right' ? 'zoë' : undefined;
       };
-      const guarded = createClient(Web, {
+      const guarded = createClient({
         url: await site.gateway({ authenticate }),
         headers: { 'flotilla-user': 'root' },
-      });
+      }).service(Web);
       expect(await failure(guarded.about({}))).to.include({ code: 'UNAUTHENTICATED', maybeExecuted: false });
       expect(await failure(all(guarded.count({ to: 1 })))).to.include({ code: 'PERMISSION_DENIED' });
       expect(handled()).to.deep.equal([]);
       expect(await guarded.about({}, { headers: { authorization: 'Bearer right' } })).to.include({ user: 'zoë' });
-      const open = createClient(Web, { url, headers: { 'flotilla-user': 'root' } });
+      const open = createClient({ url, headers: { 'flotilla-user': 'root' } }).service(Web);
       expect(await open.about({})).to.not.have.property('user');
     });
 

@@ -11,6 +11,7 @@ import express from 'express';
 import fastify from 'fastify';
 import { Hono } from 'hono';
 import { createClient } from '../../../src/entries/browser.js';
+import { chunksOf } from '../../../src/http/browser/envelope.js';
 import { createGateway, toNodeListener } from '../../../src/http/index.js';
 import { RPC_CODES } from '../../../src/index.js';
 import { until } from '../cluster/support.js';
@@ -88,7 +89,7 @@ describe('the HTTP gateway with other software', () => {
       const plain = { useBinaryFormat: false, interceptors: [], acceptCompression: [], sendCompression: null };
       const httpClient: UniversalClientFn = async ({ url, header, body }) => {
         const response = await post(url, body, Object.fromEntries(header));
-        return { status: response.status, header: response.headers, body: response.body!, trailer: new Headers() };
+        return { status: response.status, header: response.headers, body: chunksOf(response.body), trailer: new Headers() };
       };
       const client = createConnectClient(describeWeb(), createTransport({ baseUrl, httpClient, ...limits, ...plain }));
       async function* inputs() {
@@ -128,7 +129,7 @@ describe('the HTTP gateway with other software', () => {
   };
   for (const [name, mount] of Object.entries(frameworks)) {
     it(`serves calls and streams in ${name}, and cancels them when the client leaves`, async () => {
-      const web = createClient(Web, { url: `${await mount()}/rpc` });
+      const web = createClient({ url: `${await mount()}/rpc` }).service(Web);
       expect(await web.echo({ id: 1n })).to.deep.equal({ id: 1n });
       expect(await web.collect([1, 2])).to.deep.equal({ items: [1, 2] });
       expect(await failure(web.fail({ code: 'NOT_FOUND' }))).to.include({ code: 'NOT_FOUND' });

@@ -11,7 +11,7 @@ import { TestBrowser } from '../dashboard/browser.js';
 const SCRIPT = `
   import { clientStream, createClient, defineService, serverStream, unary } from 'flotilla-rpc/browser';
   const Web = defineService('test.web', { echo: unary(), fail: unary(), count: serverStream(), collect: clientStream() });
-  globalThis.web = (options) => createClient(Web, options);
+  globalThis.web = (options) => createClient(options).service(Web);
 `;
 
 describe('the HTTP gateway in Chromium', () => {

@@ -31,7 +31,12 @@ describe('the JSON form of messages', () => {
     const { message } = fc.letrec((tie) => ({
       message: fc.oneof(
         { maxDepth: 4 },
-        fc.oneof(fc.constantFrom('', '$date', '\ufeff\ud800"'), fc.double(), fc.boolean(), fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n)),
+        fc.oneof(
+          fc.constantFrom('', '$date', '\ufeff\ud800"'),
+          fc.double(),
+          fc.boolean(),
+          fc.bigInt(-(2n ** 63n), 2n ** 64n - 1n),
+        ),
         fc.oneof(fc.uint8Array(), fc.date({ noInvalidDate: true })),
         fc.array(fc.option(tie('message'), { nil: undefined }), { maxLength: 3 }),
         fc.array(fc.tuple(key, tie('message')), { maxLength: 2 }).map((entries) => Object.fromEntries(entries)),
