@@ -1,5 +1,5 @@
 import { Cron } from 'croner';
-import { formatDuration } from '../base/index.js';
+import { formatDuration, parseDuration } from '../base/index.js';
 
 /** The occurrences of a job. Times are milliseconds since the Unix epoch. */
 export interface Timetable {
@@ -11,9 +11,9 @@ export interface Timetable {
 
 /** Occurrences are the multiples of `intervalMs`, so that all workers agree on them whenever they start. */
 export function intervalTimetable(intervalMs: number): Timetable {
-  const isExact = intervalMs % (intervalMs < HOUR_MS ? 1_000 : HOUR_MS) === 0;
+  const shown = formatDuration(intervalMs).replace(/\.0| 0 \w+$/, '');
   return {
-    text: `every ${isExact ? formatDuration(intervalMs).replace(/\.0| 0 \w+$/, '') : `${intervalMs} ms`}`,
+    text: `every ${parseDuration(shown) === intervalMs ? shown : `${intervalMs} ms`}`,
     next: (afterMs) => (Math.floor(afterMs / intervalMs) + 1) * intervalMs,
   };
 }
@@ -47,5 +47,3 @@ export function latestOccurrence(timetable: Timetable, firstMs: number, nowMs: n
   }
   return latestMs;
 }
-
-const HOUR_MS = 3_600_000;
