@@ -1,6 +1,7 @@
 /** The entry points of the package: the name of each in `lib`, and its source file without the extension. */
 export const ENTRIES = {
   index: 'src/index',
+  actors: 'src/actors/index',
   admin: 'src/entries/admin',
   balancing: 'src/entries/balancing',
   browser: 'src/entries/browser',
