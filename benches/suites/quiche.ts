@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { serverNameOf, silentLogger } from '../../src/base/index.js';
+import { messageOf, serverNameOf, silentLogger } from '../../src/base/index.js';
 import { parseTransportOptions } from '../../src/config/index.js';
 import { systemClock } from '../../src/system/index.js';
-import { loadNative, type NativeConnection, type Quiche, TlsContext } from '../../src/transport/quic/index.js';
+import { type Engine, loadEngine, type NativeConnection, TlsContext } from '../../src/transport/quic/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import { BenchCertificates } from '../harness/certificates.js';
 import type { Progress } from '../harness/progress.js';
@@ -11,12 +11,12 @@ import { type Suite, selected } from '../harness/suite.js';
 import type { TlsMaterial } from '../systems/types.js';
 
 /**
- * Measures what the binding of quiche costs without sockets: two connections in one process exchange datagrams as fast as they
+ * Measures what each QUIC engine costs without sockets: two connections in one process exchange datagrams as fast as they
  * can. No transfer of Flotilla can be faster than this, so it shows what is left for our own code.
  */
 export const quicheSuite: Suite = {
   cases: ['1350', '65507'],
-  systems: ['quiche'],
+  systems: ['addon', 'matrixai'],
   plotted: ['sendUs', 'receiveUs'],
   goals: [],
   describe: ({ rounds, seconds }) => `${rounds} rounds of ${seconds} s; a transfer within one process, without sockets`,
@@ -27,17 +27,27 @@ export const quicheSuite: Suite = {
 async function runQuiche(options: BenchOptions, progress: Progress): Promise<Row[]> {
   const certificates = new BenchCertificates();
   const tls = { client: await certificates.issue('client', 'c'), worker: await certificates.issue('worker', 'w') };
-  const quiche = await loadNative();
+  const engines: Engine[] = [];
+  for (const name of selected(quicheSuite.systems, options.systems)) {
+    try {
+      engines.push(await loadEngine(name as Engine['name']));
+    } catch (error) {
+      process.stderr.write(`skipped ${name}: ${messageOf(error)}\n`);
+    }
+  }
   const rows: Row[] = [];
   for (const name of sizesOf(options)) {
-    const pair = await Pair.connect(quiche, Number(name), tls);
-    const rounds: Figure[][] = [];
-    pair.transfer(options.warmupSeconds * 1_000);
+    const runs: { system: string; pair: Pair; rounds: Figure[][] }[] = [];
+    for (const engine of engines) {
+      const pair = await Pair.connect(engine, Number(name), tls);
+      pair.transfer(options.warmupSeconds * 1_000);
+      runs.push({ system: engine.name, pair, rounds: [] });
+    }
     for (let round = 1; round <= options.rounds; round += 1) {
-      rounds.push(pair.transfer(options.seconds * 1_000));
+      for (const { pair, rounds } of runs) rounds.push(pair.transfer(options.seconds * 1_000));
       progress.show(`${name} round ${round}/${options.rounds}`);
     }
-    rows.push(...medianRows({ suite: 'quiche', case: name, system: 'quiche' }, rounds));
+    for (const { system, rounds } of runs) rows.push(...medianRows({ suite: 'quiche', case: name, system }, rounds));
   }
   return rows;
 }
@@ -63,18 +73,18 @@ class Pair {
   }
 
   static async connect(
-    quiche: Quiche,
+    engine: Engine,
     datagramBytesMax: number,
     tls: { readonly client: TlsMaterial; readonly worker: TlsMaterial },
   ): Promise<Pair> {
     const transport = parseTransportOptions({ datagramBytesMax });
     const configOf = async (own: TlsMaterial) =>
-      (await TlsContext.load(quiche, transport, own, systemClock, silentLogger, randomBytes(48))).configFor(
+      (await TlsContext.load(engine, transport, own, systemClock, silentLogger, randomBytes(48))).configFor(
         datagramBytesMax,
       );
     const name = serverNameOf('worker');
-    const client = quiche.Connection.connect(name, randomBytes(20), CLIENT, SERVER, await configOf(tls.client));
-    const server = quiche.Connection.accept(randomBytes(20), null, SERVER, CLIENT, await configOf(tls.worker));
+    const client = (await configOf(tls.client)).connect(name, randomBytes(20));
+    const server = (await configOf(tls.worker)).accept(randomBytes(20));
     const pair = new Pair(client, server);
     while (!client.isEstablished() || !server.isEstablished()) pair.exchange();
     return pair;
@@ -89,7 +99,7 @@ class Pair {
     while (performance.now() - startMs < durationMs) {
       while (this.client.streamSend(0, this.data, false) === this.data.length);
       this.exchange();
-      while (this.server.streamReadable(0)) bytes += this.server.streamRecv(0, this.data)?.[0] ?? 0;
+      while (this.server.streamReadable(0)) bytes += this.server.streamRecv(0, this.data);
     }
     const elapsedMs = performance.now() - startMs;
     return [
@@ -101,16 +111,16 @@ class Pair {
   }
 
   private exchange(): void {
-    for (let i = 0; i < BURST && this.pass(this.client, this.server, TO_SERVER); i += 1);
-    while (this.pass(this.server, this.client, TO_CLIENT));
+    for (let i = 0; i < BURST && this.pass(this.client, this.server); i += 1);
+    while (this.pass(this.server, this.client));
   }
 
-  private pass(from: NativeConnection, to: NativeConnection, path: typeof TO_SERVER): boolean {
+  private pass(from: NativeConnection, to: NativeConnection): boolean {
     const startMs = performance.now();
     const sent = from.send(this.datagram);
     const sentMs = performance.now();
-    if (sent === null) return false;
-    to.recv(this.datagram.subarray(0, sent[0]), path);
+    if (sent === 0) return false;
+    to.recv(this.datagram.subarray(0, sent));
     if (from !== this.client) return true;
     this.datagrams += 1;
     this.sendMs += sentMs - startMs;
@@ -119,9 +129,5 @@ class Pair {
   }
 }
 
-const CLIENT = { host: '127.0.0.1', port: 1 };
-const SERVER = { host: '127.0.0.1', port: 2 };
-const TO_SERVER = { from: CLIENT, to: SERVER };
-const TO_CLIENT = { from: SERVER, to: CLIENT };
 /** Datagrams between two acknowledgements. */
 const BURST = 48;

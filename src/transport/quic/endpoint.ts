@@ -34,8 +34,9 @@ import { SessionCache } from '../tls/session-cache.js';
 import type { BufferBudget } from './buffer-budget.js';
 import { LateAcks } from './connection/ack-delay.js';
 import { type ConnectionHost, QuicConnection } from './connection/connection.js';
+import { loadEngine } from './engines.js';
 import { EndpointTimers, Housekeeping } from './housekeeping.js';
-import { loadNative, type NativeConfig, type Quiche, withoutZone } from './native.js';
+import type { Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { PeerCosts } from './peer-costs.js';
 import { Acceptor, type Admission, type Arrival } from './socket/acceptor.js';
@@ -90,14 +91,14 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
       `ticketKey has ${ticketKey.length} bytes: it must have ${TICKET_KEY_BYTES}`,
     );
   }
-  const quiche = await loadNative();
-  const tls = await TlsContext.load(quiche, transport, options.tls, clock, logger, ticketKey);
+  const engine = await loadEngine(transport.engine, logger);
+  const tls = await TlsContext.load(engine, transport, options.tls, clock, logger, ticketKey);
   const socket = await DatagramSocket.bind(options.listen, transport);
   if (socket.buffers.receiveBytes < transport.socketBufferBytes) {
     const hint = 'the kernel gave smaller socket buffers than asked for: raise net.core.rmem_max and net.core.wmem_max';
     logger.info({ askedBytes: transport.socketBufferBytes, ...socket.buffers }, hint);
   }
-  return new QuicEndpoint(options, quiche, tls, socket);
+  return new QuicEndpoint(options, engine, tls, socket);
 }
 
 /**
@@ -109,7 +110,8 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
  * connections know it only as their {@link ConnectionHost}.
  */
 export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
-  readonly engine: 'addon' | 'matrixai' = 'matrixai';
+  readonly engine: EngineName;
+  readonly backdatesPackets: boolean;
   /** The option `longPackets`, with `auto` resolved. */
   readonly longPackets: Exclude<TransportOptions['longPackets'], 'auto'>;
   readonly address: SocketAddress;
@@ -131,7 +133,6 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly garbage: YoungGarbage | undefined;
   readonly receiveBuffer = Buffer.allocUnsafeSlow(RECEIVE_BUFFER_BYTES);
   readonly burstBytes: number;
-  private readonly quiche: Quiche;
   private readonly tls: TlsContext;
   private readonly addressSockets: AddressSockets;
   private readonly acceptor: Acceptor;
@@ -150,8 +151,9 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   private acceptHandler: ((connection: Connection) => ConnectionHandler) | undefined;
   private closing: Promise<void> | undefined;
 
-  constructor(given: QuicEndpointOptions, quiche: Quiche, tls: TlsContext, socket: DatagramSocket) {
-    this.quiche = quiche;
+  constructor(given: QuicEndpointOptions, engine: Engine, tls: TlsContext, socket: DatagramSocket) {
+    this.engine = engine.name;
+    this.backdatesPackets = engine.backdatesPackets;
     this.tls = tls;
     this.socket = socket;
     this.address = socket.address;
@@ -178,7 +180,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.lateAcks = new LateAcks(this.clock);
     this.resets = new StatelessResets(this.tls.privateKey, this.address, this.counters, this.clock);
     const { options, counters, random, clock } = this;
-    this.acceptor = new Acceptor({ quiche, options, counters, random, clock }, this.newId);
+    this.acceptor = new Acceptor({ engine, options, counters, random, clock }, this.newId);
     this.foreign = new ForeignDatagrams(this.socket, this.counters, this.logger, this.clock);
     this.receiveAt(this);
     const { idleTimeoutMs, keepAliveMs, handshakeTimeoutMs } = this.options;
@@ -395,9 +397,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     const { originalId, assignedId } = admission;
     const ownId = assignedId ?? this.newId(remote.host);
     const { config, fragmentBytes } = this.configFor(remote.host, takesFragments(ownId) && takesFragments(header.scid));
-    config.setStatelessResetToken(originalId === undefined ? this.resets.tokenFor(ownId) : null);
-    const local = withoutZone(this.address);
-    const native = this.quiche.Connection.accept(ownId, originalId ?? null, local, withoutZone(remote), config);
+    const native = config.accept(ownId, originalId, originalId === undefined ? this.resets.token(ownId) : undefined);
     const connection = new QuicConnection(this, remote);
     connection.start(native, remote, originalId !== undefined, fragmentBytes);
     this.route(connection, [ownId, header.dcid]);
@@ -414,9 +414,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
       const remote = { host, port: address.port };
       const ownId = this.newId(host, role);
       const { config, fragmentBytes } = this.configFor(host, takesFragments(ownId));
-      const local = withoutZone(this.address);
-      const native = this.quiche.Connection.connect(serverNameOf(role), ownId, local, withoutZone(remote), config);
-      connection.start(native, remote, true, fragmentBytes);
+      connection.start(config.connect(serverNameOf(role), ownId), remote, true, fragmentBytes);
       this.route(connection, [ownId]);
       this.pingConnectionsTo(remote);
     } catch (error) {
@@ -519,7 +517,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
 }
 
 /** Long packets save calls of `@matrixai/quic`, which are expensive. The addon does not need them. */
-function longPacketsOf(given: QuicEndpointOptions, engine: QuicEndpoint['engine']): QuicEndpoint['longPackets'] {
+function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndpoint['longPackets'] {
   const { longPackets } = given.transport;
   if (longPackets !== 'auto') return longPackets;
   if (engine === 'addon') return 'off';

@@ -1,103 +1,142 @@
-import { isMainThread } from 'node:worker_threads';
-import type { Config, Connection, ConnectionError, Quiche as QuicheBindings } from '@matrixai/quic/native/index.js';
-import { FlotillaError, messageOf, type SocketAddress } from '../../base/index.js';
+/**
+ * What the driver needs of an implementation of QUIC that does no I/O. Both engines are bindings of quiche: `addon.ts` has Flotilla's
+ * own, and `matrixai.ts` that of `@matrixai/quic`.
+ */
+export interface Engine {
+  readonly name: EngineName;
+  /** Whether the pacer backdates packets; see `PacerPadding`. */
+  readonly backdatesPackets: boolean;
+  /** @throws Error if BoringSSL cannot use the certificates or the key */
+  configure(settings: NativeSettings): NativeConfig;
+  /** Writes the Retry packet that answers an Initial packet with the ids `scid` and `dcid`, and returns its size. */
+  retry(scid: Uint8Array, dcid: Uint8Array, newId: Uint8Array, token: Uint8Array, out: Buffer): number;
+}
 
-// The types do not come from the package's root. Its declarations have errors under TypeScript 5.9, which users would
-// get if they compile against Flotilla without `skipLibCheck`.
+export type EngineName = 'addon' | 'matrixai';
 
-/** The bindings of quiche 0.18 and BoringSSL. */
-export type Quiche = QuicheBindings;
-export type NativeConnection = Connection;
-export type NativeConfig = Config;
-export type NativeConnectionError = ConnectionError;
+export interface NativeSettings {
+  /** As PEM. No other authority is trusted. */
+  readonly ca: string;
+  readonly cert: string;
+  readonly key: string;
+  /** Whether the peer must have a certificate from one of the authorities. */
+  readonly verifiesPeer: boolean;
+  readonly signatureAlgorithms: string;
+  readonly alpn: string;
+  readonly earlyData: boolean;
+  readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+  readonly idleTimeoutMs: number;
+  readonly packetBytes: number;
+  /** Whether connections probe the path for sizes up to `packetBytes`, if the engine can. */
+  readonly discoversSize: boolean;
+  readonly connectionWindowBytes: number;
+  readonly streamWindowBytes: number;
+  readonly streamsMax: number;
+  /** How many DATAGRAM frames may wait in each direction. */
+  readonly datagramQueueLength: number;
+}
 
-/** The directions of `streamShutdown`. In the binding they are a const enum, of which only the type exists. */
+export interface NativeConfig {
+  setTicketKey(key: Uint8Array): void;
+  connect(serverName: string, id: Uint8Array): NativeConnection;
+  /** @param originalId the client's first id, after a Retry */
+  accept(id: Uint8Array, originalId?: Uint8Array, resetToken?: Buffer): NativeConnection;
+}
+
+/**
+ * A connection of quiche. It has one path and knows no addresses. Methods without a comment are those of quiche, and their errors have
+ * the names of quiche's as their message. Buffers must not be empty, and are not kept.
+ */
+export interface NativeConnection {
+  /** The size up to which the engine probes the path, or 0 if it does not. */
+  readonly probedBytesMax: number;
+  /** Whether the last `send` returned 0 because of the pacer. `timeout` covers the end of that wait. */
+  readonly isPaced: boolean;
+  /** Whether the last `streamRecv` reached the end of its stream. */
+  readonly wasFin: boolean;
+  /** Overwrites the datagram. If it throws for a fault of the peer, `localError` has that fault. */
+  recv(datagram: Buffer): void;
+  /** Returns the size of the datagram, or 0 if there is none. */
+  send(out: Buffer): number;
+  /** In milliseconds, rounded down; `null` without a timer. */
+  timeout(): number | null;
+  /** Returns false if no timer of quiche was due. */
+  onTimeout(): boolean;
+  /** Closes with an application error. */
+  close(code: number, reason: Buffer): void;
+  /** Returns the memory of the connection, if the engine can. No other method may be called afterwards. */
+  free(): void;
+  sendAckEliciting(): void;
+  /** Returns how many bytes were accepted. */
+  streamSend(id: number, data: Uint8Array, fin: boolean): number;
+  /** Sends FIN without data, and returns whether it was accepted. */
+  streamEnd(id: number): boolean;
+  /** Returns the number of bytes, or -1 if the stream is not readable. */
+  streamRecv(id: number, out: Buffer): number;
+  streamCapacity(id: number): number;
+  streamReadable(id: number): boolean;
+  streamFinished(id: number): boolean;
+  streamPriority(id: number, urgency: number, incremental: boolean): void;
+  streamShutdown(id: number, direction: typeof SHUTDOWN_READ | typeof SHUTDOWN_WRITE, code: number): void;
+  readable(): number[];
+  peerStreamsLeftBidi(): number;
+  peerStreamsLeftUni(): number;
+  dgramSend(data: Buffer): void;
+  dgramRecv(): Buffer | null;
+  dgramPurgeOutgoing(): void;
+  dgramSendQueueLen(): number;
+  /** 0 if the peer does not accept DATAGRAM frames. */
+  dgramMaxWritableLen(): number;
+  isDgramSendQueueFull(): boolean;
+  /** Only on a client, before its first `send`. */
+  setSession(session: Uint8Array): void;
+  session(): Uint8Array | null;
+  peerCertChain(): Uint8Array[];
+  destinationId(): Uint8Array;
+  maxSendUdpPayloadSize(): number;
+  /** The result of the engine's probes, or 0 until there is one. */
+  discoveredBytes(): number;
+  localError(): NativeConnectionError | null;
+  peerError(): NativeConnectionError | null;
+  stats(): NativeStats;
+  pathStats(): NativePathStats | null;
+  isEstablished(): boolean;
+  isResumed(): boolean;
+  isInEarlyData(): boolean;
+  isReadable(): boolean;
+  isDraining(): boolean;
+  isClosed(): boolean;
+  isTimedOut(): boolean;
+}
+
+export interface NativeConnectionError {
+  readonly isApp: boolean;
+  readonly errorCode: number;
+  readonly reason: Uint8Array | string;
+}
+
+export interface NativePathStats {
+  /** In milliseconds. */
+  readonly rtt: number;
+  readonly cwnd: number;
+  readonly pmtu: number;
+}
+
+export interface NativeStats {
+  readonly recv: number;
+  readonly sent: number;
+  readonly lost: number;
+  readonly lostBytes: number;
+  readonly peerInitialMaxStreamsBidi: number;
+  readonly peerInitialMaxStreamsUni: number;
+}
+
+/** The directions of `streamShutdown`. */
 export const SHUTDOWN_READ = 0;
 export const SHUTDOWN_WRITE = 1;
 
-let loading: Promise<Quiche> | undefined;
-
 /**
- * Loads the native addon once per process. This is the only file that names the package, so that a newer binding can
- * replace it here.
- *
- * Only the main thread may load it. The addon is built with napi-rs 2.10.1, which frees the arrays that a call was given in the
- * thread that loaded the addon last. With several threads the process soon crashes, and after that thread's end nothing is freed.
- *
- * @throws FlotillaError `NATIVE_UNAVAILABLE` when the addon does not exist for this platform, does not load, or this is a
- * worker thread
- */
-export function loadNative(): Promise<Quiche> {
-  loading ??= load();
-  return loading;
-}
-
-async function load(): Promise<Quiche> {
-  if (!isMainThread) {
-    throw new FlotillaError(
-      'NATIVE_UNAVAILABLE',
-      'Flotilla runs only in the main thread of a process, because its QUIC addon does not bear several threads: start a child process (node:child_process) instead of a worker thread',
-    );
-  }
-  try {
-    // The package's root would also load its stream classes and their dependencies, in 20 times the time and 9 MB of
-    // memory.
-    const { quiche } = await import('@matrixai/quic/native/index.js');
-    return quiche;
-  } catch (cause) {
-    throw new FlotillaError('NATIVE_UNAVAILABLE', nativeProblem(thisPlatform(), cause), { cause });
-  }
-}
-
-export interface Platform {
-  /** `process.platform` and `process.arch`. */
-  readonly os: string;
-  readonly arch: string;
-  /** On Linux, the version of glibc; `undefined` with another C library, such as musl in Alpine. */
-  readonly glibc: string | undefined;
-}
-
-export function thisPlatform(): Platform {
-  const { platform: os, arch, report } = process;
-  if (os !== 'linux') return { os, arch, glibc: undefined };
-  // Without this setting the report looks up the names of all peers.
-  Object.assign(report, { excludeNetwork: true });
-  const { header } = report.getReport() as { header?: { glibcVersionRuntime?: string } };
-  return { os, arch, glibc: header?.glibcVersionRuntime };
-}
-
-/** Says in one line why the native QUIC addon does not load, and what can be done about it. */
-export function nativeProblem({ os, arch, glibc }: Platform, cause: unknown): string {
-  const target = `${os}-${arch}`;
-  if (!BUILDS.includes(target)) {
-    const emulation =
-      os === 'linux' && arch === 'arm64' ? ', for example with `docker run --platform linux/amd64`' : '';
-    return `there is no QUIC addon for ${target}: run this on one of ${BUILDS.join(', ')}${emulation}`;
-  }
-  if (os === 'linux' && glibc === undefined) {
-    return 'there is no QUIC addon for musl (Alpine): use an image with glibc, such as node:22-bookworm-slim';
-  }
-  if (os === 'linux' && isOlder(glibc ?? '', GLIBC_MIN)) {
-    return `the QUIC addon needs glibc ${GLIBC_MIN}, and this system has ${glibc}: use Debian 12, Ubuntu 22.04, RHEL 9 or newer`;
-  }
-  const [detail] = messageOf(cause).split('\n');
-  return (
-    `the package @matrixai/quic-${target} does not load: install without --omit=optional, and if you bundle the application, ` +
-    `keep @matrixai/quic external and install it beside the bundle (${detail})`
-  );
-}
-
-function isOlder(version: string, than: string): boolean {
-  const [major = 0, minor = 0] = version.split('.').map(Number);
-  const [majorMin = 0, minorMin = 0] = than.split('.').map(Number);
-  return major < majorMin || (major === majorMin && minor < minorMin);
-}
-
-const BUILDS = ['linux-x64', 'darwin-arm64', 'darwin-x64', 'win32-x64'];
-const GLIBC_MIN = '2.34';
-
-/**
- * Returns the code of a peer's RESET_STREAM if `error` reports one. The errors of the binding have only a text:
+ * Returns the code of a peer's RESET_STREAM if `error` reports one. The errors of an engine have only a text:
  *
  * - `StreamReset(<code>)` reports a RESET_STREAM. `streamRecv` throws it once.
  * - `StreamStopped(<code>)` reports a STOP_SENDING, which quiche itself has answered with RESET_STREAM. `streamSend`,
@@ -121,10 +160,4 @@ export function isStreamGone(error: unknown): boolean {
 function codeIn(error: unknown, pattern: RegExp): number | undefined {
   const match = error instanceof Error ? pattern.exec(error.message) : null;
   return match === null ? undefined : Number(match[1]);
-}
-
-/** The address without an IPv6 zone, which quiche cannot read. */
-export function withoutZone(address: SocketAddress): SocketAddress {
-  const at = address.host.indexOf('%');
-  return at < 0 ? address : { host: address.host.slice(0, at), port: address.port };
 }

@@ -3,7 +3,7 @@ import { duplexPair } from 'node:stream';
 import { FlotillaError, messageOf, serverNameOf } from '../../base/index.js';
 import type { TlsMaterial } from '../tls/key-material.js';
 import { closeReasonOf } from './connection/close-reason.js';
-import type { NativeConfig, NativeConnection, Quiche } from './native.js';
+import type { NativeConfig, NativeConnection } from './native.js';
 
 /**
  * Proves key material with a handshake in memory, in which the node is both client and server. That finds what only BoringSSL
@@ -12,7 +12,6 @@ import type { NativeConfig, NativeConnection, Quiche } from './native.js';
  * @throws FlotillaError `CERT_INVALID`, naming the files and the cause
  */
 export async function proveByHandshake(
-  quiche: Quiche,
   material: TlsMaterial,
   clientConfig: NativeConfig,
   serverConfig: NativeConfig,
@@ -20,16 +19,19 @@ export async function proveByHandshake(
   // BoringSSL reads the system's time. The material is valid by the endpoint's clock, which may be another one.
   if (Date.now() > material.identity.notAfterMs) return;
   const name = serverNameOf(material.identity.role);
-  const client = quiche.Connection.connect(name, randomBytes(20), CLIENT, SERVER, clientConfig);
-  const server = quiche.Connection.accept(randomBytes(20), null, SERVER, CLIENT, serverConfig);
+  const client = clientConfig.connect(name, randomBytes(20));
+  const server = serverConfig.accept(randomBytes(20));
   let failure = 'the handshake does not end';
   try {
-    while (pass(client, server, TO_SERVER) + pass(server, client, TO_CLIENT) > 0) {
+    while (pass(client, server) + pass(server, client) > 0) {
       if (client.isEstablished() && server.isEstablished()) return;
     }
   } catch (error) {
     const alert = client.localError() ?? server.localError();
     failure = alert === null ? messageOf(error) : closeReasonOf(alert, 'local', false).message;
+  } finally {
+    client.free();
+    server.free();
   }
   const cause = (await causeByOpenSsl(material)) ?? `${failure}; check that its key usage has digitalSignature`;
   const { cert, ca } = material.names;
@@ -37,11 +39,11 @@ export async function proveByHandshake(
 }
 
 /** Delivers all that one side has to send. Returns the number of datagrams. */
-function pass(from: NativeConnection, to: NativeConnection, path: typeof TO_SERVER): number {
+function pass(from: NativeConnection, to: NativeConnection): number {
   const datagram = Buffer.allocUnsafe(DATAGRAM_BYTES);
   let count = 0;
-  for (let sent = from.send(datagram); sent !== null; sent = from.send(datagram)) {
-    to.recv(datagram.subarray(0, sent[0]), path);
+  for (let size = from.send(datagram); size > 0; size = from.send(datagram)) {
+    to.recv(datagram.subarray(0, size));
     count += 1;
   }
   return count;
@@ -72,8 +74,4 @@ async function causeByOpenSsl({ ca, cert, key, identity }: TlsMaterial): Promise
   }
 }
 
-const CLIENT = { host: '127.0.0.1', port: 1 };
-const SERVER = { host: '127.0.0.1', port: 2 };
-const TO_SERVER = { from: CLIENT, to: SERVER };
-const TO_CLIENT = { from: SERVER, to: CLIENT };
 const DATAGRAM_BYTES = 1_200;

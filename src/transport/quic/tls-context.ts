@@ -18,7 +18,7 @@ import {
   type TlsOptions,
 } from '../tls/key-material.js';
 import type { PeerTrust } from '../tls/peer-certificate.js';
-import type { NativeConfig, Quiche } from './native.js';
+import type { Engine, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { proveByHandshake } from './self-handshake.js';
 
@@ -29,7 +29,7 @@ import { proveByHandshake } from './self-handshake.js';
 export class TlsContext {
   /** The interval in milliseconds at which `reload` should be called; 0 means never. */
   readonly reloadIntervalMs: number;
-  private readonly quiche: Quiche;
+  private readonly engine: Engine;
   private readonly options: TransportOptions;
   private readonly source: TlsOptions;
   private readonly clock: Clock;
@@ -46,7 +46,7 @@ export class TlsContext {
   private isProved = false;
 
   private constructor(
-    quiche: Quiche,
+    engine: Engine,
     options: TransportOptions,
     source: TlsOptions,
     clock: Clock,
@@ -54,7 +54,7 @@ export class TlsContext {
     material: TlsMaterial,
     ticketKey: Uint8Array,
   ) {
-    this.quiche = quiche;
+    this.engine = engine;
     this.options = options;
     this.source = source;
     this.reloadIntervalMs =
@@ -68,7 +68,7 @@ export class TlsContext {
 
   /** @throws FlotillaError `CERT_MISSING` or `CERT_INVALID` */
   static async load(
-    quiche: Quiche,
+    engine: Engine,
     options: TransportOptions,
     source: TlsOptions,
     clock: Clock,
@@ -76,7 +76,7 @@ export class TlsContext {
     ticketKey: Uint8Array,
   ): Promise<TlsContext> {
     const material = await loadTlsMaterial(source, clock);
-    const context = new TlsContext(quiche, options, source, clock, logger, material, ticketKey);
+    const context = new TlsContext(engine, options, source, clock, logger, material, ticketKey);
     await context.adopt(material);
     return context;
   }
@@ -170,14 +170,14 @@ export class TlsContext {
     let cause = material.distrust ?? material.usage.asServer ?? material.usage.asClient;
     if (cause === undefined && material.identity.role === 'client') {
       // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
-      if (material !== this.material) await proveByHandshake(this.quiche, material, unverifying(), config);
+      if (material !== this.material) await proveByHandshake(material, unverifying(), config);
     } else if (cause === undefined) {
       try {
-        await proveByHandshake(this.quiche, material, config, config);
+        await proveByHandshake(material, config, config);
       } catch (error) {
         if (this.isProved) throw error;
         // An authority may be restricted to servers, which is enough for a node that connects to nobody.
-        await proveByHandshake(this.quiche, material, config, unverifying());
+        await proveByHandshake(material, config, unverifying());
         cause = `${material.names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
       }
     }
@@ -198,38 +198,33 @@ export class TlsContext {
     return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
   }
 
-  private build(material: TlsMaterial, datagramBytes: number, verifiesPeer = true): NativeConfig {
-    const { quiche, options: o } = this;
-    const config = newConfig(quiche, material, verifiesPeer);
-    config.setApplicationProtos([ALPN]);
-    config.setMaxIdleTimeout(o.idleTimeoutMs);
-    config.setMaxRecvUdpPayloadSize(UDP_PAYLOAD_BYTES_MAX);
-    config.setMaxSendUdpPayloadSize(datagramBytes);
-    config.setInitialMaxData(o.connectionWindowBytes);
-    config.setInitialMaxStreamDataBidiLocal(o.streamWindowBytes);
-    config.setInitialMaxStreamDataBidiRemote(o.streamWindowBytes);
-    config.setInitialMaxStreamDataUni(o.streamWindowBytes);
-    config.setMaxConnectionWindow(o.connectionWindowBytes);
-    config.setMaxStreamWindow(o.streamWindowBytes);
-    config.setInitialMaxStreamsBidi(o.streamsMax);
-    config.setInitialMaxStreamsUni(o.streamsMax);
-    config.setActiveConnectionIdLimit(2);
-    config.setDisableActiveMigration(true);
-    config.enableDgram(true, 64, 64);
-    config.setCcAlgorithm(CONGESTION_CONTROL[o.congestionControl]);
-    config.setTicketKey(this.effectiveTicketKey(material));
-    if (o.earlyData) config.enableEarlyData();
-    return config;
-  }
-}
-
-function newConfig(quiche: Quiche, { ca, cert, key, names }: TlsMaterial, verifiesPeer: boolean): NativeConfig {
-  try {
-    const [keys, chains] = [[Buffer.from(key)], [Buffer.from(cert)]];
-    return quiche.Config.withBoringSslCtx(verifiesPeer, false, Buffer.from(ca), keys, chains, SIGNATURE_ALGORITHMS);
-  } catch (cause) {
-    const files = `${names.cert}, ${names.key} and ${names.ca}`;
-    throw new FlotillaError('CERT_INVALID', `BoringSSL cannot use ${files}: ${messageOf(cause)}`, { cause });
+  private build(material: TlsMaterial, packetBytes: number, verifiesPeer = true): NativeConfig {
+    const { ca, cert, key, names } = material;
+    const { options } = this;
+    try {
+      const config = this.engine.configure({
+        ca,
+        cert,
+        key,
+        verifiesPeer,
+        signatureAlgorithms: SIGNATURE_ALGORITHMS,
+        alpn: ALPN,
+        earlyData: options.earlyData,
+        congestionControl: options.congestionControl,
+        idleTimeoutMs: options.idleTimeoutMs,
+        packetBytes,
+        discoversSize: packetBytes > LIMITS.initialDatagramBytesMin && packetBytes <= PROBE_BYTES_MAX,
+        connectionWindowBytes: options.connectionWindowBytes,
+        streamWindowBytes: options.streamWindowBytes,
+        streamsMax: options.streamsMax,
+        datagramQueueLength: DATAGRAM_QUEUE_LENGTH,
+      });
+      config.setTicketKey(this.effectiveTicketKey(material));
+      return config;
+    } catch (cause) {
+      const files = `${names.cert}, ${names.key} and ${names.ca}`;
+      throw new FlotillaError('CERT_INVALID', `BoringSSL cannot use ${files}: ${messageOf(cause)}`, { cause });
+    }
   }
 }
 
@@ -256,8 +251,9 @@ const SIGNATURE_ALGORITHMS = [
   'rsa_pss_rsae_sha512',
 ].join(':');
 const RELOAD_INTERVAL_MS = 5_000;
-const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
-const UDP_PAYLOAD_BYTES_MAX = 65_527;
+const DATAGRAM_QUEUE_LENGTH = 64;
+/** Jumbo frames. Larger packets are those of loopback, whose size is known, and long packets, which leave in fragments. */
+const PROBE_BYTES_MAX = 9_000;
 /** The MTU of 65,536 less the headers of IPv6 (40) and UDP (8). */
 const IPV6_LOOPBACK_BYTES = 65_488;
 const OPTIONS = new OptionReader('OPTION_INVALID', { reloadIntervalMs: OPTION.duration });

@@ -168,7 +168,7 @@ describe('a snapshot on a QUIC connection that stalls', () => {
         await world.until('a part of it', () => b.network.counters.snapshotBytesReceived > 0);
         // From here on quiche accepts no byte, as if the connection's window were lost.
         for (const connection of connectionsOf(a)) {
-          Object.defineProperty((connection as QuicConnection).native, 'streamSend', { value: () => null });
+          Object.defineProperty((connection as QuicConnection).native, 'streamSend', { value: () => 0 });
         }
       }
     };

@@ -9,7 +9,7 @@ import type { NativeConnection, NativeConnectionError } from '../native.js';
  */
 export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer', wasOpen: boolean): CloseReason {
   const code = error.errorCode;
-  const text = printable(error.reason);
+  const text = printable(Buffer.from(error.reason));
   const fallback: Reason = wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED';
   if (error.isApp) {
     return {

@@ -64,7 +64,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   private readonly sender: DatagramSender;
   private readonly timer: ConnectionTimer;
   private readonly upkeep: ConnectionUpkeep;
-  private readonly padding = new PacerPadding();
+  private readonly padding: PacerPadding | undefined;
   private quiche: NativeConnection | undefined;
   private handler: ConnectionHandler;
   private phase: ConnectionState = 'connecting';
@@ -95,6 +95,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.handshake = new Handshake(endpoint, target);
     this.streams = new StreamSet(this, endpoint);
     this.sender = new DatagramSender(this, endpoint);
+    this.padding = endpoint.backdatesPackets ? new PacerPadding() : undefined;
     this.timer = new ConnectionTimer(endpoint.clock, this.onTimer);
     this.upkeep = new ConnectionUpkeep(endpoint.options, endpoint.counters, endpoint.clock, () => {
       if (this.usable) endpoint.schedule(this);
@@ -173,7 +174,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.upkeep.lastReceivedMs;
   }
 
-  readonly rttMs = (): number => this.native?.pathStats()[0]?.rtt ?? 0;
+  readonly rttMs = (): number => this.native?.pathStats()?.rtt ?? 0;
 
   readonly streamsLeft = (): StreamsLeft => ({
     bidirectional: this.native?.peerStreamsLeftBidi() ?? 0,
@@ -251,9 +252,11 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (!this.confirmed) this.sender.onReceived(datagram.length);
     const startMs = this.costs?.begin() ?? 0;
     try {
-      if (from === undefined) native.recv(datagram, this.path.addresses);
+      if (from === undefined) native.recv(datagram);
       else if (!this.path.receiveFrom(native, datagram, from)) return;
-    } catch {
+    } catch (error) {
+      // quiche records every fault of the peer, so any other error is one of the engine.
+      if (this.state !== 'closed' && native.localError() === null && !native.isDraining()) throw error;
       this.onNativeError(native);
       return;
     }
@@ -278,7 +281,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   receiveReset(datagram: Buffer, host: string, port: number): boolean {
     const { native, path } = this;
     if (native === undefined || !path.acceptsReset(host, port)) return false;
-    native.recv(Buffer.from(datagram), path.addresses);
+    native.recv(Buffer.from(datagram));
     if (!native.isClosed()) return false;
     this.requestTurn();
     return true;
@@ -345,7 +348,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more' {
     if (!this.usable) return 'done';
-    this.padding.fill(native);
+    this.padding?.fill(native);
     return this.streams.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
   }
 
@@ -353,7 +356,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     const { costs } = this;
     const startMs = costs?.begin() ?? 0;
     try {
-      const size = native.send(buffer)?.[0] ?? 0;
+      const size = native.send(buffer);
       if (costs?.end(startMs, size) === true) this.endpoint.refusePeer(this);
       return size;
     } catch (error) {
@@ -385,7 +388,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       return;
     }
     if (upkeep.keyUse >= KEY_USE_TO_REPLACE || streams.lacksStreams(native, nowMs)) this.onWornOut();
-    if (this.padding.check(native, streams.writer.sentBytes)) this.requestTurn();
+    if (this.padding?.check(native, streams.writer.sentBytes) === true) this.requestTurn();
     const isSwept = streams.sweep(native);
     if ((this.initiator && upkeep.keepAlive(native, nowMs)) || isSwept) this.requestTurn();
   }
@@ -400,6 +403,9 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** Frees the connection of quiche. Datagrams that arrive later are dropped. */
   abandon(): void {
+    const { native } = this;
+    // The callers may still use it.
+    if (native !== undefined) queueMicrotask(() => native.free());
     this.timer.cancel();
     this.quiche = undefined;
     this.endpoint.forget(this);
@@ -454,9 +460,14 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     }
     const startMs = this.costs?.begin() ?? 0;
     transportMark[0] = 1;
-    this.native?.onTimeout();
+    try {
+      if (this.native?.onTimeout() === true) this.sender.onTimeout();
+    } catch (error) {
+      this.fail(`internal error: ${String(error)}`);
+      this.abandon();
+    }
     transportMark[0] = 0;
-    this.sender.onTimeout();
+    this.sender.allowBurst();
     if (this.costs?.end(startMs, 0) === true) this.endpoint.refusePeer(this);
     this.transmitGuarded();
   };
@@ -520,7 +531,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   private onNativeError(native: NativeConnection): void {
     const error = native.localError();
     if (this.state !== 'closed' && error !== null) this.finish(reasons.closeReasonOf(error, 'local', this.wasOpen));
-    // quiche 0.18 aborts the process if it has to send a transport error while it writes with 0-RTT keys.
+    // quiche panics if it has to send a transport error while it writes with 0-RTT keys.
     if (this.initiator && !this.confirmed && native.isInEarlyData()) this.abandon();
     else this.requestTurn();
   }
@@ -533,7 +544,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (native !== undefined) {
       // During the handshake the peer needs our part of it before it can read the close.
       this.guarded(() => this.send(native));
-      this.guarded(() => native.close(true, reason.code, reasons.peerText(reason.message)));
+      this.guarded(() => native.close(reason.code, reasons.peerText(reason.message)));
     }
     this.finish(reason);
     this.sender.allowBurst();
@@ -573,7 +584,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 }
 
 /**
- * quiche 0.18 cannot start a key update. At these shares of the packet limit a connection is replaced, and closed if calls still use it.
+ * quiche cannot start a key update. At these shares of the packet limit a connection is replaced, and closed if calls still use it.
  * The rest covers the packets between two counts.
  */
 const KEY_USE_TO_REPLACE = 0.25;
@@ -583,6 +594,8 @@ const POSTPONED_MS = 100;
 
 /** What a connection needs of its endpoint: the resources that all connections share, and a place to report to. */
 export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext, PathContext {
+  readonly address: SocketAddress;
+  readonly backdatesPackets: boolean;
   readonly logger: Logger;
   readonly buffers: BufferBudget;
   readonly inbox: Pick<Inbox<QuicConnection>, 'strangers' | 'placeOf'>;

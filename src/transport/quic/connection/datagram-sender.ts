@@ -12,9 +12,11 @@ import { PathSize } from './path-size.js';
 
 /** With `more` the connection needs another turn. With `blocked` the kernel's buffer is full. */
 export type SendOutcome = 'done' | 'more' | 'blocked';
+/** With `paced` the timer of the connection continues. */
+type BurstOutcome = SendOutcome | 'paced';
 
 /**
- * Sends the bytes of the streams: from the scheduler through quiche to the socket. Three limits apply. A peer whose
+ * Sends the bytes of the streams: from the scheduler through quiche to the socket. Besides the engine's pacer, three limits apply. A peer whose
  * address is not validated gets at most three times as many bytes as it has sent. In each turn at most one burst
  * leaves, so that the socket buffer of the receiver does not overflow. And the kernel's buffer may be full.
  */
@@ -23,7 +25,7 @@ export class DatagramSender {
   private readonly context: SenderContext;
   /** Bytes that may still be sent before the peer's address is validated (RFC 9000, section 8.1). */
   private allowance = Number.POSITIVE_INFINITY;
-  /** Whether quiche holds bytes that the burst limit has held back. */
+  /** Whether quiche holds bytes that the burst limit or the pacer has held back. */
   private hasBacklog = false;
   sentBytes = 0;
   /** About what the datagrams of this turn occupy in the socket buffer of the receiver. */
@@ -75,7 +77,6 @@ export class DatagramSender {
 
   /** A timer of quiche has fired. */
   onTimeout(): void {
-    this.allowBurst();
     this.long?.packets.onTimeout();
     this.size?.onTimeout(this.context.clock.nowMs());
   }
@@ -83,10 +84,12 @@ export class DatagramSender {
   /** Sends what may leave now. */
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
-    return this.source.path.outlet.batch.flush() ? outcome : 'blocked';
+    this.hasBacklog ||= outcome === 'paced';
+    if (!this.source.path.outlet.batch.flush()) return 'blocked';
+    return outcome === 'paced' ? 'done' : outcome;
   }
 
-  private sendBurst(native: NativeConnection): SendOutcome {
+  private sendBurst(native: NativeConnection): BurstOutcome {
     const { source } = this;
     const startMs = this.context.clock.nowMs();
     if (source.confirmed) this.reviewPath(native, startMs);
@@ -102,12 +105,14 @@ export class DatagramSender {
         return 'more';
       }
       const sent = isLong && !this.isProbeDue ? this.sendLong(native) : this.sendShort(native, startMs);
-      if (sent === 'blocked') return 'blocked';
-      if (sent === 'done') {
-        if (!this.hasBacklog || !source.usable) return outcome;
-        this.hasBacklog = false;
-        outcome = source.fill(native, this.hasBacklog);
-      } else if (source.state === 'closed' && this.isCloseStuck(native)) return 'done';
+      if (sent === 'more') {
+        if (source.state === 'closed' && this.isCloseStuck(native)) return 'done';
+        continue;
+      }
+      if (sent !== 'done') return sent;
+      if (!this.hasBacklog || !source.usable) return outcome;
+      this.hasBacklog = false;
+      outcome = source.fill(native, this.hasBacklog);
     }
   }
 
@@ -150,18 +155,22 @@ export class DatagramSender {
   }
 
   private firstSize(native: NativeConnection): PathSize {
-    let bytesMax = Math.min(native.maxSendUdpPayloadSize(), this.pathBytes);
+    let bytesMax = Math.min(native.probedBytesMax || native.maxSendUdpPayloadSize(), this.pathBytes);
     if (this.pathBytes !== Number.POSITIVE_INFINITY && takesFragments(native.destinationId())) {
       bytesMax = Math.min(bytesMax, FRAGMENT_BYTES_MAX);
       const packets = new LongPackets(() => native.stats().lost, this.context.clock.nowMs());
       this.long = { packets, fragmenter: new Fragmenter(native.destinationId(), bytesMax) };
     }
     this.sizeHost = this.source.path.remote.host;
-    return new PathSize(bytesMax, { losses: () => native.stats(), rttMs: () => native.pathStats()[0]?.rtt ?? 0 });
+    return new PathSize(bytesMax, {
+      losses: () => native.stats(),
+      rttMs: () => native.pathStats()?.rtt ?? 0,
+      discoveredBytes: native.probedBytesMax > 0 ? () => native.discoveredBytes() : undefined,
+    });
   }
 
   /** Sends a packet in one datagram. Returns `done` if there was none. */
-  private sendShort(native: NativeConnection, nowMs: number): SendOutcome {
+  private sendShort(native: NativeConnection, nowMs: number): BurstOutcome {
     const { size: pathSize } = this;
     const { remote, outlet } = this.source.path;
     const wanted = pathSize !== undefined && this.isHandshakeOut ? pathSize.nextBytes : LIMITS.initialDatagramBytesMin;
@@ -173,7 +182,7 @@ export class DatagramSender {
     const fits =
       bytesMax >= place.length || (bytesMax === pathSize?.bytesMax && this.pathBytes === Number.POSITIVE_INFINITY);
     const size = this.source.writePacket(native, fits ? place : place.subarray(0, bytesMax));
-    if (size === 0) return 'done';
+    if (size === 0) return native.isPaced ? 'paced' : 'done';
     this.isHandshakeOut ||= pathSize !== undefined && ((place[0] as number) & LONG_HEADER) === 0;
     pathSize?.onPacket(size, nowMs);
     this.count(size, 1);
@@ -181,11 +190,11 @@ export class DatagramSender {
   }
 
   /** Sends a packet in as many datagrams as it needs. Returns `done` if there was none. */
-  private sendLong(native: NativeConnection): SendOutcome {
+  private sendLong(native: NativeConnection): BurstOutcome {
     const { remote, outlet } = this.source.path;
     const { packets, fragmenter } = this.long as NonNullable<DatagramSender['long']>;
     const size = this.source.writePacket(native, fragmenter.packet);
-    if (size === 0) return 'done';
+    if (size === 0) return native.isPaced ? 'paced' : 'done';
     const datagrams = fragmenter.datagramsOf(size);
     if (datagrams > 1) {
       packets.onSent();

@@ -54,7 +54,7 @@ export class Handshake {
     const { certificates, trust, clock, peerCosts } = this.context;
     this.resumed = native.isResumed();
     const purpose = this.target === undefined ? 'client' : 'server';
-    const check = certificates.check(native.peerCertChain() ?? [], purpose, this.target ?? {}, trust, clock.wallMs());
+    const check = certificates.check(native.peerCertChain(), purpose, this.target ?? {}, trust, clock.wallMs());
     if (!check.accepted) return certificateRefused(check.why, false);
     return peerCosts.isRefused(check.identity.fingerprint) ? tooCostly(false) : check.identity;
   }

@@ -7,8 +7,8 @@ import { NOTICE, Notices } from '../streams/notices.js';
  * address has to return a random challenge before the connection moves there (RFC 9000, sections 8.2 and 9.3). Until then it gets at
  * most three times the bytes that it has sent.
  *
- * The challenge is a notice. quiche 0.18 sends PATH_CHALLENGE frames only with several paths, with which a peer can make it loop
- * forever (CVE-2025-7054).
+ * The challenge is a notice, because quiche sends PATH_CHALLENGE frames only with several paths. With those, a peer can make quiche 0.18
+ * loop forever (CVE-2025-7054). quiche 0.30 moves before the answer, and never releases a path whose connection id a NAT has reused.
  */
 export class NewAddress {
   readonly address: SocketAddress;
@@ -47,7 +47,7 @@ export class NewAddress {
   ): void {
     if (nowMs < this.dueMs || this.allowance < PACKET_BYTES_MIN) return;
     // With nothing else in the queue, its length shows which packet has the challenge. Other notices are repeated by their senders.
-    native.dgramPurgeOutgoing(() => true);
+    native.dgramPurgeOutgoing();
     const notices = new Notices();
     notices.add(NOTICE.PATH_CHALLENGE, ...this.challenge);
     notices.flush(native);
@@ -65,7 +65,7 @@ export class NewAddress {
       return;
     }
     // The congestion window is full. The challenge must not leave later, for the current address.
-    native.dgramPurgeOutgoing(() => true);
+    native.dgramPurgeOutgoing();
   }
 }
 

@@ -22,8 +22,8 @@ export class PacerPadding {
   check(native: NativeConnection, streamBytes: number): boolean {
     if (this.leftBytes !== undefined || streamBytes === this.checkedBytes) return false;
     this.checkedBytes = streamBytes;
-    const path = native.pathStats()[0];
-    if (path === undefined) return false;
+    const path = native.pathStats();
+    if (path === null) return false;
     const initialBytes = INITIAL_WINDOW_PACKETS * path.pmtu;
     if (streamBytes >= initialBytes) this.leftBytes = 0;
     else if (path.cwnd < initialBytes && takesNotices(native)) this.leftBytes = initialBytes - streamBytes;

@@ -9,11 +9,17 @@ import type { DatagramSize } from '../../connection.js';
  * that every path carries; their acknowledgement shows what was lost. If that is nearly all larger packets, several times in a row, the path
  * is a black hole for them, and the size falls to 1,200 bytes. A search follows: three probes of each common size, from the maximum
  * down, until some arrive. It is repeated after pauses that grow to ten minutes.
+ *
+ * An engine with path MTU discovery goes first. It starts at 1,200 bytes and sends padded probes, so a narrow path loses no data. It
+ * neither detects a black hole nor searches again, so this class takes over, with the discovered size as its maximum.
  */
 export class PathSize implements DatagramSize {
   readonly bytesMax: number;
   bytes: number;
   private readonly feedback: PathFeedback;
+  /** The largest size that the engine sends. */
+  private ceilingBytes: number;
+  private isDiscovering: boolean;
   /** The losses before the current observation, when it began, and the bytes that it has sent in packets above the base size. */
   private before: Losses = { lost: 0, lostBytes: 0 };
   private sinceMs = Number.NEGATIVE_INFINITY;
@@ -33,17 +39,20 @@ export class PathSize implements DatagramSize {
 
   constructor(bytesMax: number, feedback: PathFeedback) {
     this.bytesMax = bytesMax;
-    this.bytes = bytesMax;
+    this.ceilingBytes = bytesMax;
+    this.isDiscovering = feedback.discoveredBytes !== undefined;
+    this.bytes = this.isDiscovering ? BASE_BYTES : bytesMax;
     this.feedback = feedback;
   }
 
   get isSettled(): boolean {
-    return !this.isSearching;
+    return !this.isSearching && !this.isDiscovering;
   }
 
   /** The maximum size of the next packet. It is above `bytes` for a probe. */
   get nextBytes(): number {
     if (this.basePacketsLeft > 0) return BASE_BYTES;
+    if (this.isDiscovering) return this.bytesMax;
     const { trial } = this;
     return trial !== undefined && trial.sizes.length < PROBES ? trial.bytes : this.bytes;
   }
@@ -69,14 +78,14 @@ export class PathSize implements DatagramSize {
 
   /** A timer of quiche has fired. The next packets may be probes for lost ones, which have to get through. */
   onTimeout(nowMs: number): void {
-    if (this.largeBytes === 0 && this.trial === undefined) return;
+    if (this.largeBytes === 0 && this.trial === undefined && !this.isDiscovering) return;
     this.basePacketsLeft = TIMEOUT_PACKETS;
     this.timeoutMs = Math.min(this.timeoutMs, nowMs);
   }
 
   /** Nothing is known about the path, so only the base size is safe until a search has found more. */
   restart(nowMs: number): void {
-    if (this.bytesMax === BASE_BYTES) return;
+    if (this.ceilingBytes === BASE_BYTES || this.isDiscovering) return;
     this.bytes = BASE_BYTES;
     this.trial = undefined;
     this.strikes = 0;
@@ -88,9 +97,24 @@ export class PathSize implements DatagramSize {
 
   /** Call it before each burst. @param heardMs when the last datagram of the peer arrived */
   review(nowMs: number, heardMs: number): void {
+    if (this.isDiscovering) this.awaitDiscovery(nowMs, heardMs);
     if (heardMs > this.stepMs) this.step(nowMs);
     const isDue = heardMs > this.timeoutMs || (this.hasSentSinceLook && heardMs > this.lookedMs + LOOK_MS);
     if (isDue) this.look(nowMs);
+  }
+
+  private awaitDiscovery(nowMs: number, heardMs: number): void {
+    if (heardMs > this.timeoutMs) {
+      // A quiet connection has no other packets that would use these up before the next probe.
+      this.basePacketsLeft = 0;
+      this.timeoutMs = NEVER;
+    }
+    const bytes = this.feedback.discoveredBytes?.() ?? 0;
+    if (bytes === 0) return;
+    this.isDiscovering = false;
+    this.bytes = bytes;
+    this.ceilingBytes = bytes;
+    this.observe(this.feedback.losses(), nowMs);
   }
 
   private look(nowMs: number): void {
@@ -116,7 +140,7 @@ export class PathSize implements DatagramSize {
   /** Ends the trial in progress, and begins the next one or a pause. */
   private step(nowMs: number): void {
     const { trial } = this;
-    let next = this.bytesMax;
+    let next = this.ceilingBytes;
     if (trial?.before !== undefined) {
       const losses = this.feedback.losses();
       const size = Math.min(...trial.sizes);
@@ -129,7 +153,7 @@ export class PathSize implements DatagramSize {
     this.isSearching = next > this.bytes;
     this.trial = this.isSearching ? { bytes: next, sizes: [] } : undefined;
     this.stepMs = NEVER;
-    if (this.bytes === this.bytesMax) this.pauseMs = PAUSE_MS_MIN;
+    if (this.bytes === this.ceilingBytes) this.pauseMs = PAUSE_MS_MIN;
     else if (!this.isSearching) {
       this.stepMs = nowMs + this.pauseMs;
       this.pauseMs = Math.min(4 * this.pauseMs, PAUSE_MS_MAX);
@@ -146,6 +170,8 @@ export class PathSize implements DatagramSize {
 export interface PathFeedback {
   losses(): Losses;
   rttMs(): number;
+  /** Exists if the engine probes the path. Returns the size that it has found, and 0 until then. */
+  readonly discoveredBytes?: (() => number) | undefined;
 }
 
 /** The packets that a connection has lost so far, and their bytes. */

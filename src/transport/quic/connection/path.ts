@@ -7,7 +7,7 @@ import {
   unmappedAddress,
 } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
-import { type NativeConnection, withoutZone } from '../native.js';
+import type { NativeConnection } from '../native.js';
 import type { Outlet } from '../socket/datagram-socket.js';
 import { askForReset } from '../socket/stateless-resets.js';
 import { takesNotices } from '../streams/notices.js';
@@ -25,8 +25,6 @@ export class Path {
   remote: SocketAddress;
   /** The socket that sends. A server uses the one on which its client's datagrams arrive. */
   outlet: Outlet;
-  /** The addresses that quiche gets with each datagram. They stay those of the handshake, so that quiche has a single path. */
-  readonly addresses: { from: SocketAddress; readonly to: SocketAddress };
   private readonly context: PathContext;
   private readonly isClient: boolean;
   /** The other IP address from which the server answers. */
@@ -45,14 +43,12 @@ export class Path {
     this.remote = remote;
     this.isClient = isClient;
     this.outlet = context;
-    this.addresses = { from: remote, to: withoutZone(context.address) };
     this.startedMs = context.clock.nowMs();
   }
 
   /** Sets the IP address of the peer, before the first packet. */
   start(remote: SocketAddress): void {
     this.remote = remote;
-    this.addresses.from = withoutZone(remote);
   }
 
   /** The address to which the client seems to have moved, while that is being validated. */
@@ -92,7 +88,7 @@ export class Path {
   receiveFrom(native: NativeConnection, datagram: Buffer, from: SocketAddress): boolean {
     const { counters, random, clock } = this.context;
     const before = native.stats().recv;
-    native.recv(datagram, this.addresses);
+    native.recv(datagram);
     if (native.stats().recv === before) {
       counters.droppedAddressMismatch += 1;
       return false;
@@ -149,7 +145,6 @@ export class Path {
 
 /** What a path needs of its endpoint, whose main socket is the {@link Outlet}. */
 export interface PathContext extends Outlet {
-  readonly address: SocketAddress;
   readonly clock: Clock;
   readonly random: Random;
   readonly counters: EndpointCounters;

@@ -3,7 +3,7 @@ import { CLOSE_CODES, type Clock, LIMITS, type Random, type SocketAddress } from
 import type { CloseReason } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { closedHere } from '../connection/close-reason.js';
-import type { Quiche } from '../native.js';
+import type { Engine } from '../native.js';
 import type { TransportOptions } from '../options.js';
 import type { DatagramSocket } from './datagram-socket.js';
 import { type LongHeader, QUIC_VERSION_1 } from './long-header.js';
@@ -23,7 +23,7 @@ export interface Arrival extends SocketAddress {
 
 /** What the acceptor uses of its endpoint. */
 interface AcceptorContext {
-  readonly quiche: Quiche;
+  readonly engine: Engine;
   readonly options: TransportOptions;
   readonly counters: EndpointCounters;
   readonly random: Random;
@@ -139,11 +139,11 @@ export class Acceptor {
   }
 
   private retry(header: LongHeader, from: Arrival): void {
-    const { quiche, counters, clock } = this.context;
+    const { engine, counters, clock } = this.context;
     const { host, port, socket } = from;
     const assignedId = this.newId(host);
     const token = this.tokens.mint(host, port, header.dcid, assignedId, clock.wallMs());
-    const size = quiche.retry(header.scid, header.dcid, assignedId, token, header.version, socket.sendBuffer);
+    const size = engine.retry(header.scid, header.dcid, assignedId, token, socket.sendBuffer);
     counters.retriesSent += 1;
     this.send(size, from);
   }

@@ -29,11 +29,11 @@ export class StatelessResets {
   }
 
   /**
-   * The token for the connection with this id, as quiche takes it. Connections after a Retry cannot have one: quiche 0.18 has room for
+   * The token for the connection with this id. Connections after a Retry cannot have one: quiche has room for
    * 128 bytes of transport parameters, and those have 22 more.
    */
-  tokenFor(connectionId: Uint8Array): bigint {
-    return BigInt(`0x${this.token(connectionId).toString('hex')}`);
+  token(connectionId: Uint8Array): Buffer {
+    return createHmac('sha256', this.key).update(connectionId).digest().subarray(0, TOKEN_BYTES);
   }
 
   /**
@@ -58,10 +58,6 @@ export class StatelessResets {
     this.token(datagram.subarray(1, 1 + CONNECTION_ID_BYTES)).copy(reset, RESET_BYTES - TOKEN_BYTES);
     socket.sendBytes(reset, host, port, () => undefined);
     this.counters.resetsSent += 1;
-  }
-
-  private token(connectionId: Uint8Array): Buffer {
-    return createHmac('sha256', this.key).update(connectionId).digest().subarray(0, TOKEN_BYTES);
   }
 
   /** Garbage of strangers must not take more than a moment of each turn. A client sends again what had no answer. */

@@ -206,7 +206,7 @@ function isReleased(native: NativeConnection, id: number): boolean {
 
 function readReset(native: NativeConnection, id: number): void {
   try {
-    native.streamRecv(id, NOTHING);
+    native.streamRecv(id, UNUSED);
   } catch {
     // It reports the reset again.
   }
@@ -214,7 +214,7 @@ function readReset(native: NativeConnection, id: number): void {
 
 function resendFin(native: NativeConnection, id: number): boolean {
   try {
-    return native.streamSend(id, NOTHING, true) !== null;
+    return native.streamEnd(id);
   } catch {
     return false;
   }
@@ -222,4 +222,4 @@ function resendFin(native: NativeConnection, id: number): boolean {
 
 /** A sweep is made about once a second. */
 const SWEEPS_MAX = 30;
-const NOTHING = Buffer.alloc(0);
+const UNUSED = Buffer.alloc(1);

@@ -33,10 +33,8 @@ export class Notices {
 
   /** Calls `onNotice` for each notice that has arrived. */
   read(native: NativeConnection, onNotice: (type: number, first: number, second: number) => void): void {
-    while (native.dgramRecvQueueLen() > 0) {
-      const bytes = native.dgramRecvVec();
-      if (bytes === null || bytes.length > DATAGRAM.length) continue;
-      const datagram = Buffer.from(bytes);
+    for (let datagram = native.dgramRecv(); datagram !== null; datagram = native.dgramRecv()) {
+      if (datagram.length > DATAGRAM.length) continue;
       for (let at = 0; at + NOTICE_BYTES <= datagram.length; at += NOTICE_BYTES) {
         const first = datagram.readUIntBE(at + 1, NUMBER_BYTES);
         onNotice(datagram[at] as number, first, datagram.readUIntBE(at + 1 + NUMBER_BYTES, NUMBER_BYTES));
@@ -65,7 +63,7 @@ type NoticeType = (typeof NOTICE)[keyof typeof NOTICE];
 
 /** Whether the peer has announced DATAGRAM frames in its transport parameters, which releases before 0.3.0 do not. */
 export function takesNotices(native: NativeConnection): boolean {
-  return native.isEstablished() && (native.dgramMaxWritableLen() ?? 0) >= DATAGRAM.length;
+  return native.isEstablished() && native.dgramMaxWritableLen() >= DATAGRAM.length;
 }
 
 /** Whether a number can be part of a notice. */

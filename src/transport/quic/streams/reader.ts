@@ -7,7 +7,7 @@ import type { YoungGarbage } from '../young-garbage.js';
 /**
  * Reads received bytes from quiche and passes them to the handlers of the streams.
  *
- * A call of `readable()`, which lists the readable streams, costs 12 us even if there is none; a call of
+ * With `@matrixai/quic`, `readable()`, which lists the readable streams, costs 12 us even if there is none; a call of
  * `streamReadable(id)` costs 0.1 us. So the streams that were opened first, which are the long-lived lanes, are checked
  * one by one. The list is made only if quiche has other data. Paused streams keep `isReadable()` true, so while there
  * are any, the list is made at most once per turn of the event loop.
@@ -115,10 +115,10 @@ export class StreamReader<S extends ReceivingStream> {
   discard(native: NativeConnection, id: number): boolean {
     try {
       while (native.streamReadable(id)) {
-        const result = native.streamRecv(id, DISCARD);
-        if (result === null) break;
-        this.readBytes += result[0];
-        if (result[1]) return true;
+        const size = native.streamRecv(id, DISCARD);
+        if (size < 0) break;
+        this.readBytes += size;
+        if (native.wasFin) return true;
       }
     } catch {
       return true; // The peer has reset the stream.
@@ -153,7 +153,7 @@ export class StreamReader<S extends ReceivingStream> {
 
   private scan(native: NativeConnection): void {
     const { streams } = this;
-    const ids = [...native.readable()];
+    const ids = native.readable();
     const from = this.isBehind ? this.scanFrom : 0;
     for (let i = 0; i < ids.length; i += 1) {
       const id = ids[(from + i) % ids.length] as number;
@@ -191,13 +191,13 @@ export class StreamReader<S extends ReceivingStream> {
         stream.held = undefined;
       } else {
         try {
-          const result = native.streamRecv(stream.id, buffer);
-          if (result === null) return;
-          data = buffer.subarray(0, result[0]);
-          fin = result[1];
-          this.readBytes += result[0];
-          context.garbage?.count(result[0]);
-          context.counters[RECEIVED[stream.trafficClass]] += result[0];
+          const size = native.streamRecv(stream.id, buffer);
+          if (size < 0) return;
+          data = buffer.subarray(0, size);
+          fin = native.wasFin;
+          this.readBytes += size;
+          context.garbage?.count(size);
+          context.counters[RECEIVED[stream.trafficClass]] += size;
         } catch (error) {
           this.onError(stream, error);
           return;

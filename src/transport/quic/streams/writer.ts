@@ -153,7 +153,7 @@ export class StreamWriter<S extends SendingStream> {
     const isLast = stream.ending && chunk.length === out.length;
     let accepted: number;
     try {
-      accepted = native.streamSend(stream.id, chunk, isLast) ?? 0;
+      accepted = native.streamSend(stream.id, chunk, isLast);
     } catch (error) {
       this.onError(stream, error);
       return -1;
@@ -181,7 +181,7 @@ export class StreamWriter<S extends SendingStream> {
     for (const stream of this.ending) {
       if (stream.localDone || stream.countedBytes > 0) continue;
       try {
-        native.streamSend(stream.id, NOTHING, true);
+        native.streamEnd(stream.id);
         this.finish(stream);
       } catch (error) {
         this.onError(stream, error);
@@ -241,8 +241,8 @@ export class StreamWriter<S extends SendingStream> {
     const now = this.context.clock.nowMs();
     if (now - this.windowAskedMs < WINDOW_INTERVAL_MS) return;
     this.windowAskedMs = now;
-    const path = native.pathStats()[0];
-    if (path !== undefined) this.scheduler.setWindow(path.cwnd, path.pmtu);
+    const path = native.pathStats();
+    if (path !== null) this.scheduler.setWindow(path.cwnd, path.pmtu);
   }
 }
 
@@ -285,7 +285,6 @@ export interface WriterContext {
 /** The counters of the endpoint. */
 const SENT = { control: 'controlBytesSent', data: 'dataBytesSent', bulk: 'bulkBytesSent' } as const;
 const URGENCY: Readonly<Record<TrafficClass, number>> = { control: 0, data: 3, bulk: 7 };
-const NOTHING = Buffer.alloc(0);
 /** The capacity while quiche has a backlog. It is about the reserve for control, so data and bulk get hardly any. */
 const BACKLOG_CAPACITY_BYTES = 8_192;
 /** The part of the capacity that only probes use, one byte each. */

@@ -1,5 +1,6 @@
 import { expect } from 'chai';
 import { UdpProxy } from '../../../../src/testing/index.js';
+import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { closeEndpoints, connect, endpoint, listen, openStream, until, write } from './support.js';
 
 describe('a saturated connection over a long path', () => {
@@ -15,10 +16,7 @@ describe('a saturated connection over a long path', () => {
         const client = await endpoint('client', 'c1', { transport });
         const connection = await connect(client, server, { address: proxy.address }).open();
         write(openStream(connection, 'control'), 'hello');
-        const windowBytes = (): number => {
-          const { native } = connection as unknown as { native: { pathStats(): { cwnd: number }[] } };
-          return native.pathStats()[0]?.cwnd ?? 0;
-        };
+        const windowBytes = (): number => (connection as QuicConnection).native?.pathStats()?.cwnd ?? 0;
         const first = windowBytes();
         write(openStream(connection, trafficClass), Buffer.alloc(1_000_000));
         const size = (): number => accepted[0]?.streams.reduce((sum, stream) => sum + stream.size, 0) ?? 0;

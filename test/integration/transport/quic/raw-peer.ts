@@ -2,13 +2,11 @@ import { randomBytes } from 'node:crypto';
 import dgram from 'node:dgram';
 import type { SocketAddress } from '../../../../src/base/index.js';
 import type { TlsPem } from '../../../../src/transport/index.js';
-import {
-  loadNative,
-  type NativeConfig,
-  type NativeConnection,
-  type Quiche,
-} from '../../../../src/transport/quic/native.js';
+import { loadMatrixaiBindings } from '../../../../src/transport/quic/matrixai.js';
 import { until } from './support.js';
+
+type Quiche = Awaited<ReturnType<typeof loadMatrixaiBindings>>;
+type NativeConnection = ReturnType<Quiche['Connection']['connect']>;
 
 /** A UDP socket that records what it gets: what an attacker or a foreign implementation works with. */
 export class RawPeer {
@@ -56,7 +54,7 @@ export interface RawClientOptions {
   readonly keyLogFile?: string;
 }
 
-/** A QUIC client made of the bare binding, to do what the endpoint would not. */
+/** A QUIC client made of the bare binding of `@matrixai/quic`, to do what the endpoint would not. */
 export class RawClient {
   readonly peer: RawPeer;
   readonly native: NativeConnection;
@@ -70,7 +68,7 @@ export class RawClient {
   }
 
   static async open(to: SocketAddress, options: RawClientOptions): Promise<RawClient> {
-    const quiche = await loadNative();
+    const quiche = await loadMatrixaiBindings();
     const peer = await RawPeer.open();
     const config = configOf(quiche, options);
     const { id = randomBytes(20) } = options;
@@ -112,7 +110,7 @@ export class RawClient {
   }
 }
 
-function configOf(quiche: Quiche, options: RawClientOptions): NativeConfig {
+function configOf(quiche: Quiche, options: RawClientOptions) {
   const { tls } = options;
   const key = tls === undefined ? null : [Buffer.from(tls.key)];
   const cert = tls === undefined ? null : [Buffer.from(tls.cert)];

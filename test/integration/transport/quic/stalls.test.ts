@@ -19,16 +19,19 @@ import {
 } from './support.js';
 
 const KiB = 1_024;
-const transport = {
+const TRANSPORT = {
   connectionWindowBytes: 256 * KiB,
   streamWindowBytes: 256 * KiB,
   streamsMax: 8,
   handshakeTimeoutMs: 60_000,
 };
+/** For tests that need a fault of quiche 0.18. */
+const MATRIXAI = { engine: 'matrixai' } as const;
 const proxies: UdpProxy[] = [];
 
 /** A connection through a proxy. The server reads every stream, unless its first byte is `P`: then it pauses. */
-async function pair() {
+async function pair(own: { readonly engine?: 'matrixai' } = {}) {
+  const transport = { ...TRANSPORT, ...own };
   const warnings: string[] = [];
   const server = await endpoint('worker', 'w1', { transport });
   const logger = { ...silentLogger, warn: (_: object, message?: string) => void warnings.push(message ?? '') };
@@ -144,7 +147,7 @@ describe('flow control of a QUIC connection', () => {
 
   it('returns the streams that were reset before their first byte', async () => {
     const { connection, far } = await pair();
-    for (let round = 1; round <= transport.streamsMax + 1; round += 1) {
+    for (let round = 1; round <= TRANSPORT.streamsMax + 1; round += 1) {
       const near = await open(connection);
       near.stream?.reset(CLOSE_CODES.CANCELLED);
       await until('the stream', () => far.streams[round]?.resetCode !== undefined);
@@ -190,11 +193,11 @@ describe('flow control of a QUIC connection', () => {
   });
 
   it('closes, logs and counts a stalled connection, and leaves one with a slow reader open', async () => {
-    const [slow, stalled] = [await pair(), await pair()];
+    const [slow, stalled] = [await pair(), await pair(MATRIXAI)];
     const [slowWriter, slowReader] = await fillUnread(slow.connection, slow.far);
     const [writer, reader] = await fillUnread(stalled.connection, stalled.far);
     await until('a full window', () => stalled.connection.unsentBytes < 258 * KiB);
-    // RESET_STREAM makes quiche lose the window of the unread bytes.
+    // RESET_STREAM makes quiche 0.18 lose the window of the unread bytes.
     nativeOf(stalled.connection).streamShutdown(writer.stream?.id ?? 0, SHUTDOWN_WRITE, 0);
     writer.stream?.reset(0);
     await until('the reset', () => reader.resetCode !== undefined);
@@ -219,9 +222,9 @@ describe('flow control of a QUIC connection', () => {
     expect([slowReader.size, slow.client.counters.connectionsStalled]).to.deep.equal([512 * KiB + 1, 0]);
   });
 
-  it('sends the rest of its initial congestion window as padding after an early loss', async () => {
-    const { connection, proxy, far } = await pair();
-    const path = () => nativeOf(connection).pathStats()[0] ?? expect.fail('no path');
+  it('sends the rest of its initial congestion window as padding after an early loss, with @matrixai/quic', async () => {
+    const { connection, proxy, far, client } = await pair(MATRIXAI);
+    const path = () => nativeOf(connection).pathStats() ?? expect.fail('no path');
     const initialBytes = 10 * path().pmtu;
     const near = openStream(connection);
     proxy.setPath({ lossRate: 0.5 }, 'toTarget');
@@ -232,7 +235,7 @@ describe('flow control of a QUIC connection', () => {
     });
     proxy.setPath({ lossRate: 0 });
     write(near, 'x');
-    await until('the padding', () => path().sentBytes > 0.9 * initialBytes && far.streams[1] !== undefined);
+    await until('the padding', () => client.counters.bytesSent > 0.9 * initialBytes && far.streams[1] !== undefined);
     expect(far.streams[1]?.text()).to.match(/^x+$/);
   });
 
@@ -244,7 +247,7 @@ describe('flow control of a QUIC connection', () => {
       const { connection } = both[side];
       const native = nativeOf(connection);
       const limit = packetsPerKeyMax(native.maxSendUdpPayloadSize());
-      const stats = native.stats();
+      const stats = { ...native.stats() };
       Object.defineProperty(native, 'stats', { value: () => stats });
       stats.sent = limit / 4;
       housekeepAfter(connection, 100_000);
@@ -265,7 +268,7 @@ describe('flow control of a QUIC connection', () => {
     const reported = new Set<Watched>();
     for (const { near } of [idle, busy]) Object.assign(near, { onWornOut: () => reported.add(near) });
     Object.defineProperty(nativeOf(idle.connection), 'peerStreamsLeftBidi', { value: () => 0 });
-    for (let count = 1; count < transport.streamsMax; count += 1) openStream(busy.connection);
+    for (let count = 1; count < TRANSPORT.streamsMax; count += 1) openStream(busy.connection);
     for (const afterMs of [0, 200_000]) for (const { connection } of [idle, busy]) housekeepAfter(connection, afterMs);
     expect([reported.has(idle.near), reported.has(busy.near)]).to.deep.equal([true, false]);
   });

@@ -40,7 +40,7 @@ describe('StreamAborts', () => {
       },
       streamSend: () => {
         calls += 1;
-        return null;
+        return 0;
       },
     });
     aborts.onStop(4, false);

@@ -1,17 +1,15 @@
 import { expect } from 'chai';
-import { nativeProblem, thisPlatform } from '../../../../src/transport/quic/native.js';
+import { matrixaiProblem, thisPlatform } from '../../../../src/transport/quic/matrixai.js';
 
-describe('the error of a platform without the QUIC addon', () => {
+describe('the error of a platform without @matrixai/quic', () => {
   const cause = new Error('Cannot find module\nRequire stack');
-  const problem = (os: string, arch: string, glibc?: string) => nativeProblem({ os, arch, glibc }, cause);
+  const problem = (os: string, arch: string, glibc?: string) => matrixaiProblem({ os, arch, glibc }, cause);
 
-  it('says in one line what can be done', () => {
-    expect(problem('linux', 'arm64', '2.36'))
-      .to.include('for linux-arm64')
-      .and.include('--platform linux/amd64');
-    expect(problem('linux', 'x64')).to.include('musl').and.include('bookworm');
+  it('names the cause in one line', () => {
+    expect(problem('linux', 'arm64', '2.36')).to.include('no build for linux-arm64');
+    expect(problem('linux', 'x64')).to.include('musl');
     expect(problem('linux', 'x64', '2.31')).to.include('needs glibc 2.34, and this system has 2.31');
-    expect(problem('win32', 'arm64')).to.include('run this on one of linux-x64');
+    expect(problem('win32', 'arm64')).to.include('no build for win32-arm64');
     for (const glibc of ['2.34', '2.41', '3.0']) {
       expect(problem('linux', 'x64', glibc)).to.match(
         /^the package @matrixai\/quic-linux-x64 does not load: .*external.*\(Cannot find module\)$/,

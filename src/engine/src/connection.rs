@@ -1,0 +1,199 @@
+//! The packets, timers, state and statistics of a connection.
+
+use std::time::{Duration, Instant};
+
+use napi::bindgen_prelude::BufferSlice;
+use napi::{Env, Result};
+use napi_derive::napi;
+
+use crate::arguments::{DONE, Writable, failed, integer, require_bytes, unless_done};
+use crate::config::{LOCAL, PEER};
+use crate::table::{with, with_entry};
+
+/// The result of `send` while the pacer holds the next packet back.
+const PACED: f64 = -1.0;
+/// A packet may leave this early, because the timers of Node.js count whole milliseconds and fire late.
+const PACING_SLACK: Duration = Duration::from_millis(2);
+
+/// Decrypts the datagram in place.
+#[napi(catch_unwind)]
+pub fn recv(handle: f64, datagram: Writable) -> Result<()> {
+    require_bytes(datagram)?;
+    with_entry(handle, |entry| {
+        entry.has_started = true;
+        unless_done(entry.quic.recv(datagram, quiche::RecvInfo { from: PEER, to: LOCAL })).map(drop)
+    })?
+}
+
+/// Returns the size of the datagram, 0 if there is nothing to send, or `PACED`.
+#[napi(catch_unwind)]
+pub fn send(handle: f64, out: Writable) -> Result<f64> {
+    require_bytes(out)?;
+    with_entry(handle, |entry| {
+        entry.has_started = true;
+        entry.paced_until = paced_until(&entry.quic);
+        if entry.paced_until.is_some() {
+            return Ok(PACED);
+        }
+        Ok(unless_done(entry.quic.send(out))?.map_or(0.0, |(size, _)| size as f64))
+    })?
+}
+
+/// Only BBR has a pacer. A handshake and a close never wait for it.
+fn paced_until(quic: &quiche::Connection) -> Option<Instant> {
+    let is_open = quic.is_established() && quic.local_error().is_none() && !quic.is_draining() && !quic.is_closed();
+    if quic.gcongestion_enabled() != Some(true) || !is_open {
+        return None;
+    }
+    let release = quic.get_next_release_time()?.time(Instant::now() + PACING_SLACK)?;
+    Some(release - PACING_SLACK)
+}
+
+/// The whole milliseconds until the next timer of quiche or of the pacer, or `DONE` without a timer.
+#[napi(catch_unwind)]
+pub fn timeout(handle: f64) -> Result<f64> {
+    let due = with_entry(handle, |entry| entry.quic.timeout_instant().into_iter().chain(entry.paced_until).min())?;
+    Ok(due.map_or(DONE, |due| due.saturating_duration_since(Instant::now()).as_millis() as f64))
+}
+
+/// Returns whether a timer of quiche was due.
+#[napi(catch_unwind)]
+pub fn on_timeout(handle: f64) -> Result<bool> {
+    with(handle, |quic| {
+        let is_due = quic.timeout() == Some(Duration::ZERO);
+        if is_due {
+            quic.on_timeout();
+        }
+        is_due
+    })
+}
+
+/// Closes the connection with an application error, unless it is already closing.
+#[napi(catch_unwind)]
+pub fn close(handle: f64, code: f64, reason: &[u8]) -> Result<()> {
+    let code = integer("the error code", code)?;
+    unless_done(with(handle, |quic| quic.close(true, code, reason))?).map(drop)
+}
+
+#[napi(catch_unwind)]
+pub fn send_ack_eliciting(handle: f64) -> Result<()> {
+    with(handle, |quic| quic.send_ack_eliciting())?.map_err(failed)
+}
+
+/// BoringSSL aborts the process if it gets a session after the handshake has begun.
+#[napi(catch_unwind)]
+pub fn set_session(handle: f64, session: &[u8]) -> Result<()> {
+    with_entry(handle, |entry| {
+        if entry.has_started || entry.quic.is_server() {
+            return Err(failed(quiche::Error::InvalidState));
+        }
+        entry.quic.set_session(session).map_err(failed)
+    })?
+}
+
+#[napi(catch_unwind)]
+pub fn session(env: &Env, handle: f64) -> Result<Option<BufferSlice<'_>>> {
+    let session = with(handle, |quic| quic.session().map(<[u8]>::to_vec))?;
+    session.map(|session| BufferSlice::copy_from(env, session)).transpose()
+}
+
+#[napi(catch_unwind)]
+pub fn peer_cert_chain(env: &Env, handle: f64) -> Result<Vec<BufferSlice<'_>>> {
+    let chain: Vec<_> = with(handle, |quic| quic.peer_cert_chain().into_iter().flatten().map(Vec::from).collect())?;
+    chain.into_iter().map(|certificate| BufferSlice::copy_from(env, certificate)).collect()
+}
+
+#[napi(catch_unwind)]
+pub fn destination_id(env: &Env, handle: f64) -> Result<BufferSlice<'_>> {
+    BufferSlice::copy_from(env, with(handle, |quic| quic.destination_id().to_vec())?)
+}
+
+#[napi(object, object_from_js = false)]
+pub struct ConnectionError {
+    pub is_app: bool,
+    pub error_code: f64,
+    pub reason: String,
+}
+
+impl From<&quiche::ConnectionError> for ConnectionError {
+    fn from(error: &quiche::ConnectionError) -> Self {
+        let reason = String::from_utf8_lossy(&error.reason).into_owned();
+        Self { is_app: error.is_app, error_code: error.error_code as f64, reason }
+    }
+}
+
+#[napi(catch_unwind)]
+pub fn local_error(handle: f64) -> Result<Option<ConnectionError>> {
+    with(handle, |quic| quic.local_error().map(Into::into))
+}
+
+#[napi(catch_unwind)]
+pub fn peer_error(handle: f64) -> Result<Option<ConnectionError>> {
+    with(handle, |quic| quic.peer_error().map(Into::into))
+}
+
+#[napi(object, object_from_js = false)]
+pub struct Stats {
+    pub recv: f64,
+    pub sent: f64,
+    pub lost: f64,
+    pub lost_bytes: f64,
+    pub peer_initial_max_streams_bidi: f64,
+    pub peer_initial_max_streams_uni: f64,
+}
+
+#[napi(catch_unwind)]
+pub fn stats(handle: f64) -> Result<Stats> {
+    with(handle, |quic| {
+        let (stats, peer) = (quic.stats(), quic.peer_transport_params());
+        Stats {
+            recv: stats.recv as f64,
+            sent: stats.sent as f64,
+            lost: stats.lost as f64,
+            lost_bytes: stats.lost_bytes as f64,
+            peer_initial_max_streams_bidi: peer.map_or(0, |peer| peer.initial_max_streams_bidi) as f64,
+            peer_initial_max_streams_uni: peer.map_or(0, |peer| peer.initial_max_streams_uni) as f64,
+        }
+    })
+}
+
+#[napi(object, object_from_js = false)]
+pub struct PathStats {
+    /// In milliseconds.
+    pub rtt: f64,
+    pub cwnd: f64,
+    pub pmtu: f64,
+}
+
+#[napi(catch_unwind)]
+pub fn path_stats(handle: f64) -> Result<Option<PathStats>> {
+    let path = with(handle, |quic| quic.path_stats().next())?;
+    Ok(path.map(|path| PathStats { rtt: path.rtt.as_secs_f64() * 1e3, cwnd: path.cwnd as f64, pmtu: path.pmtu as f64 }))
+}
+
+/// Exports functions that take only a handle and cannot fail otherwise.
+macro_rules! queries {
+    ($($name:ident -> $result:ty = $query:expr;)*) => {$(
+        #[napi(catch_unwind)]
+        pub fn $name(handle: f64) -> Result<$result> {
+            with(handle, $query)
+        }
+    )*};
+}
+
+queries! {
+    is_established -> bool = |quic| quic.is_established();
+    is_resumed -> bool = |quic| quic.is_resumed();
+    is_in_early_data -> bool = |quic| quic.is_in_early_data();
+    is_readable -> bool = |quic| quic.is_readable();
+    is_draining -> bool = |quic| quic.is_draining();
+    is_closed -> bool = |quic| quic.is_closed();
+    is_timed_out -> bool = |quic| quic.is_timed_out();
+    is_dgram_send_queue_full -> bool = |quic| quic.is_dgram_send_queue_full();
+    discovered_bytes -> f64 = |quic| quic.pmtu().unwrap_or(0) as f64;
+    max_send_udp_payload_size -> f64 = |quic| quic.max_send_udp_payload_size() as f64;
+    peer_streams_left_bidi -> f64 = |quic| quic.peer_streams_left_bidi() as f64;
+    peer_streams_left_uni -> f64 = |quic| quic.peer_streams_left_uni() as f64;
+    dgram_send_queue_len -> f64 = |quic| quic.dgram_send_queue_len() as f64;
+    dgram_max_writable_len -> f64 = |quic| quic.dgram_max_writable_len().unwrap_or(0) as f64;
+}

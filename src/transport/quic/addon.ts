@@ -1,0 +1,283 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+import { messageOf } from '../../base/index.js';
+import {
+  type Engine,
+  type NativeConfig,
+  type NativeConnection,
+  type NativeConnectionError,
+  type NativePathStats,
+  type NativeSettings,
+  type NativeStats,
+  SHUTDOWN_WRITE,
+} from './native.js';
+
+/**
+ * Loads Flotilla's own engine, the crate in `src/engine`. Any thread may use it.
+ *
+ * @returns `undefined` if there is no binary for this platform
+ * @throws Error with the cause in one line, if the binary does not load
+ */
+export function loadAddon(): Engine | undefined {
+  const file = addonFile();
+  if (file === undefined) return undefined;
+  try {
+    addon = createRequire(file)(file);
+  } catch (cause) {
+    throw new Error(`the addon ${file} does not load (${messageOf(cause).split('\n')[0]})`, { cause });
+  }
+  if (addon.INTERFACE !== INTERFACE) throw new Error(`the addon ${file} was built from another version of Flotilla`);
+  return {
+    name: 'addon',
+    backdatesPackets: false,
+    configure,
+    retry: (scid, dcid, newId, token, out) => addon.retry(scid, dcid, newId, token).copy(out),
+  };
+}
+
+/** The path of the binary for this platform, if it exists. */
+export function addonFile(): string | undefined {
+  try {
+    const file = fileURLToPath(new URL(`./engine/flotilla-${addonPlatform()}.node`, import.meta.url));
+    return existsSync(file) ? file : undefined;
+  } catch {
+    return undefined; // In a bundle, the module may have no file URL.
+  }
+}
+
+/** Such as `darwin-arm64` or `linux-x64-musl`. */
+export function addonPlatform(): string {
+  const { platform, arch } = process;
+  return `${platform}-${arch}${platform === 'linux' && usesMusl() ? '-musl' : ''}`;
+}
+
+/** A system with glibc may also have musl installed, so the libraries of this process decide. */
+function usesMusl(): boolean {
+  try {
+    return readFileSync('/proc/self/maps', 'latin1').includes('/ld-musl-');
+  } catch {
+    return existsSync('/etc/alpine-release');
+  }
+}
+
+function configure(settings: NativeSettings): NativeConfig {
+  const config = new addon.Config(settings);
+  const probedBytesMax = settings.discoversSize ? settings.packetBytes : 0;
+  return {
+    setTicketKey: (key) => config.setTicketKey(key),
+    connect: (serverName, id) => new AddonConnection(config.connect(serverName, id), probedBytesMax),
+    accept: (id, originalId, token) => new AddonConnection(config.accept(id, originalId, token), probedBytesMax),
+  };
+}
+
+class AddonConnection implements NativeConnection {
+  readonly probedBytesMax: number;
+  isPaced = false;
+  wasFin = false;
+  private readonly handle: number;
+
+  constructor(handle: number, probedBytesMax: number) {
+    this.handle = handle;
+    this.probedBytesMax = probedBytesMax;
+    unfreed.register(this, handle);
+  }
+
+  recv(datagram: Buffer): void {
+    addon.recv(this.handle, datagram);
+  }
+
+  send(out: Buffer): number {
+    const size = addon.send(this.handle, out);
+    this.isPaced = size < 0;
+    return Math.max(0, size);
+  }
+
+  onTimeout(): boolean {
+    return addon.onTimeout(this.handle);
+  }
+
+  close(code: number, reason: Buffer): void {
+    addon.close(this.handle, code, reason);
+  }
+
+  free(): void {
+    addon.free(this.handle);
+  }
+
+  streamRecv(id: number, out: Buffer): number {
+    const result = addon.streamRecv(this.handle, id, out);
+    this.wasFin = result % 2 === 1;
+    return Math.floor(result / 2);
+  }
+
+  timeout(): number | null {
+    const delayMs = addon.timeout(this.handle);
+    return delayMs < 0 ? null : delayMs;
+  }
+
+  sendAckEliciting(): void {
+    addon.sendAckEliciting(this.handle);
+  }
+
+  streamSend(id: number, data: Uint8Array, fin: boolean): number {
+    return addon.streamSend(this.handle, id, data, fin);
+  }
+
+  streamEnd(id: number): boolean {
+    return addon.streamEnd(this.handle, id);
+  }
+
+  streamCapacity(id: number): number {
+    return addon.streamCapacity(this.handle, id);
+  }
+
+  streamReadable(id: number): boolean {
+    return addon.streamReadable(this.handle, id);
+  }
+
+  streamFinished(id: number): boolean {
+    return addon.streamFinished(this.handle, id);
+  }
+
+  streamPriority(id: number, urgency: number, incremental: boolean): void {
+    addon.streamPriority(this.handle, id, urgency, incremental);
+  }
+
+  streamShutdown(id: number, direction: 0 | 1, code: number): void {
+    addon.streamShutdown(this.handle, id, direction === SHUTDOWN_WRITE, code);
+  }
+
+  readable(): number[] {
+    return addon.readable(this.handle);
+  }
+
+  peerStreamsLeftBidi(): number {
+    return addon.peerStreamsLeftBidi(this.handle);
+  }
+
+  peerStreamsLeftUni(): number {
+    return addon.peerStreamsLeftUni(this.handle);
+  }
+
+  dgramSend(data: Buffer): void {
+    addon.dgramSend(this.handle, data);
+  }
+
+  dgramRecv(): Buffer | null {
+    return addon.dgramRecv(this.handle);
+  }
+
+  dgramPurgeOutgoing(): void {
+    addon.dgramPurgeOutgoing(this.handle);
+  }
+
+  dgramSendQueueLen(): number {
+    return addon.dgramSendQueueLen(this.handle);
+  }
+
+  dgramMaxWritableLen(): number {
+    return addon.dgramMaxWritableLen(this.handle);
+  }
+
+  isDgramSendQueueFull(): boolean {
+    return addon.isDgramSendQueueFull(this.handle);
+  }
+
+  setSession(session: Uint8Array): void {
+    addon.setSession(this.handle, session);
+  }
+
+  session(): Uint8Array | null {
+    return addon.session(this.handle);
+  }
+
+  peerCertChain(): Uint8Array[] {
+    return addon.peerCertChain(this.handle);
+  }
+
+  destinationId(): Uint8Array {
+    return addon.destinationId(this.handle);
+  }
+
+  maxSendUdpPayloadSize(): number {
+    return addon.maxSendUdpPayloadSize(this.handle);
+  }
+
+  discoveredBytes(): number {
+    return addon.discoveredBytes(this.handle);
+  }
+
+  localError(): NativeConnectionError | null {
+    return addon.localError(this.handle);
+  }
+
+  peerError(): NativeConnectionError | null {
+    return addon.peerError(this.handle);
+  }
+
+  stats(): NativeStats {
+    return addon.stats(this.handle);
+  }
+
+  pathStats(): NativePathStats | null {
+    return addon.pathStats(this.handle);
+  }
+
+  isEstablished(): boolean {
+    return addon.isEstablished(this.handle);
+  }
+
+  isResumed(): boolean {
+    return addon.isResumed(this.handle);
+  }
+
+  isInEarlyData(): boolean {
+    return addon.isInEarlyData(this.handle);
+  }
+
+  isReadable(): boolean {
+    return addon.isReadable(this.handle);
+  }
+
+  isDraining(): boolean {
+    return addon.isDraining(this.handle);
+  }
+
+  isClosed(): boolean {
+    return addon.isClosed(this.handle);
+  }
+
+  isTimedOut(): boolean {
+    return addon.isTimedOut(this.handle);
+  }
+}
+
+/** The exports of the binary. Most are the methods of a connection, with its handle as the first argument. */
+export type Addon = {
+  readonly [Name in Exclude<keyof NativeConnection, keyof OwnExports | 'probedBytesMax' | 'isPaced' | 'wasFin'>]: (
+    handle: number,
+    ...rest: Parameters<NativeConnection[Name]>
+  ) => ReturnType<NativeConnection[Name]>;
+} & OwnExports;
+
+interface OwnExports {
+  readonly INTERFACE: number;
+  readonly Config: new (
+    settings: NativeSettings,
+  ) => {
+    setTicketKey(key: Uint8Array): void;
+    connect(serverName: string, id: Uint8Array): number;
+    accept(id: Uint8Array, originalId?: Uint8Array, resetToken?: Uint8Array): number;
+  };
+  retry(scid: Uint8Array, dcid: Uint8Array, newId: Uint8Array, token: Uint8Array): Buffer;
+  connectionCount(): number;
+  timeout(handle: number): number;
+  streamShutdown(handle: number, id: number, isWrite: boolean, code: number): void;
+}
+
+let addon: Addon;
+/** Frees the connections whose owner has not. */
+const unfreed = new FinalizationRegistry<number>((handle) => addon.free(handle));
+/** As in `src/engine/src/lib.rs`. */
+const INTERFACE = 1;
