@@ -1,8 +1,9 @@
 export { type BackupHeader, verifyBackup } from './backup/backup.js';
+export { type Restorable, readRestorable } from './backup/restore-file.js';
 export { directorDependencies } from './dependencies.js';
 export { Director } from './director.js';
 export type { Peers } from './founding/peers.js';
 export { type RecoveredGroup, type RecoveryOptions, type RecoveryReport, recoverCluster } from './founding/recovery.js';
-export { openStorage, restoreBackup } from './open-storage.js';
+export { openStorage, restoreBackup, writeInitialBackup } from './open-storage.js';
 export { checkOptions, type DirectorOptions } from './options.js';
 export type { UserGroup } from './storage.js';

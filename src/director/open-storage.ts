@@ -1,5 +1,5 @@
 import { statfsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FlotillaError, isRecord } from '../base/index.js';
 import type { NodeRuntime } from '../node/index.js';
@@ -45,6 +45,20 @@ export async function openStorage(
  */
 export async function restoreBackup(backup: Buffer, dataDir: string): Promise<BackupHeader> {
   const header = await tryBackup(bufferSource(backup), systemCrc32);
+  await writeInitialBackup([backup], dataDir);
+  return header;
+}
+
+/**
+ * Like {@link restoreBackup}, for the parts of a verified backup. A failure leaves no part of it in the directory.
+ *
+ * @throws FlotillaError `DATA_DIR_FOREIGN`, `DATA_DIR_LOCKED`, `FILE_UNUSABLE`
+ */
+export async function writeInitialBackup(
+  parts: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+  dataDir: string,
+): Promise<void> {
+  const temporary = join(dataDir, `${INITIAL_BACKUP}.tmp`);
   const files = await NodeFileSystem.at(dataDir);
   const lock = await DataDirLock.acquire(files);
   try {
@@ -52,10 +66,14 @@ export async function restoreBackup(backup: Buffer, dataDir: string): Promise<Ba
     if (record?.cluster !== undefined) {
       throw new FlotillaError('DATA_DIR_FOREIGN', `${dataDir} belongs to a cluster; restore into an empty directory`);
     }
-    await writeFile(join(dataDir, `${INITIAL_BACKUP}.tmp`), backup, { mode: 0o600, flush: true });
+    await writeFile(temporary, parts, { mode: 0o600, flush: true }).catch(async (error: NodeJS.ErrnoException) => {
+      await rm(temporary, { force: true });
+      if (error.syscall === undefined) throw error;
+      const message = `${temporary} cannot be written (${error.code}); free space or choose another directory`;
+      throw new FlotillaError('FILE_UNUSABLE', message);
+    });
     await files.rename(`${INITIAL_BACKUP}.tmp`, INITIAL_BACKUP);
     await files.syncDirectory();
-    return header;
   } finally {
     await lock.release();
   }
@@ -104,7 +122,7 @@ export async function openDiskStorage(
       initialState: async () => {
         if (!(await files.list()).includes(INITIAL_BACKUP)) return undefined;
         const { header, checksum, snapshot } = openBackup(await files.read(INITIAL_BACKUP));
-        return { checksum, release: header.release, chunks: () => once(snapshot) };
+        return { checksum, release: header.release, chunks: () => inParts(snapshot) };
       },
       room: () => spaceOf(files.path),
       close: async () => {
@@ -128,10 +146,12 @@ function spaceOf(path: string): DiskSpace | undefined {
   }
 }
 
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
+/** The reader of a snapshot copies each part that it gets. */
+async function* inParts(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += PART_BYTES) yield bytes.subarray(at, at + PART_BYTES);
 }
 
+const PART_BYTES = 2 ** 20;
 const RECORD = 'node.json';
 const RECORD_VERSION = 1;
 /** Marks a directory whose journal may hold writes, so that Flotilla 0.1.0, which cannot replay them, rejects it. */

@@ -8,6 +8,7 @@ import {
   enumeration,
   type Field,
   flag,
+  int64,
   integer,
   key,
   type Message,
@@ -30,7 +31,7 @@ export const KeyValue = {
   mod_revision: integer(3),
   version: integer(4),
   value: bytes(5),
-  lease: integer(6),
+  lease: int64(6),
 } as const satisfies Schema;
 
 const header = message(1, () => ResponseHeader);

@@ -30,6 +30,7 @@ export { ClusterTime } from './machine/cluster-time.js';
 export { KvMachine } from './machine/kv-machine.js';
 export type { MemoryBudget } from './machine/memory-budget.js';
 export { type Checksum, checkLatest } from './machine/snapshot-codec.js';
+export { StateBuilder } from './machine/state-builder.js';
 export type { KvWatch } from './machine/watch.js';
 export {
   COMMAND_LEVEL,

@@ -1,8 +1,14 @@
-import { readFile } from 'node:fs/promises';
+import { closeSync, fstatSync, openSync, readFileSync, readSync } from 'node:fs';
 import type { Command } from 'commander';
 import { askDirectors, type DirectorClient, directorFor, GRACE_MS } from '../../admin/index.js';
-import { FlotillaError } from '../../base/index.js';
-import { type BackupHeader, restoreBackup, verifyBackup } from '../../director/index.js';
+import { escapeText, FlotillaError } from '../../base/index.js';
+import {
+  type BackupHeader,
+  type Restorable,
+  readRestorable,
+  verifyBackup,
+  writeInitialBackup,
+} from '../../director/index.js';
 import { withDirectors } from '../connect-client.js';
 import { EXIT_OK, type Finish, systemCode } from '../failure.js';
 import { duration } from '../input/flags.js';
@@ -79,38 +85,87 @@ export function addRestore(program: Command, finish: Finish): void {
   const command = program
     .command('restore')
     .description(
-      'Prepare the empty data directory of a director, so that a new cluster begins with the data of a backup.',
+      'Prepare the empty data directory of a director, so that a new cluster begins with the data of a backup or of etcd.',
     )
-    .argument('<FILE>', 'a file written by `flotilla backup`')
+    .argument('<FILE>', "a file written by `flotilla backup` or `etcdctl snapshot save`, or etcd's member/snap/db")
     .requiredOption('--data <DIR>', 'data directory of one director of the new cluster; created if missing');
   addJson(addCerts(command)).action((file: string, flags: RestoreFlags) => finish(runRestore(file, flags)));
 }
 
 async function runRestore(file: string, { data, json }: RestoreFlags): Promise<number> {
-  const backup = await readBackup(file);
-  makeDataDirectory(data);
-  const header = await restoreBackup(backup, data);
-  if (json) printJson({ file, data, ...header });
-  else print(afterRestore(file, data, header.revision));
+  const progress = new ProgressLine();
+  const source = new InputFile(file);
+  let restorable: Restorable;
+  try {
+    restorable = await readRestorable(source, (step, doneBytes, totalBytes) =>
+      progress.show(`${step}: ${formatBytes(doneBytes)} of ${formatBytes(totalBytes)}`),
+    );
+    makeDataDirectory(data);
+    await writeInitialBackup(restorable.parts, data);
+  } finally {
+    source.close();
+    progress.end();
+  }
+  const { header, etcd } = restorable;
+  if (json) printJson({ file, data, ...header, etcd });
+  else print(afterRestore(file, data, restorable));
   return EXIT_OK;
 }
 
 /** Tells the user what to do next. */
-function afterRestore(file: string, data: string, revision: number): string {
+function afterRestore(file: string, data: string, { header, etcd }: Restorable): string {
+  const lines = [`prepared ${data} with revision ${header.revision} of ${file}`];
+  if (etcd !== undefined) {
+    const history = `history from revision ${Math.max(1, etcd.compactRevision)}`;
+    lines.push(
+      `imported from etcd: keys ${etcd.keys}, leases ${etcd.leases}, ${history}`,
+      ...etcd.notes.map(escapeText),
+    );
+  }
+  const etcdFlag = etcd === undefined ? '' : ' --etcd HOST:PORT';
   return [
-    `prepared ${data} with revision ${revision} of ${file}`,
+    ...lines,
     'Repeat this with the same file for every director of the new cluster, then start them together:',
-    `  flotilla director --id ID --listen HOST:PORT --data ${data} --peers ID=HOST:PORT,...`,
+    `  flotilla director --id ID --listen HOST:PORT --data ${data} --peers ID=HOST:PORT,...${etcdFlag}`,
   ].join('\n');
 }
 
-async function readBackup(file: string): Promise<Buffer> {
-  try {
-    return await readFile(file);
-  } catch (error) {
-    throw new FlotillaError(
-      'FILE_UNUSABLE',
-      `${file} cannot be read (${systemCode(error)}); give a file written by \`flotilla backup\``,
-    );
+/** The file to restore, which is read in parts. A pipe is read whole, because it has no positions. */
+class InputFile {
+  readonly sizeBytes: number;
+  private readonly path: string;
+  private readonly descriptor: number;
+  private readonly piped: Buffer | undefined;
+
+  constructor(path: string) {
+    this.path = path;
+    this.descriptor = this.attempt(() => openSync(path, 'r'));
+    const stats = fstatSync(this.descriptor);
+    this.piped = stats.isFile() ? undefined : this.attempt(() => readFileSync(this.descriptor));
+    this.sizeBytes = this.piped?.length ?? stats.size;
+  }
+
+  read(at: number, length: number): Buffer {
+    if (this.piped !== undefined) return this.piped.subarray(at, at + length);
+    const bytes = this.attempt(() => Buffer.allocUnsafe(length));
+    for (let done = 0; done < length; ) {
+      const count = this.attempt(() => readSync(this.descriptor, bytes, done, length - done, at + done));
+      if (count === 0) throw new FlotillaError('FILE_UNUSABLE', `${this.path} was truncated while it was read`);
+      done += count;
+    }
+    return bytes;
+  }
+
+  close(): void {
+    closeSync(this.descriptor);
+  }
+
+  private attempt<Result>(action: () => Result): Result {
+    try {
+      return action();
+    } catch (error) {
+      const remedy = "give a file written by `flotilla backup` or `etcdctl snapshot save`, or etcd's member/snap/db";
+      throw new FlotillaError('FILE_UNUSABLE', `${this.path} cannot be read (${systemCode(error)}); ${remedy}`);
+    }
   }
 }

@@ -45,15 +45,28 @@ export class Backup {
     const { machine } = this.metadata;
     const header: BackupHeader = { clusterId: this.clusterId, revision: machine.revision, release: VERSION };
     const state = machine.latest(isUsers);
-    const hash = createHash('sha256');
-    const counted = (bytes: Uint8Array): Uint8Array => {
-      hash.update(bytes);
-      return bytes;
-    };
-    yield counted(Buffer.from(`flotilla-backup ${FORMAT} ${JSON.stringify(header)}\n`));
-    for await (const chunk of inBackground(this.clock, state, 'making')) yield counted(Buffer.from(chunk));
-    yield hash.digest();
+    yield* sealBackup(header, inBackground(this.clock, state, 'making'));
   }
+}
+
+/** The bytes of the backup that has this header and this snapshot. */
+export async function* sealBackup(
+  header: BackupHeader,
+  snapshot: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void, undefined> {
+  const hash = createHash('sha256');
+  const counted = (bytes: Uint8Array): Uint8Array => {
+    hash.update(bytes);
+    return bytes;
+  };
+  yield counted(Buffer.from(`${MAGIC}${FORMAT} ${JSON.stringify(header)}\n`));
+  for await (const chunk of snapshot) yield counted(Buffer.from(chunk));
+  yield hash.digest();
+}
+
+/** Whether the first bytes of a file are those of a backup, of whatever format. */
+export function isBackup(head: Buffer): boolean {
+  return head.toString('latin1', 0, MAGIC.length) === MAGIC;
 }
 
 /**
@@ -184,8 +197,10 @@ function corrupt(what: string): FlotillaError {
   return new FlotillaError('BACKUP_CORRUPT', `the backup cannot be used: ${what}; use another one`);
 }
 
-/** The reserved keys that a new cluster gets: the rules, the deny list, and the limits for users' keys. */
-const KEPT = [ACCESS_KEYS.rules, ACCESS_KEYS.denied, LIMIT_KEYS];
+const IMPORTED_KEYS = { from: `${RESERVED_PREFIX}imported/`, to: `${RESERVED_PREFIX}imported0` };
+/** The reserved keys that a new cluster gets: the rules, the deny list, etcd's accounts, key limits and imported lease IDs. */
+const KEPT = [ACCESS_KEYS.rules, ACCESS_KEYS.denied, ACCESS_KEYS.etcd, LIMIT_KEYS, IMPORTED_KEYS];
+const MAGIC = 'flotilla-backup ';
 const FORMAT = 1;
 const HEADER_BYTES_MAX = 4_096;
 const HASH_BYTES = 32;

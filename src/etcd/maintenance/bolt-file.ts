@@ -120,7 +120,7 @@ function writeHead(
 }
 
 /** FNV-1a with 64 bits. */
-function fnv1a(bytes: Buffer): bigint {
+export function fnv1a(bytes: Buffer): bigint {
   let hash = 0xcbf2_9ce4_8422_2325n;
   for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100_0000_01b3n);
   return hash;
@@ -128,11 +128,11 @@ function fnv1a(bytes: Buffer): bigint {
 
 const PAGES_PER_TURN = 100;
 const PAGE_BYTES = 4_096;
-const HEAD_BYTES = 16;
-const ELEMENT_BYTES = 16;
-const BUCKET_BYTES = 16;
-const META_BYTES = 56;
+export const HEAD_BYTES = 16;
+export const ELEMENT_BYTES = 16;
+export const BUCKET_BYTES = 16;
+export const META_BYTES = 56;
 const FIRST_PAGE = 3;
-const KIND = { branch: 1, leaf: 2, meta: 4, free: 16 } as const;
-const MAGIC = 0xed0c_daed;
-const VERSION = 2;
+export const KIND = { branch: 1, leaf: 2, meta: 4, free: 16 } as const;
+export const MAGIC = 0xed0c_daed;
+export const VERSION = 2;

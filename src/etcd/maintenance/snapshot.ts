@@ -10,7 +10,7 @@ import { keyValueOf } from '../kv/range-items.js';
 import { readPages } from '../kv/read-pages.js';
 import { KeyValue as KeyValueSchema, type SnapshotRequest, type SnapshotResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
-import { integer } from '../protobuf/schema.js';
+import { int64, integer } from '../protobuf/schema.js';
 import { BoltFile, type Entry } from './bolt-file.js';
 
 /** Sends the present keys and leases as a database file of etcd, followed by its SHA-256, as etcd does. */
@@ -143,7 +143,7 @@ function* joined(parts: readonly Buffer[]): Generator<Buffer> {
 }
 
 /** From `server/lease/leasepb/lease.proto`. */
-const LEASE = { ID: integer(1), TTL: integer(2) } as const;
+export const LEASE = { ID: int64(1), TTL: integer(2), RemainingTTL: integer(3) } as const;
 const TIMEOUT_MS = 10_000;
 /** How long a part may wait while others read, too. */
 const WAIT_MS = 60_000;

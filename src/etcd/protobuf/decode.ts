@@ -1,6 +1,6 @@
 import { MalformedBytes } from '../../base/index.js';
 import { type Layout, layoutOf, type NamedField, WIRE } from './layout.js';
-import type { Message, Schema } from './schema.js';
+import type { Int64, Message, Schema } from './schema.js';
 
 /**
  * Decodes a message. Its bytes are views into `buffer`. Unknown fields are skipped.
@@ -64,6 +64,8 @@ function readValue(cursor: Cursor, field: NamedField, depth: number): unknown {
     case 'integer':
     case 'enumeration':
       return readVarint(cursor);
+    case 'int64':
+      return readInt64(cursor);
     case 'flag':
       return readVarint(cursor) !== 0;
     default: {
@@ -105,6 +107,17 @@ function readVarint(cursor: Cursor): number {
     if (byte < 0x80) return Math.min(high * 0x1_0000_0000 + (low >>> 0), INTEGER_MAX);
   }
   throw new MalformedBytes('a number is too long');
+}
+
+function readInt64(cursor: Cursor): Int64 {
+  const start = cursor.at;
+  const rounded = readVarint(cursor);
+  if (Number.isSafeInteger(rounded)) return rounded;
+  const bytes = cursor.buffer.subarray(start, cursor.at);
+  return BigInt.asIntN(
+    64,
+    bytes.reduceRight((value, byte) => (value << 7n) | BigInt(byte & 0x7f), 0n),
+  );
 }
 
 function skip(cursor: Cursor, type: number): void {

@@ -1,5 +1,5 @@
 import { type Layout, layoutOf, type NamedField } from './layout.js';
-import type { Draft, Schema } from './schema.js';
+import type { Draft, Int64, Schema } from './schema.js';
 
 /**
  * Encodes a message, and leaves out fields that have their default.
@@ -35,8 +35,9 @@ function sizeOfMessage(layout: Layout, values: Values): number {
 function sizeOf(field: NamedField, value: unknown): number {
   switch (field.kind) {
     case 'integer':
+    case 'int64':
     case 'enumeration':
-      return varintBytes(value as number);
+      return varintBytes(value as Int64);
     case 'flag':
       return 1;
     default: {
@@ -77,8 +78,9 @@ class Encoder {
     this.varint(field.tag);
     switch (field.kind) {
       case 'integer':
+      case 'int64':
       case 'enumeration':
-        this.varint(value as number);
+        this.varint(value as Int64);
         return;
       case 'flag':
         this.varint(value === true ? 1 : 0);
@@ -96,9 +98,9 @@ class Encoder {
     this.at += value.length;
   }
 
-  private varint(value: number): void {
-    if (value < 0) {
-      this.negative(value);
+  private varint(value: Int64): void {
+    if (typeof value === 'bigint' || value < 0) {
+      this.wide(value);
       return;
     }
     let rest = value;
@@ -112,9 +114,9 @@ class Encoder {
   }
 
   /** Negative numbers are 64 bits in two's complement, which take ten bytes. */
-  private negative(value: number): void {
+  private wide(value: Int64): void {
     let rest = BigInt.asUintN(64, BigInt(value));
-    for (let left = NEGATIVE_BYTES; left > 0; left -= 1) {
+    for (let left = varintBytes(value); left > 0; left -= 1) {
       this.buffer[this.at] = Number(rest & 0x7fn) | (left > 1 ? 0x80 : 0);
       this.at += 1;
       rest >>= 7n;
@@ -122,8 +124,9 @@ class Encoder {
   }
 }
 
-function varintBytes(value: number): number {
+function varintBytes(value: Int64): number {
   if (value < 0) return NEGATIVE_BYTES;
+  if (typeof value === 'bigint') return Math.ceil(value.toString(2).length / 7);
   let size = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) size += 1;
   return size;

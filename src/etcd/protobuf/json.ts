@@ -1,7 +1,7 @@
 import { MalformedBytes } from '../../base/index.js';
 import { decodeLayout } from './decode.js';
 import { type Layout, layoutOf, type NamedField } from './layout.js';
-import type { Draft, Message, Schema } from './schema.js';
+import { type Draft, int64Of, type Message, type Schema } from './schema.js';
 
 /**
  * The JSON form of a message (https://protobuf.dev/programming-guides/json), with the names of the `.proto` file as etcd
@@ -31,6 +31,7 @@ function objectOf(layout: Layout, values: Readonly<Record<string, unknown>>): Re
 function jsonOf(field: NamedField, value: unknown): unknown {
   switch (field.kind) {
     case 'integer':
+    case 'int64':
       return String(value);
     case 'enumeration':
       return field.names[value as number] ?? value;
@@ -77,6 +78,9 @@ function decoded(field: NamedField, value: unknown, depth: number): unknown {
       break;
     case 'integer':
       if (/^-?\d{1,20}$/.test(String(value))) return Number(value);
+      break;
+    case 'int64':
+      if (/^-?\d{1,20}$/.test(String(value))) return int64Of(BigInt.asIntN(64, BigInt(String(value))));
       break;
     case 'enumeration': {
       const number = typeof value === 'string' ? field.names.indexOf(value) : value;

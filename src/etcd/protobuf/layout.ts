@@ -46,7 +46,7 @@ export function layoutOf(schema: Schema): Layout {
 }
 
 function namedField(name: string, { number, kind, isRepeated, of }: Field): NamedField {
-  const isVarint = kind === 'integer' || kind === 'flag' || kind === 'enumeration';
+  const isVarint = kind === 'integer' || kind === 'int64' || kind === 'flag' || kind === 'enumeration';
   const tag = (number << 3) | (isVarint ? WIRE.varint : WIRE.delimited);
   return {
     name,
@@ -66,6 +66,7 @@ function camelCase(name: string): string {
 const layouts = new WeakMap<Schema, Layout>();
 const DEFAULTS = {
   integer: 0,
+  int64: 0,
   flag: false,
   text: '',
   bytes: new Uint8Array(0),

@@ -3,7 +3,7 @@
  * and the JSON form follow. The fields have the names of the `.proto` file, because the JSON form shows them.
  *
  * ```ts
- * const PutRequest = { key: key(1), value: bytes(2), lease: integer(3), prev_kv: flag(4) } as const satisfies Schema;
+ * const PutRequest = { key: key(1), value: bytes(2), lease: int64(3), prev_kv: flag(4) } as const satisfies Schema;
  * const { key, lease } = decodeMessage(PutRequest, buffer);
  * ```
  */
@@ -20,10 +20,18 @@ export interface Field<Kind extends FieldKind = FieldKind, Repeated extends bool
 
 /**
  * - `integer`: int32, int64, uint64. Numbers beyond 2^53 lose their last digits
+ * - `int64`: an {@link Int64}, for lease IDs, of which every digit counts
  * - `key`: bytes as a string with one character per byte, which is the form of keys in the metadata
  * - `enumeration`: a number
  */
-export type FieldKind = 'integer' | 'flag' | 'text' | 'bytes' | 'key' | 'enumeration' | 'message';
+export type FieldKind = 'integer' | 'int64' | 'flag' | 'text' | 'bytes' | 'key' | 'enumeration' | 'message';
+
+/** An exact integer of 64 bits: a number if it is a safe integer, otherwise a bigint. */
+export type Int64 = number | bigint;
+
+export function int64Of(value: bigint): Int64 {
+  return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+}
 
 /** A decoded message. Missing fields have the value 0, false or empty, and are `undefined` for messages. */
 export type Message<S extends Schema> = { -readonly [Name in keyof S]: Decoded<S[Name]> };
@@ -33,7 +41,15 @@ export type Message<S extends Schema> = { -readonly [Name in keyof S]: Decoded<S
  */
 export type Draft<S extends Schema> = { readonly [Name in keyof S]?: Drafted<S[Name]> | undefined };
 
-type Scalars = { integer: number; flag: boolean; text: string; bytes: Uint8Array; key: string; enumeration: number };
+type Scalars = {
+  integer: number;
+  int64: Int64;
+  flag: boolean;
+  text: string;
+  bytes: Uint8Array;
+  key: string;
+  enumeration: number;
+};
 type Decoded<F> =
   F extends Field<infer Kind, infer Repeated, infer Of>
     ? Kind extends keyof Scalars
@@ -63,6 +79,7 @@ function scalar<Kind extends FieldKind>(kind: Kind): (number: number) => Scalar<
 }
 
 export const integer = scalar('integer');
+export const int64 = scalar('int64');
 export const flag = scalar('flag');
 export const text = scalar('text');
 export const bytes = scalar('bytes');

@@ -4,6 +4,7 @@ import { expect } from 'chai';
 import * as messages from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
+import { fromJson, toJson } from '../../../src/etcd/protobuf/json.js';
 import type { Schema } from '../../../src/etcd/protobuf/schema.js';
 import { PROJECT_ROOT } from '../project/project-root.js';
 
@@ -20,6 +21,7 @@ const official = loadSync(['rpc.proto', 'v3lock.proto', 'v3election.proto'], { i
 const PACKAGES = ['etcdserverpb', 'mvccpb', 'v3lockpb', 'v3electionpb', 'authpb'];
 const TYPES: Readonly<Record<string, readonly string[]>> = {
   integer: ['TYPE_INT64', 'TYPE_UINT64', 'TYPE_INT32', 'TYPE_UINT32'],
+  int64: ['TYPE_INT64'],
   flag: ['TYPE_BOOL'],
   text: ['TYPE_STRING'],
   bytes: ['TYPE_BYTES'],
@@ -47,6 +49,14 @@ describe('etcd: messages', () => {
     for (const revision of [0, 1, 127, 128, 2 ** 28, 2 ** 31, 2 ** 32 + 5, 2 ** 53 - 1, -1, -(2 ** 40)]) {
       const bytes = encodeMessage(messages.CompactionRequest, { revision });
       expect(decodeMessage(messages.CompactionRequest, bytes).revision).to.equal(revision);
+    }
+  });
+
+  it('keep every digit of a lease ID, also in JSON', () => {
+    for (const lease of [0, 5, -1, 2 ** 53 - 1, 2n ** 53n, 2n ** 56n - 1n, 2n ** 56n, 2n ** 63n - 1n, -(2n ** 63n)]) {
+      const bytes = encodeMessage(messages.KeyValue, { lease });
+      expect(decodeMessage(messages.KeyValue, bytes).lease).to.equal(lease);
+      expect(fromJson(messages.KeyValue, toJson(messages.KeyValue, { lease })).lease).to.equal(lease);
     }
   });
 
