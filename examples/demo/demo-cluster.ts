@@ -53,7 +53,8 @@ export class DemoCluster {
     const directors = await Promise.all(directorCommands.map((command) => NodeProcess.start(cli, command)));
     const seed = addressOf(directors[0]);
     const ids = Array.from({ length: options.workers }, (_, index) => `w${index + 1}`);
-    const commands = ids.map((id) => workerCommand(options, seed, id, ANY_PORT));
+    const ports = await freePorts(ids.length);
+    const commands = ids.map((id, index) => workerCommand(options, seed, id, `127.0.0.1:${ports[index]}`));
     const workers = await Promise.all(commands.map((command) => NodeProcess.start(cli, command)));
     const tls = await ensureNodeCertificate({ dir: certs, role: 'client', id: 'client' });
     const client = await ClusterClient.connect({ directors: seed, tls, connectTimeoutMs: PATIENCE_MS });
@@ -169,4 +170,3 @@ function byId(commands: readonly NodeCommand[]): ReadonlyMap<string, NodeCommand
 const dataDirectories = new Set<string>();
 /** Processes may get little processor time on a busy machine. */
 const PATIENCE_MS = 60_000;
-const ANY_PORT = '127.0.0.1:0';

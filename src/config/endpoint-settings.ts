@@ -15,6 +15,7 @@ export function endpointSettings(settings: Pick<Settings, 'transport' | 'network
 } {
   const { transport, network } = settings;
   const { control, data, bulk } = network;
+  const { longPackets } = transport;
   // One transfer may use the whole window of its class. That of the connection has room for others beside one that is not read.
   const bulkBytes = bulk.windowBytes === undefined ? undefined : Math.min(256 * MiB, 4 * bulk.windowBytes);
   const bulkStreamBytes = Math.floor((bulkBytes ?? 0) / 4);
@@ -34,7 +35,7 @@ export function endpointSettings(settings: Pick<Settings, 'transport' | 'network
       keepAliveMs: shortest(shared.map(({ keepAliveMs }) => keepAliveMs)),
     }),
     bulk: withClass(
-      { ...forBulk, longPackets: transport.longPackets === 'off' ? 'off' : 'all' },
+      { ...forBulk, longPackets: longPackets === 'off' || longPackets === 'auto' ? longPackets : 'all' },
       {
         windowBytes: bulkBytes,
         streamsMax: withOwn(bulk.streamsMax),

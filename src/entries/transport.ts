@@ -3,7 +3,9 @@ export { LatencyHistogram, type LatencySummary } from '../base/index.js';
 export {
   type ChannelOptions,
   ClassScheduler,
+  createEndpoint,
   createQuicEndpoint,
+  type EndpointOptions,
   type QuicEndpointOptions,
   RpcChannel,
   RpcServer,
@@ -23,6 +25,8 @@ export {
   createFileSessionStore,
   createMemorySessionStore,
   type Endpoint,
+  type NodeEndpoint,
   type SchedulerOptions,
   type SessionStore,
+  type TransportStatus,
 } from '../transport/index.js';

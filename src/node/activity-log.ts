@@ -7,7 +7,7 @@ export interface ActivitySources {
   readonly server: () => Pick<RpcServer, 'counters' | 'handlerLatency'> & {
     readonly methods: Pick<RpcServer['methods'], 'latencies'>;
   };
-  readonly endpoint: { readonly counters: NodeEndpoint['counters']; readonly identity?: NodeEndpoint['identity'] };
+  readonly endpoint: Pick<NodeEndpoint, 'counters' | 'identity' | 'transportStatus'>;
   readonly bulkEndpoint: Pick<NodeEndpoint, 'counters'> | undefined;
   readonly clock: Pick<Clock, 'nowMs' | 'wallMs' | 'setTimer'>;
   readonly loop?: LoopMeter | undefined;
@@ -56,9 +56,11 @@ export class ActivityLog {
   report(): Omit<NodeActivity, 'stats'> {
     const { clock, endpoint, server, paths, groups } = this.sources;
     const notAfterMs = endpoint.identity?.notAfterMs;
+    const transport = endpoint.transportStatus?.();
     return {
       startedWallMs: this.startedWallMs,
       ...(notAfterMs === undefined ? {} : { certificateNotAfterMs: notAfterMs }),
+      ...(transport === undefined ? {} : { transport }),
       history: { stepMs: STEP_MS, ageMs: Math.max(0, clock.nowMs() - this.lastMs), ...this.columns },
       methods: this.methodsOf(server().methods.latencies()),
       groups: this.groups.since(groups?.() ?? []).map(({ of: { group, work }, latency }) => {

@@ -41,11 +41,23 @@ const methodSchema = v.object({
 
 const durationsSchema = v.object({ count: number, p50Ms: number, p99Ms: number });
 
+const explanation = v.pipe(v.string(), v.maxLength(4_096));
+
+const transportSchema = v.object({
+  engine: v.optional(id),
+  whyNoQuic: v.optional(explanation),
+  whyNoTcp: v.optional(explanation),
+  tcpConnections: number,
+  tcpPeers: v.pipe(v.array(id), v.maxLength(64), v.readonly()),
+});
+
 const activitySchema = v.object({
   stats: statsSchema,
   /** Differs after each start of the node. */
   startedWallMs: number,
   certificateNotAfterMs: v.optional(v.number()),
+  /** See `TransportStatus`. Missing before 0.3.0. */
+  transport: v.optional(transportSchema),
   history: historySchema,
   /** What has been called in the last minutes. */
   methods: v.pipe(v.array(methodSchema), v.maxLength(2_048), v.readonly()),

@@ -26,7 +26,9 @@ export {
 export {
   type ChannelOptions,
   ClassScheduler,
+  createEndpoint,
   createQuicEndpoint,
+  type EndpointOptions,
   type QuicEndpointOptions,
   RpcChannel,
   RpcServer,

@@ -19,6 +19,7 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
       ? []
       : [single('gauge', 'certificate_expiry_timestamp_seconds', 'When the certificate ends.', notAfterMs / 1_000)]),
     ...loopMetrics(loop, clock.nowMs()),
+    ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),
   ];
 }
@@ -56,6 +57,16 @@ function loopMetrics(loop: LoopMeter | undefined, nowMs: number): Metric[] {
       help: 'How late the event loop fired timers in the last seconds, by percentile.',
       samples: samples.map(([percentile, ms]) => ({ labels: { percentile }, value: ms / 1_000 })),
     },
+  ];
+}
+
+function transportMetrics(endpoint: NodeEndpoint): Metric[] {
+  const status = endpoint.transportStatus?.();
+  if (status === undefined) return [];
+  const { engine = 'none', tcpConnections } = status;
+  return [
+    info('transport_info', 'Always 1; the label names the QUIC engine: addon, matrixai or none.', { engine }),
+    single('gauge', 'tcp_connections', 'Connections that use TLS over TCP in place of QUIC.', tcpConnections),
   ];
 }
 

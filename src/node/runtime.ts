@@ -47,19 +47,20 @@ import {
 import { BufferBudget, createQuicEndpoint, PeerCosts } from '../transport/quic/index.js';
 import { checkBulkPorts, peerCheck, warnOfListen } from './addresses.js';
 import { warnOfExpiry } from './certificate-expiry.js';
+import { openEndpoint } from './open-endpoint.js';
 
 /** The sockets of a node, and what else its parts share. */
 export interface NodeRuntime {
   readonly identity: PeerIdentity;
   readonly endpoint: NodeEndpoint;
-  /** The socket for bulk traffic. `undefined` when `network.isolation` is `streams`. */
+  /** The socket for bulk traffic. `undefined` when `network.isolation` is `streams`, and without QUIC. */
   readonly bulkEndpoint: NodeEndpoint | undefined;
   /** The option `advertiseBulkPort`. */
   readonly advertiseBulkPort?: number | undefined;
   /** Returns all IP addresses of a name. Simulated nodes have no resolver. */
   readonly resolve?: (name: string) => Promise<readonly string[]>;
-  /** The option `transport.longPackets`. Simulated nodes have none. */
-  readonly longPackets?: Settings['transport']['longPackets'];
+  /** The value of `transport.longPackets` that is in effect. Nodes without QUIC have none. */
+  readonly longPackets?: LongPacketsStatus['connections'] | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -87,6 +88,8 @@ export interface NodeOptions {
   readonly bulkPort: number;
   /** The port at which others reach `bulkPort`, if it is mapped to another number. */
   readonly advertiseBulkPort?: number | undefined;
+  /** The options `http` and `etcd`, whose TCP ports the transport leaves free. */
+  readonly otherListeners?: readonly (string | { readonly listen: string } | undefined)[];
   readonly tls: TlsOptions;
   readonly settings: Pick<Settings, 'transport' | 'network'>;
   /** The part of the memory for buffers that is left for the sockets. Default: all of it. */
@@ -101,7 +104,7 @@ export interface NodeOptions {
  * Opens the sockets of a node.
  *
  * @throws FlotillaError `ID_INVALID` when the certificate belongs to another node or role, and the errors of
- * `createQuicEndpoint`
+ * `openEndpoint`
  */
 export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   const { settings, tls, listen, advertiseBulkPort } = options;
@@ -125,7 +128,8 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     peerCosts: new PeerCosts(systemClock),
     scheduler: () => new ClassScheduler(scheduling),
   };
-  const endpoint = await createQuicEndpoint({ ...common, listen, transport: transport.main });
+  const ports = { listen, accepts: options.role !== 'client', reservedTcpPorts: portsOf(options.otherListeners) };
+  const { endpoint, quic } = await openEndpoint({ ...common, ...ports, transport: transport.main });
   const system = {
     clock: systemClock,
     random: systemRandom,
@@ -144,13 +148,13 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
       logger,
       flushSessions,
       advertiseBulkPort,
-      longPackets: settings.transport.longPackets,
+      longPackets: quic?.longPackets,
     };
     warnOfListen(runtime, listen);
     const warnings = { notAfterMs: () => endpoint.identity.notAfterMs, clock: systemClock, logger };
     const bulkListen = { host: listen.host, port: options.bulkPort };
     const bulkEndpoint =
-      settings.network.isolation === 'streams'
+      quic === undefined || settings.network.isolation === 'streams'
         ? undefined
         : await createQuicEndpoint({ ...common, listen: bulkListen, transport: transport.bulk, trafficClass: 'bulk' });
     return { ...runtime, bulkEndpoint, stopWarnings: warnOfExpiry(warnings) };
@@ -158,6 +162,13 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
     await endpoint.close();
     throw error;
   }
+}
+
+/** The owners of these options check them later. */
+function portsOf(listeners: NodeOptions['otherListeners'] = []): number[] {
+  return listeners.map((given) =>
+    Number(/:(\d+)\/?$/.exec(typeof given === 'object' ? given?.listen : `${given}`)?.[1]),
+  );
 }
 
 /** An endpoint only warns of these problems. But directors and workers have to be reachable, and a worker has to register. */
@@ -254,7 +265,7 @@ export interface LongPacketsStatus {
 
 type Sockets = Pick<NodeRuntime, 'endpoint' | 'bulkEndpoint' | 'longPackets'>;
 
-/** Says how the sockets of a node carry datagrams. Simulated nodes have nothing to say. */
+/** Says how the sockets of a node carry datagrams. Nodes without QUIC have nothing to say. */
 export function datagramStatus(sockets: Sockets): { segmentation?: string; longPackets?: LongPacketsStatus } {
   const { endpoint, bulkEndpoint, longPackets } = sockets;
   const { segmentation } = endpoint;
@@ -268,7 +279,9 @@ export function datagramStatus(sockets: Sockets): { segmentation?: string; longP
 }
 
 function reasonAgainst({ endpoint, bulkEndpoint, longPackets }: Sockets): string | undefined {
-  if (longPackets === 'off') return 'transport.longPackets is "off"';
+  if (longPackets === 'off') {
+    return `transport.longPackets is "off"${endpoint.engine === 'addon' ? ', the default with the addon' : ''}`;
+  }
   if (endpoint.segmentation !== 'on') return 'they need datagrams that the kernel cuts and joins';
   return longPackets === 'bulk' && bulkEndpoint === undefined
     ? 'network.isolation "streams" has no bulk connections'

@@ -2,7 +2,7 @@
  * The parts of a node for programs that use them without a cluster. Options that a program does not set have the same
  * defaults as in a cluster.
  */
-import { OPTION, OptionReader, parseSize, SIZE_FORMS } from '../base/index.js';
+import { OPTION, OptionReader, type PeerIdentity, parseSize, SIZE_FORMS } from '../base/index.js';
 import {
   bufferBytesMax,
   channelSettings,
@@ -28,6 +28,7 @@ import { resolveHost, systemMemoryBytes } from '../system/index.js';
 import {
   ClassScheduler as CompleteClassScheduler,
   type Endpoint,
+  type NodeEndpoint,
   type SchedulerOptions,
   type StreamEndpoint,
   type TrafficClass,
@@ -39,6 +40,7 @@ import {
   createQuicEndpoint as createCompleteQuicEndpoint,
   type QuicEndpoint,
 } from '../transport/quic/index.js';
+import { openEndpoint } from './open-endpoint.js';
 
 export type TransportOptions = Partial<CompleteTransportOptions>;
 
@@ -57,6 +59,22 @@ export interface QuicEndpointOptions extends Omit<CompleteQuicEndpointOptions, '
 export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint> {
   const transport = parseTransportOptions(options.transport);
   return await createCompleteQuicEndpoint({ ...options, transport, buffers: options.buffers ?? BUFFERS });
+}
+
+export interface EndpointOptions extends Omit<QuicEndpointOptions, 'transport'> {
+  readonly transport?: (TransportOptions & { readonly protocol?: 'auto' | 'quic' | 'tcp' }) | undefined;
+}
+
+/**
+ * Makes an endpoint like that of a node: it prefers QUIC, and falls back to TLS over TCP at the same port number.
+ *
+ * @throws FlotillaError as {@link createQuicEndpoint}; `NATIVE_UNAVAILABLE` only if `transport` demands QUIC or names an engine
+ */
+export async function createEndpoint(
+  options: EndpointOptions,
+): Promise<NodeEndpoint & { readonly identity: PeerIdentity; reloadTls(): Promise<boolean> }> {
+  const transport = parseTransportOptions(options.transport);
+  return (await openEndpoint({ ...options, transport, buffers: options.buffers ?? BUFFERS, accepts: true })).endpoint;
 }
 
 /** The send scheduler of one connection. */

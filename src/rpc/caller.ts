@@ -55,7 +55,9 @@ export interface Carrier {
   readonly heardMs: number;
   /** The address of the server. */
   readonly remote?: SocketAddress | undefined;
-  /** The second UDP port of the server, if it has named one. */
+  /** `tcp` for TLS over TCP. Default: `quic`. */
+  readonly protocol?: 'quic' | 'tcp' | undefined;
+  /** The second UDP port of the server, if it has named one and the connection uses QUIC. */
   readonly bulkPort?: number | undefined;
   /** The size of the datagrams to the server, if the transport has datagrams. */
   readonly datagramSize?: DatagramSize | undefined;

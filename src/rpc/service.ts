@@ -172,6 +172,8 @@ export interface CallContext {
   /** Who calls, according to the certificate. `peer.may('...')` asks for a right. */
   readonly peer: CallPeer;
   readonly remote: SocketAddress;
+  /** `tcp` if the call came over TLS over TCP, where the port in `remote` is only what the caller claims. Missing in threads. */
+  readonly protocol?: 'quic' | 'tcp' | undefined;
   /** The headers that the caller sent. */
   readonly headers: Headers;
   /** Adds a header to the reply. Call it before the first message of the reply. */

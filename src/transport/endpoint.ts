@@ -3,8 +3,8 @@ import type { Connection, ConnectionHandler } from './connection.js';
 import type { EndpointCounters, OptionalCounter } from './endpoint-counters.js';
 
 /**
- * A UDP socket with client and server connections on it. `transport/quic` implements it for production and
- * `transport/memory` for tests and simulations. All implementations pass `transportContract`.
+ * A port with client and server connections on it. `transport/quic` and `transport/tcp` implement it for production, where
+ * `transport/fallback` combines them, and `transport/memory` for tests and simulations. All implementations pass `transportContract`.
  */
 export interface Endpoint extends StreamEndpoint {
   /** `denied` has the SHA-256 fingerprints of the certificates that the node's own deny list or the cluster rejects. */
@@ -19,12 +19,28 @@ export interface Endpoint extends StreamEndpoint {
 
 /**
  * The endpoint of a director, worker or client. A node enforces deny lists and exports all counters as metrics, so it uses no
- * endpoint that lacks these members. Both transports of this package have them.
+ * endpoint that lacks these members. All transports of this package have them.
  */
 export interface NodeEndpoint extends Endpoint {
   readonly counters: Readonly<EndpointCounters>;
   readonly trust: { readonly denied: ReadonlySet<string> };
   denyCertificates(fingerprints: readonly string[]): void;
+  /** Missing if the endpoint has no choice of protocols. */
+  transportStatus?(): TransportStatus;
+}
+
+/** Which protocols a node uses at the moment. */
+export interface TransportStatus {
+  /** The QUIC implementation: `addon` or `matrixai`. Missing if the node has no QUIC. */
+  readonly engine?: string | undefined;
+  /** Why the node has no QUIC, and how to get it. */
+  readonly whyNoQuic?: string | undefined;
+  /** Why the node could not open its TCP port. */
+  readonly whyNoTcp?: string | undefined;
+  /** Open connections that use TLS over TCP, accepted ones and made ones. */
+  readonly tcpConnections: number;
+  /** The ids in the certificates of their peers; at most 64. */
+  readonly tcpPeers: readonly string[];
 }
 
 /** An endpoint whose port belongs to QUIC alone, such as the one for bulk traffic. */

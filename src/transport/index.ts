@@ -10,8 +10,16 @@ export {
   TRAFFIC_CLASSES,
   type TrafficClass,
 } from './connection.js';
-export type { ConnectTarget, DatagramChannel, Endpoint, NodeEndpoint, StreamEndpoint } from './endpoint.js';
-export type { EndpointCounters } from './endpoint-counters.js';
+export {
+  type ConnectTarget,
+  type DatagramChannel,
+  type Endpoint,
+  isQuicByte,
+  type NodeEndpoint,
+  type StreamEndpoint,
+  type TransportStatus,
+} from './endpoint.js';
+export { type EndpointCounters, newEndpointCounters } from './endpoint-counters.js';
 export type { SchedulerOptions } from './scheduling/class-scheduler.js';
 export { ClassScheduler } from './scheduling/class-scheduler.js';
 export type { SessionStore } from './session-store.js';

@@ -1,11 +1,12 @@
 import { randomInt } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
+import { createServer, type Server } from 'node:net';
 import { FlotillaError } from '../../base/index.js';
 import { systemCode } from '../failure.js';
 
 /**
- * Finds different UDP ports of `host` that are free at the moment, for nodes that will be restarted there. They are below those that
+ * Finds different ports of `host` that are free for UDP and TCP, for nodes that will be restarted there. They are below those that
  * Linux, macOS and Windows give to sockets without a port of their own, so that no client takes one while its node is away. Another
  * server may bind one before the caller does; then the caller gets `ADDRESS_IN_USE`.
  *
@@ -13,6 +14,7 @@ import { systemCode } from '../failure.js';
  */
 export async function freePorts(host: string, count: number): Promise<number[]> {
   const sockets: Socket[] = [];
+  const servers: Server[] = [];
   try {
     let tries = 0;
     while (sockets.length < count) {
@@ -20,6 +22,9 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
       try {
         socket.bind(randomInt(FIRST_PORT, LAST_PORT), host);
         await once(socket, 'listening');
+        const server = createServer((stranger) => stranger.destroy());
+        await once(server.listen(socket.address().port, host), 'listening');
+        servers.push(server);
         sockets.push(socket);
       } catch (error) {
         socket.close();
@@ -31,7 +36,7 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
   } catch (error) {
     throw new FlotillaError('ADDRESS_UNREACHABLE', `--listen ${host} cannot be listened on (${systemCode(error)})`);
   } finally {
-    for (const socket of sockets) socket.close();
+    for (const socket of [...sockets, ...servers]) socket.close();
   }
 }
 

@@ -16,13 +16,13 @@ export const transportSchema = v.strictObject({
       what: '`auto` uses QUIC, and TLS over TCP where no QUIC engine loads or UDP does not get through. Directors and workers listen for both at the same port number.',
       larger: 'with `quic`, a node opens no TCP port, and does not start without an engine',
       smaller: 'with `tcp`, there is no 0-RTT, and a lost packet delays all streams of its connection',
-      defaultText: 'the variable FLOTILLA_PROTOCOL, or auto',
+      defaultText: 'auto, or the variable FLOTILLA_PROTOCOL',
     }),
   ),
   engine: v.optional(
     choice(ENGINES, {
       what: 'The QUIC implementation: `addon` is built by `npm run build:engine`, and `matrixai` is the package `@matrixai/quic`. `auto` prefers the addon. A node does not start if an engine that is named here does not load.',
-      defaultText: 'the variable FLOTILLA_ENGINE, or auto',
+      defaultText: 'auto, or the variable FLOTILLA_ENGINE',
     }),
   ),
   congestionControl: v.optional(
@@ -128,13 +128,14 @@ export const transportSchema = v.strictObject({
     true,
   ),
   longPackets: v.optional(
-    choice(['off', 'bulk', 'directors', 'all'], {
-      what: 'Which connections send QUIC packets of up to 16 KB, each in several datagrams: `bulk` those for transfers, `directors` also those between directors. It needs `segmentation` and this option on both sides, and applies only to private addresses. A path that loses datagrams gets ordinary packets.',
+    choice(['auto', 'off', 'bulk', 'directors', 'all'], {
+      what: 'Which connections send QUIC packets of up to 16 KB, each in several datagrams: `bulk` those for transfers, `directors` also those between directors. `auto` is `off` with the addon and `directors` with `@matrixai/quic`. It needs `segmentation` and this option on both sides, and applies only to private addresses. A path that loses datagrams gets ordinary packets.',
       larger:
         'less processor time for each byte, but a connection takes more than its share of a narrow link, and with `all` a lost datagram also delays more calls',
-      smaller: 'with `off`, every datagram is standard QUIC, and transfers reach about a third of the speed',
+      smaller:
+        'with `off`, every datagram is standard QUIC; with `@matrixai/quic`, transfers then reach about a third of the speed',
     }),
-    'directors',
+    'auto',
   ),
   collectAfterBytes: v.optional(
     size(

@@ -54,8 +54,9 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       const leaseMs = leaseFor(deps.leaseMs, request.lateMs);
       // QUIC has validated the address that the connection comes from, and a worker connects from the socket on which it
       // listens. Behind an address translation the two differ; then a stale record of another worker at the same address
-      // stays until its lease expires.
-      const ownsAddress = sameAddress(unmappedAddress(context.remote), registration.address);
+      // stays until its lease expires. TCP validates only the host.
+      const ownsAddress =
+        context.protocol !== 'tcp' && sameAddress(unmappedAddress(context.remote), registration.address);
       const record = await store.register(registration, leaseMs, ownsAddress);
       deps.certificates.seen(record.id, context.peer.notAfterMs);
       logger.info({ worker: record.id, address: record.address, instance: record.instance }, 'worker registered');

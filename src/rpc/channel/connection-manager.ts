@@ -155,7 +155,8 @@ export class ConnectionManager implements ConnectionOwner {
     const { bulkEndpoint, target } = this.options;
     if (bulkEndpoint === undefined || this.bulkFailed) return main;
     if (main.ack === undefined) return undefined;
-    const { bulkPort, id } = main.ack;
+    const { bulkPort } = main;
+    const { id } = main.ack;
     if (bulkPort === undefined) return main;
     if (this.bulk === undefined) {
       // Behind a port mapping, the same port of the same host may belong to another node.

@@ -104,8 +104,13 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     return this.connection?.remote;
   }
 
+  get protocol(): Connection['protocol'] {
+    return this.connection?.protocol;
+  }
+
+  /** TCP needs no second port, because each traffic class has its own socket there. */
   get bulkPort(): number | undefined {
-    return this.ack?.bulkPort;
+    return this.protocol === 'tcp' ? undefined : this.ack?.bulkPort;
   }
 
   get datagramSize(): DatagramSize | undefined {

@@ -142,6 +142,7 @@ class AddressRace implements Connection {
       onOpen: (connection) => {
         if (this.state === 'connecting') {
           this.winner = connection;
+          this.running.delete(host);
           this.end('open');
         }
         if (connection === this.winner) this.handler.onOpen(connection);
@@ -172,9 +173,7 @@ class AddressRace implements Connection {
   private end(state: ConnectionState): void {
     this.state = state;
     this.timer?.cancel();
-    for (const connection of this.running.values()) {
-      if (connection !== this.winner) connection.close(0, 'the connection is not needed');
-    }
+    for (const connection of this.running.values()) connection.close(0, 'the connection is not needed');
   }
 }
 

@@ -404,6 +404,10 @@ export class ServerCall implements CallContext {
     return unmappedAddress(this.calls.connection.remote);
   }
 
+  get protocol(): 'quic' | 'tcp' {
+    return this.calls.connection.protocol ?? 'quic';
+  }
+
   get unsentBytes(): number {
     const { connection, peerCalls } = this.calls;
     return connection.unsentBytes + peerCalls.compressedBytes;

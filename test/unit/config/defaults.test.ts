@@ -17,7 +17,7 @@ describe('the documented default of an option is what reaches the part that it i
   it('transport', () => {
     const { main, bulk } = endpointSettings(parseOptions());
     expectDefaults('transport', main);
-    expect(bulk.longPackets).to.equal('all');
+    expect(bulk.longPackets).to.equal('auto');
     expectDefaults('transport', { ...bulk, longPackets: main.longPackets });
   });
 

@@ -56,8 +56,7 @@ describe('presets', () => {
 describe('settings derived for the parts of a node', () => {
   it('give both sockets the transport’s settings unless a class says otherwise', () => {
     const settings = parseOptions({ transport: { idleTimeoutMs: '20s' } });
-    const bulk = { ...settings.transport, longPackets: 'all' };
-    expect(endpointSettings(settings)).to.deep.equal({ main: settings.transport, bulk });
+    expect(endpointSettings(settings)).to.deep.equal({ main: settings.transport, bulk: settings.transport });
   });
 
   it('give long packets to the sockets that the option names', () => {

@@ -1,0 +1,177 @@
+import type { Clock, Logger, PeerIdentity, SocketAddress } from '../../base/index.js';
+import type { Connection, ConnectionHandler } from '../connection.js';
+import type { ConnectTarget, Endpoint, NodeEndpoint, TransportStatus } from '../endpoint.js';
+import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
+import { ProtocolRace, type RaceContext } from './protocol-race.js';
+import { TcpPeers } from './tcp-peers.js';
+
+export type FallbackEndpointParts = {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Why this endpoint accepts no TCP connections although it accepts others. */
+  readonly whyNoTcp?: string | undefined;
+} & (
+  | {
+      readonly quic: Part;
+      /** A function opens it when it is first needed. `undefined` turns the fallback off. */
+      readonly tcp?: Part | (() => Promise<Part>) | undefined;
+    }
+  | {
+      readonly quic?: undefined;
+      readonly whyNoQuic: string;
+      readonly tcp: Part;
+      /** A UDP socket for `datagrams`, which need no QUIC engine. */
+      readonly udp: Pick<Endpoint, 'datagrams' | 'close'> & Pick<NodeEndpoint, 'counters'>;
+    }
+);
+
+type Part = NodeEndpoint & { readonly identity: PeerIdentity; reloadTls?(): Promise<boolean> };
+
+/**
+ * An endpoint that prefers QUIC and falls back to TLS over TCP. It accepts both at one port number, and hands out the connections
+ * of those transports as they are.
+ */
+export class FallbackEndpoint implements NodeEndpoint {
+  /** The sums over both protocols. */
+  readonly counters: Readonly<EndpointCounters>;
+  readonly datagrams: Endpoint['datagrams'];
+  readonly segmentation: string;
+  private readonly given: FallbackEndpointParts;
+  private readonly preferred: Part;
+  /** The endpoints that are open. */
+  private readonly parts: Part[];
+  private readonly race: RaceContext | undefined;
+  /** Accepted TCP connections with a stream. Others may only be part of a caller's {@link ProtocolRace}. */
+  private readonly used = new WeakSet<Connection>();
+  private openingTcp: Promise<Part> | undefined;
+  private denied: readonly string[] = [];
+  private closing: Promise<void> | undefined;
+
+  constructor(given: FallbackEndpointParts) {
+    const { quic, tcp, clock, logger } = given;
+    const udp = given.quic === undefined ? given.udp : given.quic;
+    this.given = given;
+    this.preferred = given.quic === undefined ? given.tcp : given.quic;
+    this.parts = [quic, tcp].filter((part) => typeof part === 'object');
+    this.segmentation = quic?.segmentation ?? 'no QUIC';
+    this.datagrams = (receive, options) => udp.datagrams(receive, options);
+    this.counters = sumOf(() => (quic === undefined ? [udp, ...this.parts] : this.parts));
+    if (quic === undefined || tcp === undefined) return;
+    const open = (): Promise<Part> => {
+      this.openingTcp ??= typeof tcp === 'function' ? this.openTcp(tcp) : Promise.resolve(tcp);
+      return this.openingTcp;
+    };
+    this.race = { quic, tcp: open, clock, peers: new TcpPeers(quic, clock, logger) };
+  }
+
+  get address(): SocketAddress {
+    return this.preferred.address;
+  }
+
+  get identity(): PeerIdentity {
+    return this.preferred.identity;
+  }
+
+  get trust(): NodeEndpoint['trust'] {
+    return this.preferred.trust;
+  }
+
+  get engine(): NodeEndpoint['engine'] {
+    return this.given.quic?.engine;
+  }
+
+  transportStatus(): TransportStatus {
+    const { given, engine } = this;
+    const tcp = this.parts.find((part) => part !== given.quic);
+    const isInUse = (connection: Connection): boolean => connection.initiator || this.used.has(connection);
+    const open = [...(tcp?.connections() ?? [])].filter((each) => each.state === 'open' && isInUse(each));
+    return {
+      ...(engine === undefined ? {} : { engine }),
+      ...(given.quic === undefined ? { whyNoQuic: given.whyNoQuic } : {}),
+      ...(given.whyNoTcp === undefined ? {} : { whyNoTcp: given.whyNoTcp }),
+      tcpConnections: open.length,
+      tcpPeers: [...new Set(open.flatMap(({ peer }) => peer?.id ?? []))].sort().slice(0, TCP_PEERS_MAX),
+    };
+  }
+
+  listen(accept: (connection: Connection) => ConnectionHandler): void {
+    const acceptTcp = (accepted: Connection): ConnectionHandler => {
+      const handler = accept(accepted);
+      return {
+        onOpen: (connection) => handler.onOpen(connection),
+        onClosed: (connection, reason) => handler.onClosed(connection, reason),
+        onStream: (connection, stream) => {
+          this.used.add(connection);
+          return handler.onStream(connection, stream);
+        },
+      };
+    };
+    for (const part of this.parts) part.listen(part === this.given.quic ? accept : acceptTcp);
+  }
+
+  connect(target: ConnectTarget, handler: ConnectionHandler): Connection {
+    if (this.race === undefined || this.closing !== undefined) return this.preferred.connect(target, handler);
+    return new ProtocolRace(this.race, target, handler);
+  }
+
+  setTicketKey(key: Uint8Array): void {
+    for (const part of this.parts) part.setTicketKey(key);
+  }
+
+  denyCertificates(fingerprints: readonly string[]): void {
+    this.denied = fingerprints;
+    for (const part of this.parts) part.denyCertificates(fingerprints);
+  }
+
+  /** Reads the certificate files again, and returns whether anything has changed. */
+  async reloadTls(): Promise<boolean> {
+    return (await Promise.all(this.parts.map((part) => part.reloadTls?.()))).includes(true);
+  }
+
+  *connections(): IterableIterator<Connection> {
+    for (const part of this.parts) yield* part.connections();
+  }
+
+  close(reason?: string): Promise<void> {
+    this.closing ??= this.shutDown(reason);
+    return this.closing;
+  }
+
+  private async openTcp(open: () => Promise<Part>): Promise<Part> {
+    try {
+      const tcp = await open();
+      tcp.denyCertificates(this.denied);
+      this.parts.push(tcp);
+      return tcp;
+    } catch (error) {
+      // The certificate files may be in the middle of a renewal.
+      this.openingTcp = undefined;
+      throw error;
+    }
+  }
+
+  private async shutDown(reason: string | undefined): Promise<void> {
+    const { given } = this;
+    this.race?.peers.close();
+    await Promise.all([
+      ...this.parts.map((part) => part.close(reason)),
+      given.quic === undefined ? given.udp.close() : undefined,
+      this.openingTcp?.then(
+        (tcp) => tcp.close(reason),
+        () => undefined,
+      ),
+    ]);
+  }
+}
+
+/** Counters that add up those of `sources` whenever they are read. */
+function sumOf(sources: () => readonly Pick<NodeEndpoint, 'counters'>[]): Readonly<EndpointCounters> {
+  const sums = newEndpointCounters();
+  for (const name of Object.keys(sums) as (keyof EndpointCounters)[]) {
+    const get = (): number => sources().reduce((sum, { counters }) => sum + counters[name], 0);
+    Object.defineProperty(sums, name, { get, enumerable: true });
+  }
+  return sums;
+}
+
+const TCP_PEERS_MAX = 64;

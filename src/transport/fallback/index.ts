@@ -1,0 +1,1 @@
+export { FallbackEndpoint, type FallbackEndpointParts } from './endpoint.js';

@@ -1,0 +1,300 @@
+import {
+  CLOSE_CODES,
+  type Clock,
+  messageOf,
+  type PeerIdentity,
+  type SocketAddress,
+  type Timer,
+} from '../../base/index.js';
+import type {
+  CloseReason,
+  Connection,
+  ConnectionHandler,
+  ConnectionState,
+  DatagramSize,
+  Stream,
+  StreamsLeft,
+} from '../connection.js';
+import type { ConnectTarget, StreamEndpoint } from '../endpoint.js';
+import type { TcpPeers } from './tcp-peers.js';
+
+export interface RaceContext {
+  readonly quic: Pick<StreamEndpoint, 'connect'>;
+  /** Opens the TCP endpoint when it is first needed. */
+  readonly tcp: () => Promise<Pick<StreamEndpoint, 'connect'>>;
+  readonly peers: TcpPeers;
+  readonly clock: Clock;
+}
+
+/**
+ * Connects with QUIC, and with TCP if the peer answers only there. The handler gets the connection of the transport itself, so no
+ * message passes through this class, which forwards to that connection.
+ *
+ * Silence alone proves nothing: the peer may be starting or busy, or a packet may be lost. So TCP wins only after these steps, and
+ * any QUIC packet of the peer ends them:
+ *
+ * 1. QUIC is silent for `TCP_DELAY_MS`.
+ * 2. A TCP handshake completes, so the peer is running.
+ * 3. `QUIC_RETRIES` new QUIC handshakes start, so that a single loss does not decide.
+ * 4. A second TCP handshake completes, so the event loops of both sides have run since those packets were sent.
+ *
+ * With a peer that has fallen back before, both protocols start together and the first to open wins.
+ */
+export class ProtocolRace implements Connection {
+  readonly initiator = true;
+  private readonly context: RaceContext;
+  private readonly target: ConnectTarget;
+  private readonly handler: ConnectionHandler;
+  private readonly isKnown: boolean;
+  private readonly first: Connection;
+  /** The running QUIC handshakes, each with its `heardMs` at the start. */
+  private readonly quicAttempts = new Map<Connection, number>();
+  private tcpAttempt: Connection | undefined;
+  /** The connection that the handler has. With 0-RTT data it gets one before the race is decided. */
+  private chosen: Connection | undefined;
+  private tcpAnsweredMs = 0;
+  /** Whether the steps after the first TCP answer are running. They end the race even if all QUIC handshakes time out. */
+  private isTcpLeading = false;
+  private tcpFailure: string | undefined;
+  private tcpDelayMs = TCP_DELAY_MS;
+  private timer: Timer | undefined;
+  private isOver = false;
+
+  constructor(context: RaceContext, target: ConnectTarget, handler: ConnectionHandler) {
+    this.context = context;
+    this.target = target;
+    this.handler = handler;
+    this.isKnown = context.peers.has(target.address);
+    this.first = this.tryQuic(!this.isKnown && target.earlyData !== false);
+    if (this.isKnown) this.tryTcp();
+    else this.after(context.peers.isEmpty ? TCP_DELAY_MS : TCP_DELAY_MS_SHORT, () => this.tryTcp());
+  }
+
+  get protocol(): 'quic' | 'tcp' {
+    return this.chosen?.protocol ?? 'quic';
+  }
+
+  get state(): ConnectionState {
+    return this.chosen?.state ?? (this.isOver ? 'closed' : 'connecting');
+  }
+
+  get local(): SocketAddress {
+    return (this.chosen ?? this.first).local;
+  }
+
+  get remote(): SocketAddress {
+    return (this.chosen ?? this.first).remote;
+  }
+
+  get resumed(): boolean {
+    return this.chosen?.resumed ?? false;
+  }
+
+  get earlyData(): boolean {
+    return this.chosen?.earlyData ?? false;
+  }
+
+  get peer(): PeerIdentity | undefined {
+    return this.chosen?.peer;
+  }
+
+  get unsentBytes(): number {
+    return this.chosen?.unsentBytes ?? 0;
+  }
+
+  get datagramSize(): DatagramSize | undefined {
+    return this.chosen?.datagramSize;
+  }
+
+  get heardMs(): number {
+    return Math.max((this.chosen ?? this.first).heardMs ?? 0, this.tcpAnsweredMs);
+  }
+
+  rttMs(): number {
+    return this.chosen?.rttMs() ?? 0;
+  }
+
+  keepOpen(untilMs: number): void {
+    this.chosen?.keepOpen?.(untilMs);
+  }
+
+  streamsLeft(): StreamsLeft {
+    return this.chosen?.streamsLeft?.() ?? { bidirectional: 0, unidirectional: 0 };
+  }
+
+  openStream(...stream: Parameters<Connection['openStream']>): Stream | undefined {
+    return this.chosen?.openStream(...stream);
+  }
+
+  whyNotOpen(waitedMs: number): string {
+    return this.withTcpFailure(this.first.whyNotOpen?.(waitedMs) ?? 'no answer');
+  }
+
+  close(code: number, message: string): void {
+    if (this.chosen !== undefined) this.chosen.close(code, message);
+    else this.fail({ by: 'local', code, message, reason: 'CLOSED', wasOpen: false });
+  }
+
+  private tryQuic(earlyData: boolean): Connection {
+    const attempt = this.context.quic.connect(
+      { ...this.target, earlyData },
+      this.handlerWith(this.onQuicOpen, this.onQuicClosed),
+    );
+    this.quicAttempts.set(attempt, attempt.heardMs ?? 0);
+    return attempt;
+  }
+
+  private readonly onQuicOpen = (connection: Connection): void => {
+    if (!this.isOver) {
+      this.chosen ??= connection;
+      if (connection.state === 'open') {
+        this.end();
+        this.context.peers.onQuic(this.target.address);
+      }
+    }
+    if (connection === this.chosen) this.handler.onOpen(connection);
+  };
+
+  private readonly onQuicClosed = (connection: Connection, reason: CloseReason): void => {
+    this.quicAttempts.delete(connection);
+    if (connection === this.chosen) {
+      this.end();
+      this.handler.onClosed(connection, reason);
+    } else if (reason.by !== 'timeout') this.fail(reason);
+    else if (this.quicAttempts.size === 0 && !this.isTcpLeading) {
+      this.fail({ ...reason, message: this.withTcpFailure(reason.message) });
+    }
+  };
+
+  private tryTcp(): void {
+    this.context.tcp().then(
+      (tcp) => {
+        if (this.isOver) return;
+        this.tcpAttempt = tcp.connect(this.target, this.handlerWith(this.onTcpOpen, this.onTcpClosed));
+      },
+      (error: unknown) => this.onTcpFailure(messageOf(error)),
+    );
+  }
+
+  private readonly onTcpOpen = (connection: Connection): void => {
+    if (this.isOver || this.yieldsToQuic()) return;
+    if (this.isKnown || this.isTcpLeading) this.fallBack(connection);
+    else this.doubtTcp();
+  };
+
+  private readonly onTcpClosed = (connection: Connection, reason: CloseReason): void => {
+    if (connection === this.chosen) {
+      this.context.peers.onClosed(this.target.address, connection);
+      this.handler.onClosed(connection, reason);
+    }
+    if (this.isOver || connection !== this.tcpAttempt || this.yieldsToQuic()) return;
+    // A rejection needs the same proof as a success, because the TCP port may belong to another program.
+    if (reason.reason !== 'UNAUTHENTICATED') this.onTcpFailure(reason.message);
+    else if (this.isTcpLeading) this.fail(reason);
+    else this.doubtTcp();
+  };
+
+  private onTcpFailure(message: string): void {
+    if (this.isOver) return;
+    this.tcpFailure = message;
+    this.isTcpLeading = false;
+    if (this.quicAttempts.size === 0) this.fail(connectFailed(this.withTcpFailure('no answer over UDP')));
+    // The peer may be starting.
+    else this.after(this.tcpDelayMs, () => this.tryTcp());
+    this.tcpDelayMs *= 2;
+  }
+
+  /** The peer has answered over TCP for the first time. */
+  private doubtTcp(): void {
+    this.tcpAnsweredMs = this.context.clock.nowMs();
+    this.tcpFailure = undefined;
+    this.isTcpLeading = true;
+    this.dropTcp();
+    this.retryQuic(QUIC_RETRIES);
+  }
+
+  private retryQuic(retriesLeft: number): void {
+    this.tryQuic(false);
+    this.after(QUIC_RETRY_MS, () => (retriesLeft > 1 ? this.retryQuic(retriesLeft - 1) : this.tryTcp()));
+  }
+
+  private fallBack(connection: Connection): void {
+    const { chosen: early, handler, target } = this;
+    if (early === undefined) {
+      this.chosen = connection;
+      this.end();
+      this.context.peers.onTcp(target, { connection, handler });
+      handler.onOpen(connection);
+      return;
+    }
+    // The handler has written 0-RTT data to QUIC, so it has to connect again. That attempt finds the peer known.
+    this.context.peers.onTcp(target, undefined);
+    handler.onWornOut?.(early);
+    this.fail(connectFailed('the peer answers over TCP, but not over UDP'));
+  }
+
+  private dropTcp(): void {
+    const attempt = this.tcpAttempt;
+    this.tcpAttempt = undefined;
+    attempt?.close(CLOSE_CODES.NONE, NOT_NEEDED);
+  }
+
+  /** Gives up TCP if a QUIC packet of the peer has arrived, and returns whether it has. */
+  private yieldsToQuic(): boolean {
+    if (![...this.quicAttempts].some(([{ heardMs = 0 }, startMs]) => heardMs > startMs)) return false;
+    this.isTcpLeading = false;
+    this.dropTcp();
+    return true;
+  }
+
+  /** Takes the next step towards TCP, unless QUIC has answered by then. */
+  private after(delayMs: number, step: () => void): void {
+    this.timer = this.context.clock.setTimer(delayMs, () => {
+      if (!this.yieldsToQuic()) step();
+    });
+  }
+
+  private handlerWith(onOpen: ConnectionHandler['onOpen'], onClosed: ConnectionHandler['onClosed']): ConnectionHandler {
+    return {
+      onOpen,
+      onClosed,
+      onStream: (connection, stream) => this.handler.onStream(connection, stream),
+      onWornOut: (connection) => this.handler.onWornOut?.(connection),
+    };
+  }
+
+  private withTcpFailure(message: string): string {
+    return this.tcpFailure === undefined ? message : `${message} (over TCP: ${this.tcpFailure})`;
+  }
+
+  private fail(reason: CloseReason): void {
+    if (this.isOver) return;
+    const reported = this.chosen ?? this;
+    this.chosen = undefined;
+    this.end();
+    queueMicrotask(() => this.handler.onClosed(reported, reason));
+  }
+
+  /** Closes all attempts but the chosen one. */
+  private end(): void {
+    this.isOver = true;
+    this.timer?.cancel();
+    if (this.tcpAttempt !== this.chosen) this.dropTcp();
+    for (const attempt of this.quicAttempts.keys()) {
+      if (attempt !== this.chosen) attempt.close(CLOSE_CODES.NONE, NOT_NEEDED);
+    }
+    this.quicAttempts.clear();
+  }
+}
+
+function connectFailed(message: string): CloseReason {
+  return { by: 'timeout', code: 0, message, reason: 'CONNECT_FAILED', wasOpen: false };
+}
+
+/** The delay between attempts that RFC 8305 recommends (section 5). */
+const TCP_DELAY_MS = 250;
+/** Once a peer has fallen back, others probably will. The first gossip probe of each has to succeed within its interval. */
+const TCP_DELAY_MS_SHORT = 25;
+const QUIC_RETRIES = 3;
+const QUIC_RETRY_MS = 50;
+const NOT_NEEDED = 'the connection is not needed';
