@@ -253,7 +253,10 @@ export class GossipNode {
   private pump(): void {
     if (this.isClosed) return;
     const { datagrams, exchanges, fallbacks, events, leaveDone } = this.core.drain();
-    for (const datagram of datagrams) this.link.send(datagram);
+    for (const datagram of datagrams) {
+      this.link.send(datagram);
+      this.calls.repeatOverTcp(datagram);
+    }
     for (const exchange of exchanges) this.calls.exchange(exchange);
     for (const fallback of fallbacks) this.calls.probe(fallback);
     for (const event of events) this.publish(event);
@@ -272,7 +275,9 @@ export class GossipNode {
       return;
     }
     const member = this.toClusterMember(event.member);
-    const level = event.type === 'failed' || event.type === 'left' ? 'info' : 'debug';
+    const isGone = event.type === 'failed' || event.type === 'left';
+    if (isGone) this.calls.forget(member.id);
+    const level = isGone ? 'info' : 'debug';
     this.logger[level]({ member: member.id, at: formatAddress(member.address) }, `gossip: member ${event.type}`);
     if (event.type === 'joined') for (const wake of [...this.joinWaiters]) wake();
     this.hub.emit({ type: event.type, member, atMs });

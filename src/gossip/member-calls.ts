@@ -9,12 +9,12 @@ import {
   RpcError,
   type SocketAddress,
 } from '../base/index.js';
-import { type Caller, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
+import { type Caller, type Carrier, type ChannelPool, type ChannelTarget, methodRef } from '../rpc/index.js';
 import type { ClusterEnvelope } from './cluster-envelope.js';
 import { GOSSIP_BOUNDS } from './core/bounds.js';
 import { decodeDatagram, encodeDatagram } from './core/codec/datagram-codec.js';
 import { decodeExchangeReply, encodeExchangePush, encodeExchangeRequest } from './core/codec/exchange-codec.js';
-import type { Exchange, Fallback } from './core/effects.js';
+import type { Exchange, Fallback, OutgoingDatagram } from './core/effects.js';
 import type { GossipCore } from './core/gossip-core.js';
 import { mergeEntries, newTo } from './merge-entries.js';
 import { type GossipSecrets, GossipService } from './service.js';
@@ -42,6 +42,8 @@ export class MemberCalls {
   /** Address and error of the last exchange that failed. */
   lastFailure: string | undefined;
   private readonly options: MemberCallsOptions;
+  /** The members whose latest call used TCP. */
+  private readonly overTcp = new Set<NodeId>();
   private running = 0;
   private isClosed = false;
 
@@ -66,6 +68,24 @@ export class MemberCalls {
     void this.run(fallback.to, fallback.peer, (channel) => this.ask(channel, fallback)).then((error) => {
       if (error !== undefined) this.counters.probesFailed += 1;
     });
+  }
+
+  /**
+   * Repeats the pings and news of a datagram as a probe, if its receiver is called over TCP and has not answered the last
+   * datagram. Without UDP, news would otherwise use up its retransmissions on datagrams that never arrive.
+   */
+  repeatOverTcp({ to, receiver: peer, messages }: OutgoingDatagram): void {
+    if (!this.overTcp.has(peer) || this.running >= RUNNING_MAX / 2) return;
+    const { core, exchangeTimeoutMs: timeoutMs } = this.options;
+    const { meanMs, missed } = core.pathTo(peer);
+    if (meanMs !== undefined && missed === 0) return;
+    const useful = messages.filter((message) => message.type === 'ping' || 'incarnation' in message);
+    if (useful.length > 0) this.probe({ to, peer, messages: useful, timeoutMs, accusedOf: 0 });
+  }
+
+  /** The member has failed or left. */
+  forget(id: NodeId): void {
+    this.overTcp.delete(id);
   }
 
   close(): void {
@@ -114,12 +134,14 @@ export class MemberCalls {
 
   private async pushPull(channel: Caller): Promise<void> {
     const { core, envelope, clock, exchangeTimeoutMs } = this.options;
-    const options = { priority: 'control', timeoutMs: exchangeTimeoutMs } as const;
+    const carried: Carried = {};
+    const options = { priority: 'control', timeoutMs: exchangeTimeoutMs, onCarrier: noteIn(carried) } as const;
     for (let round = 0; round < EXCHANGE_ROUNDS_MAX; round += 1) {
       const request = envelope.wrap(encodeExchangeRequest(core.beginExchange()));
       const answer = await channel.unary(EXCHANGE, request, options);
       const reply = envelope.decode(answer, decodeExchangeReply);
       if (this.isClosed) return;
+      this.noteProtocol(reply.sender, carried);
       await mergeEntries(reply, this.options);
       if (this.isClosed) return;
       const push = core.finishExchange({ ...reply, entries: [] }, clock.nowMs());
@@ -136,12 +158,29 @@ export class MemberCalls {
   private async ask(channel: Caller, fallback: Fallback): Promise<void> {
     const { core, envelope, clock, self } = this.options;
     const request = envelope.wrap(encodeDatagram(self, fallback.messages));
-    const options = { priority: 'control', timeoutMs: fallback.timeoutMs } as const;
+    const carried: Carried = {};
+    const options = { priority: 'control', timeoutMs: fallback.timeoutMs, onCarrier: noteIn(carried) } as const;
     const answer = envelope.decode(await channel.unary(PROBE, request, options), decodeDatagram);
     if (this.isClosed) return;
+    this.noteProtocol(fallback.peer, carried);
     core.finishFallback(fallback, answer, clock.nowMs());
     this.options.pump();
   }
+
+  private noteProtocol(peer: NodeId, { by }: Carried): void {
+    if (by?.protocol === 'tcp') this.overTcp.add(peer);
+    else this.overTcp.delete(peer);
+  }
+}
+
+interface Carried {
+  by?: Carrier;
+}
+
+function noteIn(carried: Carried): (carrier: Carrier) => void {
+  return (carrier) => {
+    carried.by = carrier;
+  };
 }
 
 /** Whether a call failed before it reached a node. Any other error comes from a node with the right role. */
