@@ -1,5 +1,5 @@
 import type { NodeRole } from '../base/index.js';
-import type { LongPacketsStatus } from '../node/index.js';
+import type { LongPacketsStatus, NodeActivity } from '../node/index.js';
 import type { WorkerState } from '../registry/index.js';
 import { defineService, unary } from '../rpc/index.js';
 
@@ -41,6 +41,8 @@ export interface ClusterStatus {
    * otherwise the reason why not.
    */
   readonly segmentation?: string | undefined;
+  /** The QUIC engine of this director, and its use of TLS over TCP. Missing before 0.3.0. */
+  readonly transport?: NodeActivity['transport'];
   /** Whether this director uses long packets, which make transfers faster. Earlier versions do not say. */
   readonly longPackets?: LongPacketsStatus | undefined;
   /** Methods that clients call although no worker serves them, as they told this director in the last minute. */

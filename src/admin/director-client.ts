@@ -47,7 +47,7 @@ export type NodeAnswer = { readonly member: ClusterMember } & (
 /** What one node has told about itself. */
 export interface NodeReport {
   readonly member: Pick<ClusterMember, 'id' | 'role' | 'liveness'>;
-  readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs'>;
+  readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'transport'>;
 }
 
 type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;

@@ -37,4 +37,5 @@ export {
   type MembershipRequest,
 } from './director-service.js';
 export { type Reach, reachAll, reasonForSilence } from './reach.js';
+export { fallbacksOf, formatTransports, transportName } from './transports.js';
 export { cutPairs, formatVerdict, isStarved, problemsOf } from './verdict.js';

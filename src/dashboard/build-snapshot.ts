@@ -1,5 +1,7 @@
 import {
   cutPairs,
+  fallbacksOf,
+  formatTransports,
   formatVerdict,
   isStarved,
   type NodeReport,
@@ -41,6 +43,8 @@ export function buildSnapshot(
     version: own.version,
     clusterId: own.clusterId,
     verdict: verdictOf(surveyOf(answers, nowMs), answers, reports, clock.wallMs()),
+    transports: formatTransports(reports),
+    fallbacks: fallbacksOf(reports),
     nodes: shown.map((answer) => nodeView(answer, leader, nowMs)),
     nodesLeftOut: answers.length - shown.length,
     paths: pathsOf(reports.filter(({ member }) => ids.has(member.id))),

@@ -12,6 +12,10 @@ export interface ClusterSnapshot {
   /** Missing while the director founds or joins its cluster. */
   readonly clusterId?: string | undefined;
   readonly verdict: Verdict;
+  /** Which nodes use which QUIC engine, in one line. */
+  readonly transports?: string | undefined;
+  /** Where TLS over TCP replaces QUIC. */
+  readonly fallbacks?: readonly { readonly what: string; readonly todo: string }[] | undefined;
   /** Directors first, then workers, each by id. At most 200; `nodesLeftOut` counts the others. */
   readonly nodes: readonly NodeView[];
   readonly nodesLeftOut: number;

@@ -45,6 +45,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   const draining = workers.filter((worker) => worker.state === 'draining').length;
   const waitingGroups = cluster?.joiningGroups.waiting() ?? [];
   const backups = cluster?.backups.status;
+  const transport = endpoint.transportStatus?.();
   const queues = cluster?.reports.queues.ofCluster(workers) ?? [];
   return {
     id: identity.id,
@@ -69,6 +70,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     ...metadataOf(cluster),
     ...(backups === undefined ? {} : { backups }),
     inFlight: deps.server().inFlight,
+    ...(transport === undefined ? {} : { transport }),
     ...datagramStatus(runtime),
     counters: { ...deps.server().counters, ...endpoint.counters, ...cluster?.network.counters },
   };

@@ -5,6 +5,8 @@ import {
   type AnsweringDirector,
   type ClusterMember,
   type DirectorClient,
+  fallbacksOf,
+  formatTransports,
   type NodeReport,
   problemsOf,
   type Reach,
@@ -25,7 +27,7 @@ export function addDoctor(program: Command, finish: Finish): void {
   const command = program
     .command('doctor')
     .description(
-      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, disk, socket buffers, open files. Says for each what to do.',
+      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Says for each what to do.',
     )
     .option('--data <DIR>', 'also measure the disk of this data directory (default: no disk)');
   addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
@@ -53,7 +55,7 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
     });
   } catch (error) {
     const found = messageOf(error);
-    return [{ check: 'cluster', state: 'failed', found, todo: 'check --connect, --certs, and that UDP passes' }];
+    return [{ check: 'cluster', state: 'failed', found, todo: 'check --connect, --certs, and that UDP or TCP passes' }];
   }
 }
 
@@ -158,6 +160,7 @@ function checkCluster(
     ...certificates(reports, wallMs),
     ...clocks(survey, wallMs),
     versions(members),
+    ...transports(reports),
     ...segmentation(survey),
   ];
 }
@@ -193,6 +196,14 @@ function versions(members: readonly ClusterMember[]): Finding {
     `nodes run ${found.join(', ')}`,
     'finish the upgrade; `flotilla members` shows who runs what',
   );
+}
+
+function transports(reports: readonly NodeReport[]): Finding[] {
+  const engines = formatTransports(reports);
+  return [
+    ...(engines === undefined ? [] : [ok('transport', engines)]),
+    ...fallbacksOf(reports).map(({ what, todo }) => warning('fallback', what, todo)),
+  ];
 }
 
 /** Cutting datagrams in the kernel saves most of the processor time of large transfers. */

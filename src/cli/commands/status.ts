@@ -2,15 +2,19 @@ import type { Command } from 'commander';
 import {
   type BackupStatus,
   type ClusterStatus,
+  fallbacksOf,
+  formatTransports,
   formatVerdict,
   type GroupMember,
   type GroupStatus,
   type GroupView,
   groupViews,
   type MetadataStatus,
+  type NodeReport,
   problemsOf,
   type QueueStatus,
   type Survey,
+  transportName,
   type WaitingGroup,
 } from '../../admin/index.js';
 import { escapeText, formatDuration } from '../../base/index.js';
@@ -41,16 +45,24 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   const asked = flags.connect.map((named) => survey.answering.find(({ address }) => address === named)).find(Boolean);
   const status = (asked ?? survey.answering[0])?.status;
   if (status === undefined) return EXIT_OK;
-  if (flags.json) printJson({ ...status, problems, directors: directorsJson(survey) });
+  const fallbacks = fallbacksOf(reports);
+  if (flags.json) printJson({ ...status, problems, fallbacks, directors: directorsJson(survey) });
   else {
     const details = flags.verbose ? counters(status) : [];
-    const parts = [formatVerdict(problems, survey), formatStatus(status), ...formatQueues(status.queues)];
+    const notes = fallbacks.map(({ what, todo }) => escapeText(`FALLBACK: ${what}: ${todo}`));
+    const verdict = [formatVerdict(problems, survey), ...notes].join('\n');
+    const parts = [verdict, formatStatus(status, transportsOf(status, reports)), ...formatQueues(status.queues)];
     print([...parts, ...groups(survey), ...details].join('\n\n'));
   }
   return EXIT_OK;
 }
 
-function formatStatus(status: ClusterStatus): string {
+/** Through a tunnel, only the director that was asked can be reached. */
+function transportsOf({ transport }: ClusterStatus, reports: readonly NodeReport[]): string | undefined {
+  return formatTransports(reports) ?? (transport && transportName(transport));
+}
+
+function formatStatus(status: ClusterStatus, transports: string | undefined): string {
   const { id, address, version, featureLevel, clusterId, uptimeMs, leaseMs, workers, registry, inFlight } = status;
   const { segmentation, longPackets, disk, metadata, backups } = status;
   return formatPairs([
@@ -66,6 +78,7 @@ function formatStatus(status: ClusterStatus): string {
     ...(disk === undefined ? [] : [['disk', formatDisk(disk)] as const]),
     ...(metadata === undefined ? [] : [['metadata', formatMetadata(metadata)] as const]),
     ...(backups === undefined ? [] : [['backup', formatBackups(backups)] as const]),
+    ...(transports === undefined ? [] : [['transport', transports] as const]),
     ...(segmentation === undefined ? [] : [['datagrams', formatSegmentation(segmentation)] as const]),
     ...(longPackets === undefined ? [] : [['long packets', formatLongPackets(longPackets)] as const]),
   ]);

@@ -5,7 +5,8 @@ import { Panel } from './panel.js';
 type Place = { readonly x: number; readonly y: number };
 
 /** A drawing of the nodes, with the round trips between directors and from the leader to each worker, and a table of all pairs. */
-export function ClusterMap({ snapshot: { nodes, paths, nodesLeftOut } }: { readonly snapshot: ClusterSnapshot }) {
+export function ClusterMap({ snapshot }: { readonly snapshot: ClusterSnapshot }) {
+  const { nodes, paths, nodesLeftOut, transports } = snapshot;
   const directors = nodes.filter(({ role }) => role === 'director');
   const workers = nodes.filter(({ role }) => role === 'worker').slice(0, WORKERS_MAX);
   const places = new Map<string, Place>([
@@ -42,6 +43,7 @@ export function ClusterMap({ snapshot: { nodes, paths, nodesLeftOut } }: { reado
       </svg>
       {hidden > 0 && <p class="note">and {hidden} more workers</p>}
       <PathTable nodes={nodes} paths={paths} />
+      {transports !== undefined && <p class="note">{transports}</p>}
     </Panel>
   );
 }

@@ -43,6 +43,9 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
             ))
         )}
         {problems.length > SHOWN_MAX && <p class="note">and {problems.length - SHOWN_MAX} more problems</p>}
+        {snapshot.fallbacks?.slice(0, SHOWN_MAX).map(({ what, todo }) => (
+          <Line key={what} level="degraded" word="Fallback" text={what} todo={todo} />
+        ))}
       </div>
       <p class="source">
         {isLost ? 'last seen' : 'live'} from <b>{snapshot.director}</b> at <time>{clockTime(snapshot.atMs)}</time>

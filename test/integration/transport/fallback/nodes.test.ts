@@ -1,0 +1,101 @@
+import { once } from 'node:events';
+import { connect, createServer } from 'node:net';
+import { expect } from 'chai';
+import { fallbacksOf, formatTransports } from '../../../../src/admin/index.js';
+import { freePorts } from '../../../../src/cli/supervise/free-ports.js';
+import {
+  ClusterClient,
+  connectDirectors,
+  DevelopmentCa,
+  Director,
+  type DirectorOptions,
+  defineService,
+  formatAddress,
+  formatMetrics,
+  implement,
+  type Logger,
+  type NodeRole,
+  silentLogger,
+  unary,
+  Worker,
+} from '../../../../src/index.js';
+import { failureOf } from '../../rpc/world.js';
+import { until } from '../quic/support.js';
+
+const Echo = defineService('echo', { echo: unary<string, string>() });
+const PATIENT = { timeoutMs: 120_000 };
+
+describe('nodes with the TCP fallback', () => {
+  let ca: DevelopmentCa;
+  let warnings: string[];
+  const opened: { close(): unknown }[] = [];
+  const logger: Logger = { ...silentLogger, warn: (_fields, message) => void warnings.push(message) };
+
+  async function common(role: NodeRole, id: string, protocol: 'auto' | 'quic' | 'tcp') {
+    const { certPem: cert, keyPem: key } = await ca.issue({ role, id });
+    return { tls: { ca: ca.certPem, cert, key }, logger, transport: { protocol } };
+  }
+
+  function kept<T extends { close(): unknown }>(thing: T): T {
+    opened.unshift(thing);
+    return thing;
+  }
+
+  async function startDirector(protocol: 'auto' | 'quic' | 'tcp', more: Partial<DirectorOptions> = {}) {
+    const own = { listen: '127.0.0.1:0', lease: { ttlMs: 120_000 }, ...more };
+    return kept(await Director.start({ ...(await common('director', 'd1', protocol)), ...own }));
+  }
+
+  before(async () => {
+    ca = await DevelopmentCa.ephemeral();
+  });
+  beforeEach(() => {
+    warnings = [];
+  });
+  afterEach(async () => {
+    for (const thing of opened.splice(0)) await thing.close();
+  });
+
+  it('call a worker without QUIC in each traffic class, gossip with it, and report it', async () => {
+    const director = await startDirector('auto');
+    const directors = formatAddress(director.address);
+    const services = [implement(Echo, { echo: (text, { protocol }) => `${protocol} ${text}` })];
+    const own = { join: directors, listen: '127.0.0.1:0', services, registerTimeoutMs: 120_000 };
+    const worker = kept(await Worker.start({ ...(await common('worker', 'w1', 'tcp')), ...own }));
+    const operator = { ...(await common('client', 'operator', 'auto')), directors };
+    const client = kept(await ClusterClient.connect({ ...operator, connectTimeoutMs: 120_000 }));
+    const text = 'x'.repeat(200_000);
+    for (const priority of ['data', 'bulk'] as const) {
+      expect(await client.service(Echo).echo(text, { ...PATIENT, priority, waitForReady: true })).to.equal(
+        `tcp ${text}`,
+      );
+    }
+    expect(warnings.join()).to.contain('answers over TCP but not over QUIC');
+    await until('a gossip datagram', () => worker.stats().endpoint.foreignReceived > 0);
+    expect(await formatMetrics(worker)).to.contain('flotilla_transport_info{engine="none"} 1');
+
+    const admin = kept(await connectDirectors(operator));
+    const reports = await admin.reports(await admin.members(PATIENT), PATIENT);
+    expect(formatTransports(reports)).to.match(/^QUIC \(.+\) on d1; TLS over TCP on w1$/);
+    expect(fallbacksOf(reports)).to.deep.equal([
+      { what: 'TLS over TCP replaces QUIC on w1', todo: 'transport.protocol is "tcp"' },
+    ]);
+  });
+
+  it('warn and go on when their TCP port is taken, unless they have no QUIC', async () => {
+    const [port] = await freePorts('127.0.0.1', 1);
+    await once(kept(createServer()).listen(port, '127.0.0.1'), 'listening');
+    const listen = `127.0.0.1:${port}`;
+    expect(await failureOf(startDirector('tcp', { listen }))).to.include({ code: 'ADDRESS_IN_USE' });
+    await startDirector('auto', { listen });
+    expect(warnings.filter((text) => text.includes('cannot listen on TCP'))).to.have.length(1);
+    const admin = kept(await connectDirectors({ ...(await common('client', 'c1', 'auto')), directors: listen }));
+    expect((await admin.status(listen, PATIENT)).transport?.whyNoTcp).to.contain(listen);
+  });
+
+  it('open no TCP port when the protocol is quic', async () => {
+    const [port = 0] = await freePorts('127.0.0.1', 1);
+    await startDirector('quic', { listen: `127.0.0.1:${port}` });
+    expect(await failureOf(once(connect(port, '127.0.0.1'), 'connect'))).to.include({ code: 'ECONNREFUSED' });
+  });
+});
