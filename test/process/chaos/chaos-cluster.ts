@@ -6,11 +6,13 @@ import { ClusterClient, DevelopmentCa, type DirectorOptions, type Options } from
 import { Network } from './network.js';
 import { ChaosNode } from './node.js';
 import type { NodePlan } from './node-process.js';
+import { type ChaosTransport, transportOptions } from './transports.js';
 
 export interface ChaosClusterOptions {
   readonly directors: number;
   readonly workers: number;
   readonly seed: string;
+  readonly transport: ChaosTransport;
   /** Where the data, the logs and the lists of executed calls go. */
   readonly dir: string;
   /** The disks of the directors say that writes are durable when they are not. */
@@ -48,29 +50,31 @@ export class ChaosCluster {
 
   /** Resolves when all nodes serve. */
   static async start(options: ChaosClusterOptions): Promise<ChaosCluster> {
-    const { directors, workers, seed, dir, hasLyingDisks: hasLyingDisk, onWrong } = options;
+    const { directors, workers, seed, transport, dir, hasLyingDisks: hasLyingDisk, onWrong } = options;
     const ca = await DevelopmentCa.ephemeral();
     const tls = async (role: 'director' | 'worker' | 'client', id: string): Promise<DirectorOptions['tls']> => {
       const { certPem, keyPem } = await ca.issue({ role, id });
       return { ca: ca.certPem, cert: certPem, key: keyPem };
     };
-    const network = new Network(seed);
+    const network = new Network(seed, transport);
     const ids = [...idsOf('d', directors), ...idsOf('w', workers)];
-    const ports = await freePorts('127.0.0.1', ids.length * 2 + directors);
+    const ports = await freePorts('127.0.0.1', ids.length * 4 + directors);
     const places = new Map<string, Place>();
     for (const [index, id] of ids.entries()) {
-      const [port, bulkPort] = ports.slice(index * 2) as [number, number];
-      const address = `127.0.0.1:${await network.add(id, port)}`;
-      places.set(id, { port, bulkPort, address, bulkProxyPort: await network.add(id, bulkPort) });
+      const [port, bulkPort, proxyPort, bulkProxyPort] = ports.slice(index * 4) as [number, number, number, number];
+      const host = network.addHost(id);
+      await network.add(id, port, host, proxyPort);
+      await network.add(id, bulkPort, host, bulkProxyPort);
+      places.set(id, { listen: `${host}:${port}`, bulkPort, address: `127.0.0.1:${proxyPort}`, bulkProxyPort });
     }
     const founders = ids.slice(0, directors);
-    const etcd = new Map(founders.map((id, index) => [id, `127.0.0.1:${ports[ids.length * 2 + index]}`]));
+    const etcd = new Map(founders.map((id, index) => [id, `127.0.0.1:${ports[ids.length * 4 + index]}`]));
     const peers = Object.fromEntries(founders.map((id) => [id, places.get(id)?.address ?? '']));
     for (const part of ['data', 'logs', 'executed']) mkdirSync(join(dir, part), { recursive: true });
     const nodes: ChaosNode[] = [];
-    for (const [id, { port, bulkPort, address, bulkProxyPort }] of places) {
+    for (const [id, { listen, bulkPort, address, bulkProxyPort }] of places) {
       const role = id in peers ? 'director' : 'worker';
-      const common = { id, listen: `127.0.0.1:${port}`, bulkPort, advertise: address, tls: await tls(role, id) };
+      const common = { id, listen, bulkPort, advertise: address, tls: await tls(role, id) };
       const own =
         role === 'director'
           ? { ...DIRECTOR, peers, dataDir: join(dir, 'data', id), etcd: etcd.get(id) }
@@ -82,7 +86,7 @@ export class ChaosCluster {
         bulkProxyPort,
         executedFile,
         hasLyingDisk,
-        options: { ...common, ...own, transport: TRANSPORT },
+        options: { ...common, ...own, transport: { ...TRANSPORT, ...transportOptions(transport, nodes.length) } },
       };
       nodes.push(new ChaosNode(plan, join(dir, 'logs', `${id}.log`), onWrong));
     }
@@ -101,10 +105,16 @@ export class ChaosCluster {
     return [...this.directors, ...this.workers];
   }
 
-  async client(id: string): Promise<ClusterClient> {
+  async client(id: string, transport: NonNullable<Options['transport']>): Promise<ClusterClient> {
     const tls = await this.tls('client', id);
     const logger = pino({ base: { role: 'client', id } }, destination(join(this.logDir, `${id}.log`)));
-    const client = await ClusterClient.connect({ directors: this.addresses, tls, connectTimeoutMs: 60_000, logger });
+    const client = await ClusterClient.connect({
+      directors: this.addresses,
+      tls,
+      transport,
+      connectTimeoutMs: 60_000,
+      logger,
+    });
     this.clients.push(client);
     return client;
   }
@@ -117,7 +127,7 @@ export class ChaosCluster {
 }
 
 interface Place {
-  readonly port: number;
+  readonly listen: string;
   readonly bulkPort: number;
   /** Through a proxy. */
   readonly address: string;

@@ -1,10 +1,11 @@
 /**
- * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--json]`: a cluster of real processes under
- * faults. Exits with 1 when a promise was broken, and prints how to repeat the run.
+ * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--transport NAME] [--json]`: a cluster of real
+ * processes under faults. Exits with 1 when a promise was broken, and prints how to repeat the run.
  */
 import { parseArgs } from 'node:util';
 import { FAULT_KINDS, type FaultKind } from './faults.js';
 import { runChaos } from './run-chaos.js';
+import { TRANSPORTS } from './transports.js';
 
 const { values } = parseArgs({
   options: {
@@ -13,6 +14,7 @@ const { values } = parseArgs({
     directors: { type: 'string', default: '3' },
     workers: { type: 'string', default: '2' },
     faults: { type: 'string', default: FAULT_KINDS.join(',') },
+    transport: { type: 'string', default: 'auto' },
     json: { type: 'boolean', default: false },
   },
 });
@@ -29,9 +31,14 @@ if (unknown !== undefined) {
   process.stderr.write(`chaos: there is no fault ${unknown}; there are ${FAULT_KINDS.join(', ')}\n`);
   process.exit(2);
 }
+const transport = TRANSPORTS.find((name) => name === values.transport);
+if (transport === undefined) {
+  process.stderr.write(`chaos: there is no transport ${values.transport}; there are ${TRANSPORTS.join(', ')}\n`);
+  process.exit(2);
+}
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, () => process.exit(1));
 const print = (line: string): void => void (json ? process.stderr : process.stdout).write(`chaos: ${line}\n`);
-print(`${minutes} minutes, ${directors} directors, ${workers} workers, seed ${seed}`);
+print(`${minutes} minutes, ${directors} directors, ${workers} workers, transport ${transport}, seed ${seed}`);
 const report = await runChaos({
   seed,
   minutes: Number(minutes),
@@ -40,10 +47,11 @@ const report = await runChaos({
   clients: 3,
   etcdClients: 2,
   kinds,
+  transport,
   onProgress: print,
 });
 const { rounds, faults, operations, calls, locks, failures, undecided, writeAfterMs, backAfterMs, lostMs } = report;
-const { violation, dir } = report;
+const { tcpChunks, violation, dir } = report;
 const listed = (counts: Readonly<Record<string, number>>): string =>
   Object.entries(counts)
     .sort(([, a], [, b]) => b - a)
@@ -51,13 +59,14 @@ const listed = (counts: Readonly<Record<string, number>>): string =>
     .join(', ') || 'none';
 print(`faults: ${listed(faults)}`);
 print(`failures: ${listed(failures)}`);
+if (tcpChunks.all > 0) print(`TCP: ${tcpChunks.all} chunks, of which faults delayed ${tcpChunks.delayed}`);
 print(`after them, a write succeeded within ${writeAfterMs} ms, and everything was back within ${backAfterMs} ms`);
 if (lostMs > LOST_MS) print(`the machine was too busy for ${Math.round(lostMs / 1_000)} s, which do not count`);
 if (json) process.stdout.write(`${JSON.stringify(report, undefined, 2)}\n`);
 if (violation !== undefined) {
   print(violation);
   print(`logs and data are in ${dir}`);
-  const rest = `--directors ${directors} --workers ${workers} --faults ${values.faults}`;
+  const rest = `--directors ${directors} --workers ${workers} --faults ${values.faults} --transport ${transport}`;
   print(`repeat it with: npm run chaos -- --seed '${seed}' --minutes ${minutes} ${rest}`);
 }
 const sumOf = (counts: Readonly<Record<string, number>>): number => Object.values(counts).reduce((a, b) => a + b, 0);

@@ -1,4 +1,7 @@
-import { type ProxyPath, UdpProxy } from '../../../src/testing/index.js';
+import { Prng, type SocketAddress } from '../../../src/base/index.js';
+import { type ProxyDirection, type ProxyPath, UdpProxy } from '../../../src/testing/index.js';
+import { TcpProxy } from './tcp-proxy.js';
+import { type ChaosTransport, usesTcp } from './transports.js';
 
 /** Something that is wrong with the links between some nodes. */
 export interface LinkFault {
@@ -9,36 +12,59 @@ export interface LinkFault {
 /**
  * The network between the nodes: each socket of a node is reached through a proxy of its own, whose address the node
  * advertises. A node sends from the port on which it listens, which tells the proxies whose datagrams they are. Those of an
- * unknown port are from clients.
+ * unknown port are from clients. With TCP, each node has a loopback address of its own for that purpose, which needs Linux.
  */
 export class Network {
   readonly faults = new Set<LinkFault>();
   private readonly owners = new Map<number, string>();
   private readonly proxies: UdpProxy[] = [];
+  private readonly tcpProxies: TcpProxy[] = [];
+  private readonly hosts = new Map<string, string>();
   private readonly seed: string;
+  private readonly transport: ChaosTransport;
 
-  constructor(seed: string) {
+  constructor(seed: string, transport: ChaosTransport = 'auto') {
     this.seed = seed;
+    this.transport = transport;
   }
 
-  /** Returns the port through which others reach the socket of `node` at `port`. */
-  async add(node: string, port: number): Promise<number> {
-    this.owners.set(port, node);
-    const proxy = await UdpProxy.start({
-      target: { host: '127.0.0.1', port },
-      pathOf: (client, direction) => {
-        const other = this.owners.get(client.port) ?? CLIENTS;
-        return direction === 'toTarget' ? this.pathOf(other, node) : this.pathOf(node, other);
-      },
-      hasExactDelays: false,
-      seed: `${this.seed} ${node} ${this.proxies.length}`,
-    });
+  /** How many chunks the TCP proxies have carried, and how many of them met a fault. */
+  get tcpChunks(): { readonly all: number; readonly delayed: number } {
+    const sum = (name: 'chunks' | 'delayed') => this.tcpProxies.reduce((all, { counters }) => all + counters[name], 0);
+    return { all: sum('chunks'), delayed: sum('delayed') };
+  }
+
+  /** Returns the IP address on which `node` has to listen. */
+  addHost(node: string): string {
+    if (!usesTcp(this.transport)) return '127.0.0.1';
+    const host = `127.0.0.${this.hosts.size + 2}`;
+    this.hosts.set(host, node);
+    return host;
+  }
+
+  /** Returns the port of 127.0.0.1 through which others reach the socket of `node` at `port`. */
+  async add(node: string, port: number, host = '127.0.0.1', proxyPort = 0): Promise<number> {
+    const { transport } = this;
+    const target = { host, port };
+    const listen = { host: '127.0.0.1', port: proxyPort };
+    const seed = `${this.seed} ${node} ${this.proxies.length}`;
+    const between = (other: string | undefined, direction: ProxyDirection): Partial<ProxyPath> | undefined =>
+      direction === 'toTarget' ? this.pathOf(other ?? CLIENTS, node) : this.pathOf(node, other ?? CLIENTS);
+    this.owners.set(target.port, node);
+    const udpPath = (client: SocketAddress, direction: ProxyDirection) =>
+      transport === 'tcp' ? { lossRate: 1 } : between(this.owners.get(client.port), direction);
+    const proxy = await UdpProxy.start({ listen, target, seed, pathOf: udpPath, hasExactDelays: false });
     this.proxies.push(proxy);
-    return proxy.address.port;
+    if (!usesTcp(transport)) return proxy.address.port;
+    const tcpPath = (host: string, direction: ProxyDirection) =>
+      transport === 'tcp' ? between(this.hosts.get(host), direction) : undefined;
+    const { address } = proxy;
+    this.tcpProxies.push(await TcpProxy.start({ listen: address, target, pathOf: tcpPath, random: new Prng(seed) }));
+    return address.port;
   }
 
   async close(): Promise<void> {
-    await Promise.all(this.proxies.map((proxy) => proxy.close()));
+    await Promise.all([...this.proxies, ...this.tcpProxies].map((proxy) => proxy.close()));
   }
 
   private pathOf(from: string, to: string): Partial<ProxyPath> | undefined {

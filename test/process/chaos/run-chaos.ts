@@ -9,6 +9,7 @@ import { Health } from './health.js';
 import { CLIENTS } from './network.js';
 import type { DirectorState } from './node-process.js';
 import { PatientClock } from './patient-clock.js';
+import { type ChaosTransport, transportOptions } from './transports.js';
 import { CallUse, type EndedCall, PATIENT_MS } from './use/calls.js';
 import { EtcdUser } from './use/etcd-user.js';
 import { Failures } from './use/failures.js';
@@ -24,6 +25,8 @@ export interface ChaosOptions {
   readonly clients: number;
   /** Clients of etcd, which use the same keys. */
   readonly etcdClients: number;
+  /** Default: `auto`. */
+  readonly transport?: ChaosTransport;
   /** The faults that may happen. Default: all kinds. */
   readonly kinds?: readonly FaultKind[];
   /** The disks of the directors say that writes are durable when they are not: the run must find that. */
@@ -50,6 +53,8 @@ export interface ChaosReport {
   readonly backAfterMs: number;
   /** Time in which the machine was too busy to run this process. It counts for nothing. */
   readonly lostMs: number;
+  /** Chunks of TCP connections between the nodes and clients, and those of them that met a fault. */
+  readonly tcpChunks: { readonly all: number; readonly delayed: number };
   /** The first broken promise. */
   readonly violation: string | undefined;
   /** Where the logs and the data of a failed run are. */
@@ -101,12 +106,12 @@ class ChaosRun {
 
   async run(): Promise<ChaosReport> {
     const { options, dir, random, health } = this;
-    const { directors, workers, seed, minutes, hasLyingDisks, kinds = FAULT_KINDS } = options;
+    const { directors, workers, seed, minutes, hasLyingDisks, kinds = FAULT_KINDS, transport = 'auto' } = options;
     const onWrong = (message: string): void => this.fail(message);
-    const cluster = await ChaosCluster.start({ directors, workers, seed, dir, hasLyingDisks, onWrong });
+    const cluster = await ChaosCluster.start({ directors, workers, seed, transport, dir, hasLyingDisks, onWrong });
     this.cluster = cluster;
     const names = Array.from({ length: options.clients }, (_, index) => `c${index + 1}`);
-    const clients = await Promise.all(names.map((name) => cluster.client(name)));
+    const clients = await Promise.all(names.map((name, at) => cluster.client(name, transportOptions(transport, at))));
     for (const [index, client] of clients.entries()) {
       this.watches.start(client, names[index] ?? '', PREFIX, this.watching.signal);
     }
@@ -145,6 +150,11 @@ class ChaosRun {
       this.watching.abort();
       for (const user of etcdUsers) user.close();
     }
+    return this.report(faults, cluster);
+  }
+
+  private report(faults: Faults, { network }: ChaosCluster): ChaosReport {
+    const { seed, minutes } = this.options;
     return {
       seed,
       minutes,
@@ -158,8 +168,9 @@ class ChaosRun {
       writeAfterMs: Math.round(this.writeAfterMs),
       backAfterMs: Math.round(this.backAfterMs),
       lostMs: Math.round(this.clock.lostMs),
+      tcpChunks: network.tcpChunks,
       violation: this.violation,
-      dir: this.violation === undefined ? undefined : dir,
+      dir: this.violation === undefined ? undefined : this.dir,
     };
   }
 
