@@ -10,6 +10,7 @@ spec:
   selector: { app: flotilla-director }
   ports:
     - { name: quic, port: 7401, protocol: UDP }
+    - { name: fallback, port: 7401, protocol: TCP }
     - { name: bulk, port: 7402, protocol: UDP }
 ---
 apiVersion: policy/v1
@@ -56,6 +57,7 @@ spec:
             - --http-token=/token/token
           ports:
             - { name: quic, containerPort: 7401, protocol: UDP }
+            - { name: fallback, containerPort: 7401, protocol: TCP }
             - { name: bulk, containerPort: 7402, protocol: UDP }
             - { name: http, containerPort: 9100 }
           # Probes need no token. A director that founds or joins a cluster is alive, but not ready.

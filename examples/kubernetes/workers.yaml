@@ -36,6 +36,7 @@ spec:
             - --http-token=/token/token
           ports:
             - { name: quic, containerPort: 7410, protocol: UDP }
+            - { name: fallback, containerPort: 7410, protocol: TCP }
             - { name: bulk, containerPort: 7411, protocol: UDP }
             - { name: http, containerPort: 9100 }
           livenessProbe:
