@@ -59,7 +59,7 @@ export {
 } from './protocol/key-value.js';
 export type { KvReply, RangeReply, TxnOpReply, TxnReply } from './protocol/reply.js';
 export { decodeReply } from './protocol/reply-codec.js';
-export { rangeRight } from './protocol/required-rights.js';
+export { demandRange, rangeRight } from './protocol/required-rights.js';
 export type { WatchEvent } from './protocol/watch-event.js';
 export { MetadataService } from './service.js';
 export { implementMetadata } from './store/handlers.js';

@@ -23,6 +23,17 @@ export interface StateMachine {
    */
   applyList?(index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array;
   /**
+   * A variant of `applyList` for commands that may take long, which is called instead when the state machine has it. It returns the
+   * replies, or steps whose last one returns them. The event loop runs between two steps, so heartbeats continue, and reads must not
+   * see a partly applied command then. `commands` stays valid, and neither another entry nor `snapshot` comes before the last step.
+   * `restore` may come instead of the remaining steps.
+   */
+  applyInSteps?(
+    index: LogIndex,
+    commands: Uint8Array,
+    repliesWanted: boolean,
+  ): Uint8Array | Iterator<void, Uint8Array, void>;
+  /**
    * Whether the command is still accepted when the disk or the memory is full, because it frees space or keeps something alive.
    * The leader has a reserve in its log for such commands. Without this method there are none.
    */

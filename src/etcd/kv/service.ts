@@ -3,8 +3,9 @@ import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import { type Methods, unary } from '../grpc/method.js';
 import * as pb from '../messages.js';
+import { encodedBytes } from '../protobuf/encode.js';
 import { range } from './range.js';
-import { deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
+import { checkSize, deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
 
 /** etcd's service KV. */
 export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
@@ -13,11 +14,15 @@ export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
       range(context, request, call),
     ),
     '/etcdserverpb.KV/Put': unary(pb.PutRequest, pb.PutResponse, async (request, call) => {
-      const { answer, revision } = await context.execute(putOpOf(request), call);
+      const put = putOpOf(request);
+      checkSize(context, encodedBytes(pb.PutRequest, request));
+      const { answer, revision } = await context.execute(put, call);
       return { header: context.header(revision), ...putResultOf(answer) };
     }),
     '/etcdserverpb.KV/DeleteRange': unary(pb.DeleteRangeRequest, pb.DeleteRangeResponse, async (request, call) => {
-      const { answer, revision } = await context.execute(deleteOpOf(request), call);
+      const deletion = deleteOpOf(request);
+      checkSize(context, encodedBytes(pb.DeleteRangeRequest, request));
+      const { answer, revision } = await context.execute(deletion, call);
       return { header: context.header(revision), ...deleteResultOf(answer) };
     }),
     '/etcdserverpb.KV/Txn': unary(pb.TxnRequest, pb.TxnResponse, (request, call) => txn(context, request, call)),

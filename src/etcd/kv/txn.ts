@@ -14,6 +14,7 @@ import { etcdError } from '../errors.js';
 import type { Call, LongResponse } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import * as pb from '../messages.js';
+import { encodedBytes } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
 import { checkWaiting, replyOf } from './long-reply.js';
 import { keyRangeOf, rangeOpOf, rangeResultOf } from './range.js';
@@ -25,8 +26,9 @@ export async function txn(
   request: pb.TxnRequestMessage,
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
-  const command = txnOf(request, OPS_MAX);
+  const command = txnOf(request, context.host.settings.txnOpsMax);
   if (onlyReads(command)) return await readingTxn(context, request, command, call);
+  checkSize(context, encodedBytes(pb.TxnRequest, request));
   const { answer, revision } = await context.execute(command, call, 'duplicateKey');
   const revisions = { after: revision, hasChanged: false, changes: isChange(answer) };
   return { header: context.header(revision), ...txnResultOf(request, answer, revisions) };
@@ -64,6 +66,11 @@ function readBytesOf({ replies }: TxnReply): number {
     if (reply.type === 'txn') return sum + readBytesOf(reply);
     return sum + (reply.type === 'range' ? bytesOf(reply.items) : 0);
   }, 0);
+}
+
+/** Rejects a write request that is too large. @throws GrpcError */
+export function checkSize(context: EtcdContext, requestBytes: number): void {
+  if (requestBytes + ENVELOPE_BYTES > context.host.settings.requestBytesMax) throw etcdError('requestTooLarge');
 }
 
 /** @throws GrpcError */
@@ -164,8 +171,8 @@ function isChange(reply: TxnOpReply | TxnReply): boolean {
   return reply.type === 'put' || (reply.type === 'delete' && reply.deleted > 0);
 }
 
-/** etcd's default for `--max-txn-ops`. */
-const OPS_MAX = 128;
+/** What etcd adds to a request before it checks the size: a header with a request id, and the tag and length of the request. */
+const ENVELOPE_BYTES = 17;
 const OPERATORS = ['=', '>', '<', '!='] as const;
 const TARGETS = ['version', 'createRevision', 'modRevision', 'value', 'lease'] as const;
 const FIELDS = {

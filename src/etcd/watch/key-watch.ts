@@ -6,7 +6,6 @@ import {
   singleKey,
   type WatchEvent,
 } from '../../metadata/index.js';
-import { etcdError } from '../errors.js';
 import { keyValueOf } from '../kv/range-items.js';
 import { Event, type WatchCreateMessage, type WatchResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
@@ -17,8 +16,6 @@ type Response = Omit<Draft<typeof WatchResponse>, 'header'> & { readonly revisio
 export interface NextEvents {
   readonly responses: readonly Response[];
   readonly more: boolean;
-  /** Whether this was the last response of the watch. */
-  readonly isOver: boolean;
   /** About the size of the events. */
   readonly bytes: number;
 }
@@ -32,13 +29,23 @@ export class KeyWatch {
   readonly isProgressWanted: boolean;
   /** Whether it has sent something since the last progress notification. */
   isRecent = false;
+  isProgressDue = false;
   isReady = false;
+  /** The client was told that it has missed events. As in etcd, the id stays in use until the client cancels the watch. */
+  isOver = false;
+  /** The revision that the client has asked for; 0 for none. */
+  private readonly startRevision: number;
   private readonly watch: KvWatch;
   private readonly encoder: EventEncoder;
   private readonly isWanted: (event: WatchEvent) => boolean;
   private readonly isFragmented: boolean;
   /** Events that were read and not sent. */
   private read: ReturnType<KvWatch['poll']> | undefined;
+  /** The store has reported events since the last read. */
+  private hasNews = false;
+  /** Encoded events that wait for the rest of their revision, because clients get all events of a revision at once. */
+  private held: Buffer[] = [];
+  private heldBytes = 0;
 
   /** @param wake called when there are new events */
   constructor(
@@ -57,8 +64,19 @@ export class KeyWatch {
     const { filters, start_revision: start, prev_kv: withPrevious } = request;
     const [noPut, noDelete] = [filters.includes(NO_PUT), filters.includes(NO_DELETE)];
     this.isWanted = ({ type }) => !(type === 'put' ? noPut : noDelete);
-    const fromRevision = start <= 0 ? store.machine.revision + 1 : start;
-    this.watch = store.watch({ range, fromRevision, withPrevious }, () => wake(this), 'user');
+    this.startRevision = start;
+    const fromRevision = start === 0 ? store.machine.revision + 1 : start;
+    const options = { range, fromRevision, withPrevious, withCompacted: true, splitsRevisions: true };
+    const onNews = (): void => {
+      this.hasNews = true;
+      wake(this);
+    };
+    this.watch = store.watch(options, onNews, 'user');
+  }
+
+  /** etcd reports no progress before the start revision, from which a client would resume too early, and none after a compaction. */
+  mayReport(revision: number): boolean {
+    return !this.isOver && revision >= this.startRevision;
   }
 
   /** How many changes have to be looked at for the next events. */
@@ -68,7 +86,7 @@ export class KeyWatch {
 
   /** Reads the next events, which {@link next} will return. Returns about their size. */
   readNext(): number {
-    this.read ??= this.watch.poll(EVENTS_MAX, BYTES_MAX);
+    this.read ??= this.poll();
     return this.readBytes;
   }
 
@@ -80,42 +98,71 @@ export class KeyWatch {
 
   /** Returns the next events, if there are any, and whether there are more. */
   next(): NextEvents {
-    const answer = this.read ?? this.watch.poll(EVENTS_MAX, BYTES_MAX);
+    const answer = this.read ?? this.poll();
     this.read = undefined;
-    if (answer.type === 'compacted') return this.endBefore(answer.oldestRevision, etcdError('compacted').message);
-    const { revision, more } = answer;
-    const events = answer.events.filter(this.isWanted);
-    if (events.length === 0) return { responses: [], more, isOver: false, bytes: 0 };
-    this.isRecent = true;
-    const bytes = events.reduce((sum, event) => sum + sizeOf(event), 0);
-    if (bytes > REVISION_BYTES_MAX) return this.endBefore(revision + 1, TOO_LONG);
-    return { responses: this.responsesOf(events, revision), more, isOver: false, bytes };
+    if (answer.type === 'compacted') return this.endBefore(answer.oldestRevision, '');
+    const { revision } = answer;
+    // The store does not wake the watch again for changes that came between reading and sending.
+    const more = answer.more || this.hasNews;
+    const complete = answer.events.findLastIndex((event) => event.revision <= revision) + 1;
+    this.hold(answer.events.slice(0, complete));
+    if (this.heldBytes > REVISION_BYTES_MAX) return this.endBefore(revision + 1, TOO_LONG);
+    const responses = complete === 0 ? [] : this.release(revision);
+    this.hold(answer.events.slice(complete));
+    if (this.heldBytes > REVISION_BYTES_MAX) return this.endBefore(revision + 2, TOO_LONG);
+    return { responses, more, bytes: answer.events.reduce((sum, event) => sum + sizeOf(event), 0) };
   }
 
   cancel(): void {
     this.watch.cancel();
   }
 
-  /** Tells the client that it has missed events. Clients of etcd then read the keys, and watch again. */
-  private endBefore(revision: number, reason: string): NextEvents {
-    const last = { watch_id: this.id, canceled: true, compact_revision: revision, cancel_reason: reason, revision };
-    return { responses: [last], more: false, isOver: true, bytes: 0 };
+  private poll(): ReturnType<KvWatch['poll']> {
+    this.hasNews = false;
+    return this.watch.poll(EVENTS_MAX, BYTES_MAX);
   }
 
-  /** Splits what is long if the client has asked for that. */
-  private responsesOf(events: readonly WatchEvent[], revision: number): Response[] {
-    const parts: Buffer[][] = [[]];
-    let bytes = 0;
+  private hold(events: readonly WatchEvent[]): void {
     for (const event of events) {
-      bytes += sizeOf(event);
-      if (this.isFragmented && bytes > FRAGMENT_BYTES && parts.at(-1)?.length !== 0) {
-        parts.push([]);
-        bytes = sizeOf(event);
-      }
-      parts.at(-1)?.push(this.encoder.encode(event));
+      if (!this.isWanted(event)) continue;
+      this.heldBytes += sizeOf(event);
+      if (this.heldBytes <= REVISION_BYTES_MAX) this.held.push(this.encoder.encode(event));
     }
+  }
+
+  /** Returns the responses with the held events: several if they are large and the client accepts fragments. */
+  private release(revision: number): Response[] {
+    const { held } = this;
+    this.held = [];
+    this.heldBytes = 0;
+    if (held.length === 0) return [];
+    this.isRecent = true;
+    const parts = this.isFragmented ? fragmentsOf(held) : [held];
     return parts.map((part, at) => ({ watch_id: this.id, events: part, fragment: at < parts.length - 1, revision }));
   }
+
+  /** Tells the client that it has missed events. etcd clients then read the keys, and watch again. The header has no revision, as in etcd. */
+  private endBefore(revision: number, reason: string): NextEvents {
+    this.isOver = true;
+    this.held = [];
+    this.cancel();
+    const last = { watch_id: this.id, canceled: true, compact_revision: revision, cancel_reason: reason, revision: 0 };
+    return { responses: [last], more: false, bytes: 0 };
+  }
+}
+
+function fragmentsOf(events: readonly Buffer[]): Buffer[][] {
+  const parts: Buffer[][] = [[]];
+  let bytes = 0;
+  for (const event of events) {
+    if (bytes > 0 && bytes + event.length > FRAGMENT_BYTES) {
+      parts.push([]);
+      bytes = 0;
+    }
+    bytes += event.length;
+    parts.at(-1)?.push(event);
+  }
+  return parts;
 }
 
 function sizeOf({ key, item, previous }: WatchEvent): number {

@@ -1,9 +1,10 @@
 import { setImmediate } from 'node:timers/promises';
 import { Quota, type Timer } from '../../base/index.js';
-import { isLongerThanKeys, isSingleKey, type KeyRange, type MetadataUser, rangeRight } from '../../metadata/index.js';
+import { demandRange, isLongerThanKeys, isSingleKey, type KeyRange, type MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { type MessageStream, type Methods, streaming } from '../grpc/method.js';
+import { STATUS } from '../grpc/status.js';
 import { type WatchCreateMessage, WatchRequest, WatchResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { EventEncoder, KeyWatch, watchedRange } from './key-watch.js';
@@ -55,6 +56,10 @@ class WatchStream {
   async run(): Promise<void> {
     const { stream } = this;
     stream.begin();
+    const stopListening = this.context.host.onAccessChange(() => {
+      // A revoked permission ends idle watches too.
+      for (const watch of this.watches.values()) if (!stream.user.may(watch.right)) this.wake(watch);
+    });
     let requests = 0;
     try {
       for await (const {
@@ -71,6 +76,7 @@ class WatchStream {
       // A client that has sent its last request still gets the events.
       if (!stream.signal.aborted) await new Promise((resolve) => stream.signal.addEventListener('abort', resolve));
     } finally {
+      stopListening();
       this.progress?.cancel();
       for (const watch of this.watches.values()) this.end(watch);
       this.ready = [];
@@ -101,17 +107,27 @@ class WatchStream {
   private refusalOf(request: WatchCreateMessage): string | undefined {
     const range = watchedRange(request);
     if (isLongerThanKeys(range)) return etcdError('requestTooLarge').message;
-    if (!this.stream.user.may(rangeRight('watch', range))) {
-      const error = etcdError('permissionDenied');
-      this.context.audit.denied(this.stream.user, 'etcdserverpb.Watch/Watch', error);
-      return error.message;
-    }
+    if (request.start_revision < 0) return etcdError('compacted').message;
+    const denial = this.denialOf(range);
+    if (denial !== undefined) return denial;
     if (range.to !== undefined && range.to <= range.from) return 'mvcc: watcher range is empty';
     if (request.watch_id !== 0 && this.watches.has(request.watch_id)) {
       return 'mvcc: duplicate watch ID provided on the WatchStream';
     }
     const hasRoom = this.quotaOf(range).take(this.context.nameOf(this.stream.user), placesOf(range));
     return hasRoom ? undefined : etcdError('tooManyRequests').message;
+  }
+
+  /** The reason why the client may not watch a range, in the form that etcd's Go client compares. */
+  private denialOf(range: KeyRange): string | undefined {
+    try {
+      demandRange(this.stream.user, 'watch', range);
+      return undefined;
+    } catch (thrown) {
+      const error = etcdErrorOf(thrown);
+      this.context.audit.denied(this.stream.user, 'etcdserverpb.Watch/Watch', error);
+      return `rpc error: code = ${STATUS_NAMES[error.status] ?? 'Unknown'} desc = ${error.message}`;
+    }
   }
 
   private cancel(id: number): void {
@@ -148,7 +164,7 @@ class WatchStream {
         .catch((thrown: unknown) => this.stream.finish(etcdErrorOf(thrown)))
         .finally(() => {
           this.isSending = false;
-          if (this.ready.length > 0) this.startSending();
+          if ((this.ready.length > 0 || this.isProgressDue) && !this.stream.signal.aborted) this.startSending();
         });
     });
   }
@@ -174,7 +190,9 @@ class WatchStream {
     }
     if (!this.isProgressDue) return;
     this.isProgressDue = false;
-    this.respond({ watch_id: NO_WATCH });
+    const { revision } = this.context.host.store.machine;
+    const watches = [...this.watches.values()];
+    if (watches.length > 0 && watches.every((watch) => watch.mayReport(revision))) this.respond({ watch_id: NO_WATCH });
   }
 
   /**
@@ -186,7 +204,7 @@ class WatchStream {
     for (const end = Math.min(ready.length, from + WATCHES_PER_TURN); at < end && bytes < LONG_BYTES; at += 1) {
       const watch = ready[at] as KeyWatch;
       bytes += watch.backlog * SKIPPED_BYTES;
-      if (watch.readNext() > LONG_BYTES) break;
+      if (!watch.isOver && watch.readNext() > LONG_BYTES) break;
       bytes += this.sendOne(watch);
     }
     return at;
@@ -194,7 +212,7 @@ class WatchStream {
 
   private sendOne(watch: KeyWatch): number {
     watch.isReady = false;
-    return this.watches.get(watch.id) === watch ? this.sendNext(watch) : 0;
+    return this.watches.get(watch.id) === watch && !watch.isOver ? this.sendNext(watch) : 0;
   }
 
   /** Whether the client has to take events before it gets more. */
@@ -205,15 +223,20 @@ class WatchStream {
 
   /** Returns about how many bytes were sent. Whoever has more to send counts as one that has sent much. */
   private sendNext(watch: KeyWatch): number {
-    if (!this.stream.user.may(watch.right)) {
+    const denial = this.stream.user.may(watch.right) ? undefined : this.denialOf(watch.range);
+    if (denial !== undefined) {
       this.end(watch);
-      this.respond({ watch_id: watch.id, canceled: true, cancel_reason: etcdError('permissionDenied').message });
+      this.respond({ watch_id: watch.id, canceled: true, cancel_reason: denial });
       return 0;
     }
-    const { responses, more, isOver, bytes } = watch.next();
+    const { responses, more, bytes } = watch.next();
     for (const { revision, ...response } of responses) this.respond(response, revision);
-    if (isOver) this.end(watch);
-    else if (more) this.wake(watch);
+    if (more) this.wake(watch);
+    else if (watch.isProgressDue) {
+      watch.isProgressDue = false;
+      const { revision } = this.context.host.store.machine;
+      if (!watch.isRecent && watch.mayReport(revision)) this.respond({ watch_id: watch.id });
+    }
     return more ? LONG_BYTES : bytes;
   }
 
@@ -224,14 +247,20 @@ class WatchStream {
   }
 
   private armProgress(): Timer {
-    return this.context.host.clock.setTimer(PROGRESS_MS, () => this.notifyProgress(), { unref: true });
+    return this.context.host.clock.setTimer(
+      this.context.host.settings.progressIntervalMs,
+      () => this.notifyProgress(),
+      { unref: true },
+    );
   }
 
   private notifyProgress(): void {
     this.progress = this.armProgress();
     for (const watch of this.watches.values()) {
-      if (watch.isProgressWanted && !watch.isRecent && !watch.isReady) this.respond({ watch_id: watch.id });
+      watch.isProgressDue = watch.isProgressWanted && !watch.isRecent;
       watch.isRecent = false;
+      // The notification follows the watch's events, and waits like them for a slow client.
+      if (watch.isProgressDue) this.wake(watch);
     }
   }
 
@@ -255,8 +284,12 @@ const LONG_BYTES = 64 * 1024;
 const SKIPPED_BYTES = 8;
 const REQUESTS_PER_TURN = 50;
 const WATCHES_PER_TURN = 100;
-/** How often a watch that has asked for it learns the revision while nothing changes. It is etcd's default. */
-const PROGRESS_MS = 600_000;
+/** The names that Go gives to the status codes with which a watch can be denied. */
+const STATUS_NAMES: Readonly<Record<number, string>> = {
+  [STATUS.invalidArgument]: 'InvalidArgument',
+  [STATUS.permissionDenied]: 'PermissionDenied',
+  [STATUS.unauthenticated]: 'Unauthenticated',
+};
 /** Most watches of single keys at a director. They are found by the key that has changed. */
 const KEYS_MAX = 200_000;
 /** Most watches of ranges. Each change has to be compared with all of them. */

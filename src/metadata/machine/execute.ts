@@ -5,6 +5,7 @@ import {
   isRead,
   type KvCommand,
   type KvRequest,
+  LARGE_LEVEL,
   type Operator,
   type PutOp,
   type RangeOp,
@@ -13,7 +14,7 @@ import {
   type TxnOp,
 } from '../protocol/command.js';
 import { type KeyRange, type KeyValue, withoutReserved } from '../protocol/key-value.js';
-import { Refusal } from '../protocol/refusal.js';
+import { Refusal, TooManyKeys } from '../protocol/refusal.js';
 import type {
   DeleteReply,
   KvAnswer,
@@ -33,27 +34,28 @@ import { BUDGET_LEVEL, VisitBudget } from './versions/visit-budget.js';
  * refused is refused before the first change.
  *
  * @param level the feature level of the cluster
- * @throws Refusal
+ * @throws Refusal; from `LARGE_LEVEL` on, `TooManyKeys` means that the command is one for `executeInSteps`
  */
 export function execute(state: KvState, { command, origin }: KvRequest, level: number): KvAnswer {
   const isUser = origin === 'user';
   const hasBudget = isUser && level >= BUDGET_LEVEL;
+  const leaseKeysMax = level < LARGE_LEVEL ? LIMITS.kvDeletedKeysMax : Number.POSITIVE_INFINITY;
   switch (command.type) {
     case 'put':
       // Nearly all commands are single puts. They are handled here, which spares them the list that `checkOps` takes.
-      if (command.keepsValue === true || command.keepsLease === true) checkOps(state, [command], isUser);
+      if (command.keepsValue === true || command.keepsLease === true) checkOps(state, [command], isUser, leaseKeysMax);
       else {
-        if (command.lease !== 0) checkLease(state, command.lease, 1, isUser);
+        if (command.lease !== 0) checkLease(state, command.lease, 1, isUser, leaseKeysMax);
         state.checkCapacity(command.key.length + command.value.length, isUser);
       }
       return runPut(state, command);
     case 'delete':
     case 'range':
       if (hasBudget && command.type === 'range') new VisitBudget(state.store).spendOn([command]);
-      checkOps(state, [command], isUser);
+      checkOps(state, [command], isUser, leaseKeysMax);
       return runOp(state, command, isUser);
     case 'txn':
-      return runTxn(state, command, isUser, hasBudget ? new VisitBudget(state.store) : undefined);
+      return runTxn(state, command, isUser, leaseKeysMax, hasBudget ? new VisitBudget(state.store) : undefined);
     case 'compact':
       return compact(state, command.revision);
     default:
@@ -73,21 +75,30 @@ export function read(state: KvState, command: ReadCommand): KvAnswer {
   return execute(state, { command, origin: 'user', session: undefined }, BUDGET_LEVEL);
 }
 
-function runTxn(state: KvState, txn: TxnCommand, isUser: boolean, budget: VisitBudget | undefined): TxnReply {
+function runTxn(
+  state: KvState,
+  txn: TxnCommand,
+  isUser: boolean,
+  leaseKeysMax: number,
+  budget: VisitBudget | undefined,
+): TxnReply {
   const chosen = choose(state, txn, { left: LIMITS.kvDeletedKeysMax, budget }, isUser);
   const ops = opsOf(chosen);
   budget?.spendOn(ops);
-  const addedBytes = checkOps(state, ops, isUser);
-  // Only puts that keep their values can write more than the command has.
-  if (budget !== undefined && addedBytes > LIMITS.kvCommandBytesMax) {
-    throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; do it in parts`);
-  }
+  const addedBytes = checkOps(state, ops, isUser, leaseKeysMax);
+  if (budget !== undefined) checkWritten(addedBytes);
   // Each read alone may fill a whole reply, but all of them have to fit into one.
   return runSteps(state, chosen, { left: LIMITS.kvReplyBytesMax }, isUser);
 }
 
+/** Only puts that keep their values can write more than the command has. @throws Refusal `KV_TOO_LARGE` */
+export function checkWritten(addedBytes: number): void {
+  if (addedBytes <= LIMITS.kvCommandBytesMax) return;
+  throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; do it in parts`);
+}
+
 /** A transaction of which it is decided which branch is executed. */
-interface ChosenTxn {
+export interface ChosenTxn {
   readonly succeeded: boolean;
   readonly steps: readonly (TxnOp | ChosenTxn)[];
 }
@@ -115,7 +126,7 @@ function isTrue({ store }: KvState, comparison: Comparison, keys: ComparedKeys, 
   return names.length === 0 ? holds(undefined, comparison) : names.every((name) => holds(store.get(name), comparison));
 }
 
-function opsOf({ steps }: ChosenTxn): readonly TxnOp[] {
+export function opsOf({ steps }: ChosenTxn): readonly TxnOp[] {
   return steps.flatMap((step) => ('steps' in step ? opsOf(step) : step));
 }
 
@@ -134,7 +145,7 @@ function runSteps(state: KvState, { succeeded, steps }: ChosenTxn, room: { left:
  *
  * @throws Refusal `KV_LEASE_UNKNOWN`, `KV_KEY_UNKNOWN`, `KV_FULL`, `KV_TOO_LARGE`, `KV_COMPACTED`, `KV_REVISION_FUTURE`
  */
-function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean): number {
+export function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean, leaseKeysMax: number): number {
   let added = 0;
   let deleted = 0;
   let leased: Map<number, number> | undefined;
@@ -150,7 +161,7 @@ function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean): numbe
       if (deleted > LIMITS.kvDeletedKeysMax) throw tooManyKeys('a delete of');
     } else checkRevision(state.store, op.revision);
   }
-  for (const [lease, keys] of leased ?? []) checkLease(state, lease, keys, isUser);
+  for (const [lease, keys] of leased ?? []) checkLease(state, lease, keys, isUser, leaseKeysMax);
   if (added > 0) state.checkCapacity(added, isUser);
   return added;
 }
@@ -175,14 +186,14 @@ function countLease(leased: Map<number, number> | undefined, lease: number): Map
   return counts.set(lease, (counts.get(lease) ?? 0) + 1);
 }
 
-/** The end of a lease deletes all its keys with one command, so their number is limited. */
-function checkLease(state: KvState, lease: number, keys: number, isUser: boolean): void {
+/** Below `LARGE_LEVEL` the end of a lease deletes all its keys in one step, so their number is limited. */
+function checkLease(state: KvState, lease: number, keys: number, isUser: boolean, keysMax: number): void {
   state.leases.find(lease, isUser);
-  if (state.leases.keyCount(lease) + keys > LIMITS.kvDeletedKeysMax) throw tooManyKeys('a lease with');
+  if (state.leases.keyCount(lease) + keys > keysMax) throw tooManyKeys('a lease with');
 }
 
 function tooManyKeys(what: string): Refusal {
-  return new Refusal('KV_TOO_LARGE', `${what} more than ${LIMITS.kvDeletedKeysMax} keys; do it in parts`);
+  return new TooManyKeys(`${what} more than ${LIMITS.kvDeletedKeysMax} keys; do it in parts`);
 }
 
 function runOp(state: KvState, op: TxnOp, isUser: boolean): TxnOpReply {
@@ -196,7 +207,7 @@ function runOp(state: KvState, op: TxnOp, isUser: boolean): TxnOpReply {
   }
 }
 
-function runPut(state: KvState, put: PutOp): PutReply {
+export function runPut(state: KvState, put: PutOp): PutReply {
   const { key, value, lease, returnPrevious, keepsValue = false, keepsLease = false } = put;
   const before = returnPrevious || keepsValue || keepsLease ? state.store.get(key) : undefined;
   state.put(key, keepsValue ? (before?.value ?? value) : value, keepsLease ? (before?.lease ?? 0) : lease);
@@ -238,7 +249,7 @@ function runLeaseCommand(
     case 'timeToLive':
       return describe(state, leases.find(command.lease, isUser), command.withKeys);
     case 'revokeLease':
-      leases.find(command.lease, isUser);
+      checkLease(state, command.lease, 0, isUser, LIMITS.kvDeletedKeysMax);
       return { type: 'revoked', keys: state.endLease(command.lease) };
     default:
       leases.advance(command.nowMs);
@@ -247,7 +258,8 @@ function runLeaseCommand(
 }
 
 /**
- * Ends expired leases, all under one revision, until they have `kvDeletedKeysMax` keys. The first one ends in any case.
+ * Ends expired leases, all under one revision, until they have `kvDeletedKeysMax` keys. Only from `LARGE_LEVEL` on can
+ * a single lease have more.
  */
 function expire(state: KvState): KvAnswer {
   const ended: number[] = [];
@@ -255,40 +267,46 @@ function expire(state: KvState): KvAnswer {
   for (let lease = state.leases.firstExpired(); lease !== undefined; lease = state.leases.firstExpired()) {
     keys += Math.max(1, state.leases.keyCount(lease.id));
     if (ended.length > 0 && keys > LIMITS.kvDeletedKeysMax) return { type: 'expired', leases: ended, more: true };
+    if (keys > LIMITS.kvDeletedKeysMax) throw tooManyKeys('a lease with');
     state.endLease(lease.id);
     ended.push(lease.id);
   }
   return { type: 'expired', leases: ended, more: false };
 }
 
-/** @throws Refusal `KV_REVISION_FUTURE`, `KV_COMPACTED` */
+/** A compaction below `LARGE_LEVEL`. */
 function compact({ store }: KvState, revision: number): KvAnswer {
+  markCompacted(store, revision);
+  store.reclaimSome(RECLAIMED_PER_COMPACTION);
+  return { type: 'compacted', more: store.reclaimedRevision < store.compactRevision };
+}
+
+/** @throws Refusal `KV_REVISION_FUTURE`, `KV_COMPACTED` */
+export function markCompacted(store: VersionStore, revision: number): void {
   if (revision < store.compactRevision) {
     throw new Refusal('KV_COMPACTED', `the history before revision ${store.compactRevision} is compacted already`);
   }
   checkRevision(store, revision);
   store.compact(revision);
-  store.reclaimSome(RECLAIMED_PER_COMPACTION);
-  return { type: 'compacted', more: store.reclaimedRevision < store.compactRevision };
 }
 
-function describe({ leases }: KvState, { id, ttlMs, expiresAtMs }: Lease, withKeys: boolean): LeaseReply {
-  const remainingMs = Math.max(0, expiresAtMs - leases.clockMs);
-  return { type: 'lease', lease: id, ttlMs, remainingMs, keys: withKeys ? leases.keysOf(id) : [] };
+function describe(state: KvState, { id, ttlMs, expiresAtMs }: Lease, withKeys: boolean): LeaseReply {
+  const remainingMs = Math.max(0, expiresAtMs - state.leases.clockMs);
+  return { type: 'lease', lease: id, ttlMs, remainingMs, keys: withKeys ? state.keysOf(id) : [] };
 }
 
-function visible(range: KeyRange, isUser: boolean): KeyRange {
+export function visible(range: KeyRange, isUser: boolean): KeyRange {
   return isUser ? withoutReserved(range) : range;
 }
 
-function bytesOf(reply: TxnOpReply): number {
+export function bytesOf(reply: TxnOpReply): number {
   if (reply.type === 'put') return reply.previous?.value.length ?? 0;
   const items = reply.type === 'range' ? reply.items : reply.previous;
   return items.reduce((sum, item) => sum + item.value.length + item.key.length * 3, 0);
 }
 
 /** Whether a comparison holds for the current state of its key. */
-function holds(item: KeyValue | undefined, comparison: Comparison): boolean {
+export function holds(item: KeyValue | undefined, comparison: Comparison): boolean {
   switch (comparison.target) {
     case 'exists':
       return (item !== undefined) === comparison.operand;
@@ -326,7 +344,7 @@ function checkRevision({ revision: last, compactRevision }: VersionStore, revisi
 }
 
 /** Changes whose memory a `compact` command reclaims at once. That takes about ten milliseconds. */
-const RECLAIMED_PER_COMPACTION = 2_000;
+export const RECLAIMED_PER_COMPACTION = 2_000;
 
 /** Answers a read that no longer fits into the transaction's reply: without items, but with `more`. */
-const REPLY_FULL: RangeReply = { type: 'range', items: [], count: 0, more: true };
+export const REPLY_FULL: RangeReply = { type: 'range', items: [], count: 0, more: true };

@@ -7,23 +7,32 @@ import {
   type RpcError,
 } from '../../base/index.js';
 import type { LogIndex, StateMachine } from '../../raft/index.js';
-import type { KvCommand, KvRequest, RangeOp, ReadCommand, SessionStamp } from '../protocol/command.js';
+import {
+  type KvCommand,
+  type KvRequest,
+  LARGE_LEVEL,
+  type RangeOp,
+  type ReadCommand,
+  type SessionStamp,
+} from '../protocol/command.js';
 import { decodeRequest } from '../protocol/command-codec.js';
 import { type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
-import { Refusal, refusalOf, refusedAsError } from '../protocol/refusal.js';
+import { Refusal, refusalOf, refusedAsError, TooManyKeys } from '../protocol/refusal.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
 import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-codec.js';
 import { asBuffer } from '../protocol/request-bytes.js';
-import { checkRequest } from './check-command.js';
+import { checkRequest, limitsAt } from './check-command.js';
 import { LEVEL_KEY, readLevel, setsLevel } from './cluster-level.js';
 import { execute, read, readRange } from './execute.js';
+import { executeInSteps } from './execute-in-steps.js';
 import type { Lease } from './lease-table.js';
 import { AMPLE_SHARE, type MemoryBudget, type MemoryUse, memoryFull, memoryUse, NO_BUDGET } from './memory-budget.js';
 import { PutReader } from './put-reader.js';
 import type { StoredReply } from './reply-window.js';
 import { type Checksum, decodeSnapshot, encodeSnapshot, hashState } from './snapshot-codec.js';
 import { KvState, USER_BYTES_MAX } from './state.js';
+import { runSteps, type Steps } from './versions/steps.js';
 import { type KvWatch, WatchHub, type WatchOptions } from './watch.js';
 
 /**
@@ -34,15 +43,15 @@ import { type KvWatch, WatchHub, type WatchOptions } from './watch.js';
  * `KvMachine` has four kinds of methods:
  *
  * - A. Getters of single figures, such as `revision`, `bytes`, `level` and `nextLeaseExpiryMs`.
- * - B. Replication: `apply`, `applyList`, `mayUseReserve`, `whyFull`, `snapshot` and `restore`. Only the Raft group calls them.
+ * - B. Replication: `apply`, `applyList`, `applyInSteps`, `mayUseReserve`, `whyFull`, `snapshot` and `restore`. Only the Raft group calls them.
  * - C. Reads of this member's state: `range`, `read`, and `rangeEncoded` for requests that come as bytes.
  * - D. Watches: `watch` returns a `KvWatch`, which is polled for events.
  *
  * Call them in this order:
  *
  * 1. `restore`, if the member begins with a snapshot or has received one. It replaces the whole state.
- * 2. `apply` or `applyList` with each committed entry after that, in the order of the log.
- * 3. Reads, whenever `apply` is not running. A read that must see everything acknowledged so far waits for
+ * 2. `apply`, `applyList` or `applyInSteps` with each committed entry after that, in the order of the log.
+ * 3. Reads, whenever `apply` is not running, also between two steps. A read that must see everything acknowledged so far waits for
  *    `ReplicatedGroup.readBarrier` first.
  * 4. `watch`, then `KvWatch.poll` until it has no more events, and again each time the watch's `wake` is called.
  *
@@ -111,7 +120,8 @@ export class KvMachine implements StateMachine {
 
   /** True while memory of compacted history is still being reclaimed. Each command reclaims a part of it. */
   get isReclaiming(): boolean {
-    return this.state.store.reclaimedRevision < this.state.store.compactRevision;
+    const { reclaimedRevision, compactRevision } = this.state.store;
+    return reclaimedRevision < (this.clusterLevel < LARGE_LEVEL ? compactRevision : compactRevision - 1);
   }
 
   get keyCount(): number {
@@ -155,27 +165,25 @@ export class KvMachine implements StateMachine {
     const replies: Uint8Array[] = [];
     for (const command of commands) {
       const bytes = asBuffer(command);
-      const reply = this.applyCommand(bytes, 0, bytes.length);
+      const begun = this.applyCommand(bytes, 0, bytes.length);
+      const reply = isReply(begun) ? begun : runSteps(begun);
       if (repliesWanted) replies.push(typeof reply === 'number' ? encodePutReply(reply) : reply);
     }
     this.hub.wakeWatches();
     return replies;
   }
 
-  applyList(_index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array {
-    const { replies } = this;
+  applyList(index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array {
+    const result = this.applyInSteps(index, commands, repliesWanted);
+    return result instanceof Uint8Array ? result : runSteps(result);
+  }
+
+  applyInSteps(_index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array | Steps<Uint8Array> {
     const list = asBuffer(commands);
-    replies.clear();
-    replies.append(list.subarray(0, BYTE_LIST_HEAD_BYTES)); // There are as many replies as commands.
-    const { length } = list;
-    for (let at = BYTE_LIST_HEAD_BYTES; at < length; ) {
-      const end = listItemEnd(list, at);
-      const reply = this.applyCommand(list, at + LIST_LENGTH_BYTES, end);
-      if (repliesWanted) this.addReply(reply);
-      at = end;
-    }
-    this.hub.wakeWatches();
-    return repliesWanted ? replies.copyOut() : commands;
+    this.replies.clear();
+    this.replies.append(list.subarray(0, BYTE_LIST_HEAD_BYTES)); // There are as many replies as commands.
+    const rest = this.applyFrom(list, BYTE_LIST_HEAD_BYTES, repliesWanted);
+    return rest === undefined ? this.endEntry(list, repliesWanted) : this.applyRest(list, rest, repliesWanted);
   }
 
   /**
@@ -198,7 +206,7 @@ export class KvMachine implements StateMachine {
    */
   read(command: ReadCommand): KvAnswer {
     return refusedAsError(() => {
-      checkRequest({ command, origin: 'user', session: undefined });
+      checkRequest({ command, origin: 'user', session: undefined }, limitsAt(this.clusterLevel));
       return read(this.state, command);
     });
   }
@@ -286,8 +294,35 @@ export class KvMachine implements StateMachine {
     else replies.append(reply);
   }
 
-  /** Applies the command that lies in `list` from `from` up to `to`. */
-  private applyCommand(list: Buffer, from: number, to: number): StoredReply {
+  /** Applies the commands of a list from the position `from` on, up to one that takes steps. */
+  private applyFrom(list: Buffer, from: number, repliesWanted: boolean): LargeCommand | undefined {
+    const { length } = list;
+    for (let at = from; at < length; ) {
+      const end = listItemEnd(list, at);
+      const reply = this.applyCommand(list, at + LIST_LENGTH_BYTES, end);
+      if (!isReply(reply)) return { steps: reply, end };
+      if (repliesWanted) this.addReply(reply);
+      at = end;
+    }
+    return undefined;
+  }
+
+  private *applyRest(list: Buffer, first: LargeCommand, repliesWanted: boolean): Steps<Uint8Array> {
+    for (let large: LargeCommand | undefined = first; large !== undefined; ) {
+      const reply = yield* large.steps;
+      if (repliesWanted) this.addReply(reply);
+      large = this.applyFrom(list, large.end, repliesWanted);
+    }
+    return this.endEntry(list, repliesWanted);
+  }
+
+  private endEntry(list: Buffer, repliesWanted: boolean): Uint8Array {
+    this.hub.wakeWatches();
+    return repliesWanted ? this.replies.copyOut() : list;
+  }
+
+  /** Applies the command that lies in `list` from `from` up to `to`, or returns the steps that apply it. */
+  private applyCommand(list: Buffer, from: number, to: number): StoredReply | Steps<StoredReply> {
     const { plainPut } = this;
     if (plainPut.read(list, from, to)) {
       return this.replyWithoutExecuting(plainPut, true) ?? this.remember(plainPut, true, this.runPut());
@@ -295,7 +330,7 @@ export class KvMachine implements StateMachine {
     return this.decodeAndApply(list.subarray(from, to));
   }
 
-  private decodeAndApply(bytes: Uint8Array): StoredReply {
+  private decodeAndApply(bytes: Uint8Array): StoredReply | Steps<StoredReply> {
     let request: KvRequest;
     try {
       if (bytes.length > LIMITS.kvCommandBytesMax) {
@@ -304,15 +339,15 @@ export class KvMachine implements StateMachine {
           `a command of ${bytes.length} bytes; ${LIMITS.kvCommandBytesMax} are allowed`,
         );
       }
-      request = decodeRequest(bytes);
-      checkRequest(request);
+      const limits = limitsAt(this.clusterLevel);
+      request = decodeRequest(bytes, limits.stepsMax);
+      checkRequest(request, limits);
     } catch (error) {
       return this.reply(refusalOf(error));
     }
     const { session, origin } = request;
-    if (session === undefined) return this.run(request);
-    const isUser = origin === 'user';
-    return this.replyWithoutExecuting(session, isUser) ?? this.remember(session, isUser, this.run(request));
+    const known = session === undefined ? undefined : this.replyWithoutExecuting(session, origin === 'user');
+    return known ?? this.run(request);
   }
 
   /**
@@ -354,17 +389,44 @@ export class KvMachine implements StateMachine {
     return refusal === undefined ? this.state.store.revision : this.reply(refusal);
   }
 
-  private run(request: KvRequest): StoredReply {
+  private run(request: KvRequest): StoredReply | Steps<StoredReply> {
+    const mayTakeSteps = this.clusterLevel >= LARGE_LEVEL;
+    if (mayTakeSteps && request.command.type === 'compact') return this.runInSteps(request);
     let answer: KvAnswer;
     try {
       answer = execute(this.state, request, this.clusterLevel);
     } catch (error) {
+      if (mayTakeSteps && error instanceof TooManyKeys) return this.runInSteps(request);
       answer = refusalOf(error);
     }
+    return this.finish(request, answer);
+  }
+
+  private *runInSteps(request: KvRequest): Steps<StoredReply> {
+    const { store } = this.state;
+    // A watch that is polled during a pause has to know of the earlier commands of this entry.
+    this.hub.wakeWatches();
+    const steps = executeInSteps(this.state, request);
+    for (;;) {
+      let step: IteratorResult<void, KvAnswer>;
+      try {
+        step = steps.next();
+      } catch (error) {
+        step = { done: true, value: refusalOf(error) };
+      }
+      if (step.done === true) return this.finish(request, step.value);
+      store.isPaused = true;
+      yield;
+      store.isPaused = false;
+    }
+  }
+
+  private finish(request: KvRequest, answer: KvAnswer): StoredReply {
     this.commit();
     if (request.origin === 'cluster' && setsLevel(request.command)) this.readLevel();
     const isPlain = answer.type === 'put' && answer.previous === undefined;
-    return isPlain ? this.state.store.revision : this.reply(answer);
+    const reply = isPlain ? this.state.store.revision : this.reply(answer);
+    return request.session === undefined ? reply : this.remember(request.session, request.origin === 'user', reply);
   }
 
   /** @throws FlotillaError `FORMAT_UNSUPPORTED`, which stops this member before it meets a command that it does not know */
@@ -376,12 +438,23 @@ export class KvMachine implements StateMachine {
   private commit(): void {
     const { store } = this.state;
     this.hub.collectChanges(store.commit());
-    store.reclaimSome(RECLAIMED_PER_COMMAND);
+    if (this.clusterLevel < LARGE_LEVEL) store.reclaimSome(RECLAIMED_PER_COMMAND);
+    else store.reclaimSmall(RECLAIMED_PER_COMMAND);
   }
 
   private reply(answer: KvAnswer): Uint8Array {
     return encodeReply({ revision: this.state.store.revision, answer });
   }
+}
+
+/** A command of a list that takes steps, and the position after it. */
+interface LargeCommand {
+  readonly steps: Steps<StoredReply>;
+  readonly end: number;
+}
+
+function isReply(result: StoredReply | Steps<StoredReply>): result is StoredReply {
+  return typeof result === 'number' || result instanceof Uint8Array;
 }
 
 /** Changes whose memory each command reclaims. A command usually makes fewer, so reclaiming ends even under load. */
@@ -401,7 +474,7 @@ async function* chunksOf(...snapshot: Parameters<typeof encodeSnapshot>): AsyncG
  */
 function mayUseReserve(request: Uint8Array): boolean {
   try {
-    const { origin, command } = decodeRequest(request);
+    const { origin, command } = decodeRequest(request, LIMITS.kvLargeTxnStepsMax);
     return origin === 'cluster' || !writesValues(command);
   } catch {
     return false; // the state machine would refuse it

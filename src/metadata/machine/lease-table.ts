@@ -157,6 +157,11 @@ export class LeaseTable {
     return this.attached.get(id)?.size ?? 0;
   }
 
+  /** In no particular order. Keys may be detached during the iteration. */
+  unsortedKeysOf(id: number): Iterable<string> {
+    return this.attached.get(id) ?? [];
+  }
+
   /**
    * In key order. The set has the order of insertion, which a member that was restored from a snapshot does not know.
    */

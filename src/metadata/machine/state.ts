@@ -2,6 +2,7 @@ import { LIMITS } from '../../base/index.js';
 import { Refusal } from '../protocol/refusal.js';
 import { LeaseTable } from './lease-table.js';
 import { SessionTable } from './session-table.js';
+import { KEYS_PER_STEP, type Steps } from './versions/steps.js';
 import { type EncodedPut, VersionStore } from './versions/version-store.js';
 
 /** The replicated state, which is equal on all members that have applied the same entries. */
@@ -39,6 +40,27 @@ export class KvState {
     this.leases.end(id);
     this.sessions.end(id);
     return keys.length;
+  }
+
+  /** Like {@link endLease}, for very many keys. The lease exists until the last step, after which the revision has to be committed. */
+  *endLeaseInSteps(id: number): Steps<number> {
+    let count = 0;
+    for (const key of this.leases.unsortedKeysOf(id)) {
+      this.remove(key);
+      count += 1;
+      if (count % KEYS_PER_STEP === 0) yield;
+    }
+    yield* this.store.sortChanges();
+    this.endLease(id);
+    return count;
+  }
+
+  /** The keys of a lease in key order. Between the steps of a large command, those that it had before. */
+  keysOf(id: number): string[] {
+    const { store, leases } = this;
+    if (!store.isPaused) return leases.keysOf(id);
+    const candidates = new Set([...leases.unsortedKeysOf(id), ...store.uncommittedNames()]);
+    return [...candidates].filter((key) => store.leaseOf(key) === id).sort();
   }
 
   /**

@@ -1,6 +1,8 @@
 import { contains, isSingleKey, type KeyRange } from '../protocol/key-value.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { NO_ROW } from './versions/row-pages.js';
+import { lowerBound } from './versions/sorted-map.js';
+import { KEYS_PER_STEP } from './versions/steps.js';
 import type { VersionStore, VersionsFrom } from './versions/version-store.js';
 
 export interface WatchOptions {
@@ -9,12 +11,16 @@ export interface WatchOptions {
   readonly fromRevision: number;
   /** Adds the previous value to each event. Default false. */
   readonly withPrevious?: boolean;
+  /** Also serves the events of the compacted revision, as etcd does. They have no previous values. Default false. */
+  readonly withCompacted?: boolean;
+  /** Lets an answer end within a large revision, so that no poll takes long. Default false. */
+  readonly splitsRevisions?: boolean;
 }
 
 export type WatchAnswer =
   | {
       readonly type: 'events';
-      /** In order. The events of one revision are never split. */
+      /** In order. Events after `revision` are the first part of the next one, and occur only with `splitsRevisions`. */
       readonly events: readonly WatchEvent[];
       /** All events up to this revision have been returned. */
       readonly revision: number;
@@ -36,11 +42,15 @@ export class KvWatch {
   private readonly hub: WatchHub;
   private readonly isOfOneKey: boolean;
   private readonly withPrevious: boolean;
+  private readonly withCompacted: boolean;
+  private readonly splitsRevisions: boolean;
   private readonly wake: () => void;
   /** The lowest and the highest first byte that a key in the range can have. */
   private readonly firstByte: number;
   readonly lastByte: number;
   private nextRevision: number;
+  /** The key with which `nextRevision` continues, if an answer has ended within it. */
+  private nextKey: string | undefined;
   private isAwake = false;
   /** All events have been returned, and no key in the range has changed since. */
   private isCurrent = false;
@@ -50,6 +60,8 @@ export class KvWatch {
     this.range = options.range;
     this.isOfOneKey = isSingleKey(options.range);
     this.withPrevious = options.withPrevious ?? false;
+    this.withCompacted = options.withCompacted ?? false;
+    this.splitsRevisions = options.splitsRevisions ?? false;
     this.wake = wake;
     const { from, to } = options.range;
     this.firstByte = from === '' ? 0 : from.charCodeAt(0);
@@ -80,8 +92,9 @@ export class KvWatch {
     this.isAwake = false;
     // Nothing in the range has changed, so it does not matter how much of the history was compacted meanwhile.
     if (this.isCurrent) this.nextRevision = Math.max(this.nextRevision, store.revision + 1);
-    if (this.nextRevision <= store.compactRevision)
-      return { type: 'compacted', oldestRevision: store.compactRevision + 1 };
+    const hasCompacted = this.withCompacted && store.reclaimedRevision < store.compactRevision;
+    const oldestRevision = hasCompacted ? store.compactRevision : store.compactRevision + 1;
+    if (this.nextRevision < oldestRevision) return { type: 'compacted', oldestRevision };
     if (this.nextRevision > store.revision) return this.caughtUp([]);
     const unread = this.unreadVersions();
     if (unread !== undefined) return this.readVersions(unread.first, eventsMax, bytesMax);
@@ -118,6 +131,7 @@ export class KvWatch {
     let bytes = 0;
     for (let change = first; change !== NO_ROW; change = store.newerThan(change)) {
       const revision = store.revisionOf(change);
+      if (revision > store.revision) break; // A large command is under way.
       bytes += this.addEvent(events, store.nameOf(change), revision, change);
       this.nextRevision = revision + 1;
       if (events.length < eventsMax && bytes < bytesMax && events.length < CHANGES_PER_POLL) continue;
@@ -132,21 +146,49 @@ export class KvWatch {
     const { changes } = store;
     const events: WatchEvent[] = [];
     let bytes = 0;
-    const first = store.changesFrom(this.nextRevision);
-    for (let at = first; at < changes.length; ) {
+    let seen = 0;
+    let at = store.changesFrom(this.nextRevision, this.nextKey);
+    this.nextKey = undefined;
+    while (at < changes.length) {
       const revision = store.revisionOf(changes.at(at));
-      for (; at < changes.length && store.revisionOf(changes.at(at)) === revision; at += 1) {
+      const { from, to, next } = this.placesIn(revision, at);
+      for (at = from; at < to; at += 1) {
         const change = changes.at(at);
         const key = store.nameOf(change);
         if (!this.concerns(key)) continue;
         if (this.isOfOneKey) return this.readVersions(change, eventsMax, bytesMax);
+        if (this.splitsRevisions && at > from && (at - from >= CHANGES_PER_POLL || bytes >= SPLIT_BYTES)) {
+          this.nextRevision = revision;
+          this.nextKey = key;
+          return { type: 'events', events, revision: revision - 1, more: true };
+        }
         bytes += this.addEvent(events, key, revision, change);
       }
+      seen += Math.max(1, to - from);
+      at = next;
       this.nextRevision = revision + 1;
-      if (events.length < eventsMax && bytes < bytesMax && at - first < CHANGES_PER_POLL) continue;
+      if (events.length < eventsMax && bytes < bytesMax && seen < CHANGES_PER_POLL) continue;
       return { type: 'events', events, revision, more: revision < store.revision };
     }
     return this.caughtUp(events);
+  }
+
+  /** The positions of a revision's changes from `at` on that may be in the range, and the position of the next revision. */
+  private placesIn(revision: number, at: number): { from: number; to: number; next: number } {
+    const { store } = this.hub;
+    if (!store.isChangeOf(revision, at + LARGE_CHANGES)) {
+      let next = at + 1;
+      while (store.isChangeOf(revision, next)) next += 1;
+      return { from: at, to: next, next };
+    }
+    // The changes of a revision are in key order.
+    const { from, to } = this.range;
+    const next = store.changesFrom(revision + 1);
+    return {
+      from: Math.max(at, store.changesFrom(revision, from)),
+      to: to === undefined ? next : store.changesFrom(revision, to),
+      next,
+    };
   }
 
   private caughtUp(events: readonly WatchEvent[]): WatchAnswer {
@@ -160,7 +202,7 @@ export class KvWatch {
   private addEvent(events: WatchEvent[], key: string, revision: number, change: number): number {
     const { store } = this.hub;
     const item = store.itemOf(change);
-    const previous = this.withPrevious ? store.itemBefore(change) : undefined;
+    const previous = this.withPrevious && revision > store.compactRevision ? store.itemBefore(change) : undefined;
     events.push({ type: item === undefined ? 'delete' : 'put', key, revision, item, previous });
     return store.bytesOf(change) + (previous === undefined ? 0 : Buffer.byteLength(key) + previous.value.length);
   }
@@ -179,6 +221,8 @@ export class WatchHub {
   /** How many watches of a range have each highest first byte. A client that leaves may have had thousands of them. */
   private readonly rangesByLastByte = new Uint32Array(BYTE_MAX + 1);
   private collected: { readonly key: string; readonly revision: number }[] = [];
+  /** The first revision of this entry with too many changes to collect them. It wakes all watches. */
+  private largeRevision = Number.POSITIVE_INFINITY;
 
   constructor(store: VersionStore) {
     this.store = store;
@@ -219,6 +263,10 @@ export class WatchHub {
   collectChanges(count: number): void {
     if (this.byKey.size === 0 && this.byRange.size === 0) return;
     const { changes, revision } = this.store;
+    if (count > KEYS_PER_STEP) {
+      this.largeRevision = Math.min(this.largeRevision, revision);
+      return;
+    }
     for (let at = changes.length - count; at < changes.length; at += 1) {
       const change = changes.at(at);
       // Directors watch the cluster's records only, whose keys begin with U+0000, so most changes of users end here.
@@ -231,6 +279,9 @@ export class WatchHub {
 
   /** Wakes the watches that the collected changes concern. Called once a whole entry is applied. */
   wakeWatches(): void {
+    if (this.largeRevision !== Number.POSITIVE_INFINITY) {
+      this.wakeAll(Math.min(this.largeRevision, this.collected[0]?.revision ?? Number.POSITIVE_INFINITY));
+    }
     if (this.collected.length === 0) return;
     const changed = this.collected;
     this.collected = [];
@@ -255,26 +306,24 @@ export class WatchHub {
   /** The state was replaced by that of a snapshot. */
   replaceStore(store: VersionStore): void {
     this.store = store;
-    this.collected = [];
-    for (const watch of this.byRange) watch.notify();
-    for (const watches of this.byKey.values()) for (const watch of watches) watch.notify();
+    this.wakeAll(0);
   }
-}
 
-/** Position of the first key that is not smaller than `from`. */
-function lowerBound(sortedKeys: readonly string[], from: string): number {
-  let low = 0;
-  for (let high = sortedKeys.length; low < high; ) {
-    const middle = (low + high) >>> 1;
-    if ((sortedKeys[middle] ?? from) < from) low = middle + 1;
-    else high = middle;
+  private wakeAll(firstRevision: number): void {
+    this.collected = [];
+    this.largeRevision = Number.POSITIVE_INFINITY;
+    for (const watch of this.byRange) watch.notify(firstRevision);
+    for (const watches of this.byKey.values()) for (const watch of watches) watch.notify(firstRevision);
   }
-  return low;
 }
 
 const BYTE_MAX = 0xff;
 /** Changes that one `poll` looks at. That takes a few milliseconds. */
 const CHANGES_PER_POLL = 5_000;
+/** With more changes in a revision, searching them is faster than reading them all. */
+const LARGE_CHANGES = 200;
+/** Bytes of events after which an answer may end within a revision. */
+const SPLIT_BYTES = 4 * 1024 * 1024;
 /**
  * Versions of a key that are searched for the first unread one. Larger: `backlog` takes longer, and thousands of watches are asked
  * for it in one turn. Smaller: more watches count as far behind, and get a turn of their own for few events.

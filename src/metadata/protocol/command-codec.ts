@@ -42,15 +42,20 @@ export function writeRequest(writer: ByteWriter, { command, origin, session }: K
   }
 }
 
-/** Decodes a request; its values are views into `bytes`. @throws Refusal `KV_INVALID`, `KV_TOO_LARGE` */
-export function decodeRequest(bytes: Uint8Array): KvRequest {
+/**
+ * Decodes a request; its values are views into `bytes`.
+ *
+ * @param stepsMax maximum number of comparisons and operations in a transaction
+ * @throws Refusal `KV_INVALID`, `KV_TOO_LARGE`
+ */
+export function decodeRequest(bytes: Uint8Array, stepsMax: number = LIMITS.kvTxnStepsMax): KvRequest {
   try {
     const reader = new ByteReader(bytes);
     if (reader.byte() !== REQUEST_VERSION) throw new MalformedBytes('the version is unknown');
     const flags = reader.byte();
     if (flags > (CLUSTER_FLAG | SESSION_FLAG)) throw new MalformedBytes('a flag is unknown');
     const session = (flags & SESSION_FLAG) === 0 ? undefined : readSession(reader);
-    const command = readCommand(reader);
+    const command = readCommand(reader, stepsMax);
     reader.end();
     return { command, origin: (flags & CLUSTER_FLAG) === 0 ? 'user' : 'cluster', session };
   } catch (error) {
@@ -155,7 +160,7 @@ function readSession(reader: ByteReader): SessionStamp {
   return { id: reader.uint(), sequence: reader.uint(), acknowledged: reader.uint() };
 }
 
-function readCommand(reader: ByteReader): KvCommand {
+function readCommand(reader: ByteReader, stepsMax: number): KvCommand {
   const type = COMMAND_CODES[reader.byte()];
   switch (type) {
     case 'put':
@@ -163,7 +168,7 @@ function readCommand(reader: ByteReader): KvCommand {
     case 'range':
       return readOp(reader, type);
     case 'txn':
-      return readTxn(reader, 0, { left: LIMITS.kvTxnStepsMax });
+      return readTxn(reader, 0, { left: stepsMax, max: stepsMax });
     case 'grantLease':
       return { type, ttlMs: reader.uint(), nowMs: reader.uint() };
     case 'openLease':
@@ -184,24 +189,29 @@ function readCommand(reader: ByteReader): KvCommand {
   }
 }
 
+interface StepCount {
+  left: number;
+  readonly max: number;
+}
+
 /** @param steps stops a transaction that is too large early: a message has room for a million steps, which take seconds */
-function readTxn(reader: ByteReader, depth: number, steps: { left: number }): TxnCommand {
+function readTxn(reader: ByteReader, depth: number, steps: StepCount): TxnCommand {
   if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('too many transactions are within each other');
   const list = <Step>(read: (from: ByteReader) => Step): Step[] =>
     reader.list((from) => {
       steps.left -= 1;
-      if (steps.left < 0) throw tooManySteps();
+      if (steps.left < 0) throw tooManySteps(steps.max);
       return read(from);
     });
   const readStep = (from: ByteReader): TxnStep => readTxnStep(from, depth, steps);
   return { type: 'txn', compare: list(readComparison), thenOps: list(readStep), elseOps: list(readStep) };
 }
 
-export function tooManySteps(): Refusal {
-  return new Refusal('KV_TOO_LARGE', `a transaction of more than ${LIMITS.kvTxnStepsMax} steps`);
+export function tooManySteps(max: number): Refusal {
+  return new Refusal('KV_TOO_LARGE', `a transaction of more than ${max} steps`);
 }
 
-function readTxnStep(reader: ByteReader, depth: number, steps: { left: number }): TxnStep {
+function readTxnStep(reader: ByteReader, depth: number, steps: StepCount): TxnStep {
   const type = COMMAND_CODES[reader.byte()];
   if (type === 'txn') return readTxn(reader, depth + 1, steps);
   if (type !== 'put' && type !== 'delete' && type !== 'range') throw new MalformedBytes('an operation is unknown');

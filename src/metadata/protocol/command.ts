@@ -175,5 +175,10 @@ function isTextRange({ from, to }: KeyRange): boolean {
  * - 3: `createLease`, transactions within transactions, comparisons of ranges, `keepsValue`, `keepsLease` and `countsAll`,
  *   and keys that are no text; see `levelOf`
  * - 4: no new command, but costly ones are refused; see `VisitBudget`
+ * - 5: no new command, but larger values and transactions, commands and leases with any number of keys, and a compaction keeps the
+ *   events of its revision; see {@link LARGE_LEVEL}
  */
-export const COMMAND_LEVEL = 4;
+export const COMMAND_LEVEL = 5;
+
+/** The feature level from which the limits are those that etcd clients expect. Entries before it are replayed with the earlier rules. */
+export const LARGE_LEVEL = 5;

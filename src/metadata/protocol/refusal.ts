@@ -11,6 +11,13 @@ export class Refusal extends Error {
   }
 }
 
+/** A command visits more keys than fit into one event-loop iteration. From `LARGE_LEVEL` on it is executed in steps instead. */
+export class TooManyKeys extends Refusal {
+  constructor(message: string) {
+    super('KV_TOO_LARGE', message);
+  }
+}
+
 /** The answer for a refusal. Throws any other error again. */
 export function refusalOf(error: unknown): KvAnswer {
   if (!(error instanceof Refusal)) throw error;

@@ -1,7 +1,7 @@
-import { LIMITS } from '../../base/index.js';
+import { type KeyAccess, LIMITS, rangePermission } from '../../base/index.js';
 import type { Comparison, KvCommand, TxnStep } from './command.js';
 import { textOfKey } from './key-text.js';
-import { isLongerThanKeys, isSingleKey, type KeyRange, prefixRange } from './key-value.js';
+import { isLongerThanKeys, isSingleKey, type KeyRange, prefixRange, singleKey } from './key-value.js';
 
 /**
  * The rights that a user needs for a command: `read:KEY` and `write:KEY`, with a `*` at the end for all keys that begin
@@ -23,6 +23,40 @@ export function requiredRights(command: KvCommand): readonly string[] {
     default:
       return ['write'];
   }
+}
+
+/** Like {@link requiredRights}, with the exact ranges. Permissions for ranges, or several adjacent ones, may cover only these. */
+export function exactRights(command: KvCommand): readonly string[] {
+  switch (command.type) {
+    case 'range':
+      return [exactRight('read', command.range)];
+    case 'put':
+    case 'delete': {
+      const range = command.type === 'put' ? singleKey(command.key) : command.range;
+      return [exactRight('write', range), ...(command.returnPrevious ? [exactRight('read', range)] : [])];
+    }
+    case 'txn':
+      return [
+        ...command.compare.map(({ key, range }) => exactRight('read', range ?? singleKey(key))),
+        ...[...command.thenOps, ...command.elseOps].flatMap(exactRights),
+      ];
+    default:
+      return requiredRights(command);
+  }
+}
+
+/** Checks that the user may do something with all keys of a range. @throws what `user.demand` throws */
+export function demandRange(
+  user: { may(right: string): boolean; demand(right: string): void },
+  kind: KeyAccess,
+  range: KeyRange,
+): void {
+  const right = rangeRight(kind, range);
+  if (!user.may(right) && !user.may(exactRight(kind, range))) user.demand(right);
+}
+
+export function exactRight(kind: KeyAccess, range: KeyRange): string {
+  return rangePermission(kind, isLongerThanKeys(range) ? shortened(range) : range);
 }
 
 /** The right to do something with all keys of a range, such as `watch:shop/*`. */

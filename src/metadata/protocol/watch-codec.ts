@@ -37,7 +37,7 @@ export function encodeWatchMessage(message: WatchMessage, bytesMax = Number.POSI
       writer.uint(message.oldestRevision);
       return [writer.copyOut()];
     default:
-      return encodeEvents(message.events, message.revision, bytesMax);
+      return encodeEvents(message, bytesMax);
   }
 }
 
@@ -58,19 +58,23 @@ export function decodeWatchMessage(bytes: Uint8Array): WatchMessage {
 /**
  * A list of events ends with a marker instead of beginning with its length, so that it can end once it is long enough.
  */
-function encodeEvents(events: readonly WatchEvent[], revision: number, bytesMax: number): Uint8Array[] {
+function encodeEvents(message: WatchMessage & { readonly type: 'events' }, bytesMax: number): Uint8Array[] {
+  const { events } = message;
   const messages: Uint8Array[] = [];
   head(CODE.events);
   for (const [at, event] of events.entries()) {
     writeEvent(event);
     const next = events[at + 1];
-    if (writer.length < bytesMax || next === undefined) continue;
+    if (next === undefined) continue;
+    // An event with two large values needs nearly a whole message.
+    const nextBytes = (next.item?.value.length ?? 0) + (next.previous?.value.length ?? 0);
+    if (writer.length < bytesMax && nextBytes <= 2 * bytesMax) continue;
     const isPartial = next.revision === event.revision;
     finishEvents(isPartial ? event.revision - 1 : event.revision, isPartial);
     messages.push(writer.copyOut());
     head(CODE.events);
   }
-  finishEvents(revision, false);
+  finishEvents(message.revision, message.isPartial);
   messages.push(writer.copyOut());
   return messages;
 }

@@ -11,11 +11,13 @@ import { isSingleKey, type KeyRange, singleKey } from '../protocol/key-value.js'
  * The keys may change before the command is executed. Therefore no range is free here, and the limit that holds in any case is
  * the `VisitBudget` of the state machine. Until all directors have that, the estimate has to serve as the limit.
  *
+ * @param mayReadMany whether the command may read or count more than `kvCountedKeysMax` keys
  * @throws RpcError `KV_TOO_LARGE`
  */
 export function lookedUpKeys(
   command: KvCommand,
   machine: Pick<KvMachine, 'countKeys' | 'leaseKeyCount' | 'level'>,
+  mayReadMany = false,
 ): number {
   if (command.type === 'revokeLease') return machine.leaseKeyCount(command.lease);
   if (command.type === 'timeToLive') return command.withKeys ? machine.leaseKeyCount(command.lease) : 0;
@@ -36,6 +38,7 @@ export function lookedUpKeys(
     const found = count(range, Math.min(wanted, left), revision);
     // A single read ends when the reply is full.
     if (isCount || reads.length > 1) left -= Math.min(found, wanted);
+    if (left < 0 && mayReadMany) return Math.max(visited, MANY_KEYS);
     if (left < 0) throw tooLarge(`reads or counts more than ${LIMITS.kvCountedKeysMax}`);
   }
   for (const range of rangesIn(command)) if (!isSingleKey(range)) count(range, LIMITS.kvDeletedKeysMax);

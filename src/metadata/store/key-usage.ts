@@ -106,6 +106,11 @@ export class KeyUsage {
 
   /** Called while an entry is being applied, so it must not throw. */
   private follow(): void {
+    // Following a large deletion would block the event loop, whereas counting again takes steps.
+    if (this.watch.backlog > CHANGES_MAX) {
+      this.restart();
+      return;
+    }
     for (;;) {
       const answer = this.watch.poll(EVENTS_PER_POLL);
       if (answer.type === 'compacted') {
@@ -157,6 +162,7 @@ interface PendingPut {
 }
 
 const KEYS_PER_TURN = 500;
+const CHANGES_MAX = 50_000;
 const EVENTS_PER_POLL = 1_000;
 /** Writes are usually executed within some milliseconds. */
 const PENDING_MS = 1_000;

@@ -9,13 +9,21 @@ import {
   RpcError,
 } from '../../base/index.js';
 import type { KvMachine } from '../machine/kv-machine.js';
-import { isRead, type KvCommand, type KvRequest, levelOf, type RangeOp, type TxnStep } from '../protocol/command.js';
+import {
+  isRead,
+  type KvCommand,
+  type KvRequest,
+  LARGE_LEVEL,
+  levelOf,
+  type RangeOp,
+  type TxnStep,
+} from '../protocol/command.js';
 import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
 import { singleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { Refusal } from '../protocol/refusal.js';
 import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
-import { rangeRight, requiredRights } from '../protocol/required-rights.js';
+import { exactRight, exactRights, rangeRight, requiredRights } from '../protocol/required-rights.js';
 import { lookedUpKeys, MANY_KEYS, replySizeOf } from './command-cost.js';
 import type { KeyLimits } from './key-limits.js';
 import type { AdmittedRequest } from './metadata-store.js';
@@ -79,7 +87,8 @@ export class RequestGuard {
   }
 
   /**
-   * Checks a command that has not been encoded yet, and runs without a session. A lease is created with `createLease` only.
+   * Checks a command that has not been encoded yet, and runs without a session. A lease is created with `createLease` only. It comes
+   * from an etcd client, so a transaction may read any number of keys.
    *
    * @throws RpcError `FORBIDDEN`, `KV_NOT_CAPABLE`, `KV_TOO_LARGE`, `KV_FULL`
    */
@@ -103,7 +112,8 @@ export class RequestGuard {
     this.deps.limits?.check(command);
     if (isPlain) return PLAIN;
     const check = leaseKeysCheck(this.deps.machine, [command], user);
-    return { replyBytes: this.replyBytesOf(command, this.checkCost(command)), check };
+    const keys = this.checkCost(command, this.deps.machine.level >= LARGE_LEVEL);
+    return { replyBytes: this.replyBytesOf(command, keys), check };
   }
 
   /**
@@ -150,6 +160,7 @@ export class RequestGuard {
     }
     const request = decode(bytes.subarray(from, to));
     if (request === undefined) return undefined;
+    checkTxnOps(request.command);
     this.checkLevel(request.command);
     if (request.session !== undefined) checkLease(request.session.id, owner);
     for (const lease of leasesOf(request.command)) checkLease(lease, owner);
@@ -166,9 +177,9 @@ export class RequestGuard {
   }
 
   /** Returns the result of {@link lookedUpKeys}. @throws RpcError `KV_TOO_LARGE`, `KV_FULL` */
-  private checkCost(command: KvCommand): number {
+  private checkCost(command: KvCommand, mayReadMany = false): number {
     if (command.type === 'createLease') this.checkLeases(undefined);
-    return lookedUpKeys(command, this.deps.machine);
+    return lookedUpKeys(command, this.deps.machine, mayReadMany);
   }
 
   /** @throws RpcError `KV_TOO_LARGE` when the reply would not fit into a message */
@@ -215,15 +226,29 @@ function checkLease(lease: number, owner: LeaseOwner): void {
 }
 
 function demandRights(command: KvCommand, user: MetadataUser): void {
-  for (const right of requiredRights(command)) user.demand(right);
+  const missing = requiredRights(command).find((right) => !user.may(right));
+  if (missing !== undefined && !exactRights(command).every((right) => user.may(right))) user.demand(missing);
 }
 
+/** The state machine accepts larger transactions, which the operator may allow for etcd clients. @throws RpcError `KV_TOO_LARGE` */
+function checkTxnOps(command: KvCommand): void {
+  if (command.type !== 'txn') return;
+  const { compare, thenOps, elseOps } = command;
+  const ops = Math.max(compare.length, thenOps.length, elseOps.length);
+  if (ops > LIMITS.kvTxnOpsMax) {
+    throw RpcError.of('KV_TOO_LARGE', `${ops} operations in a transaction; ${LIMITS.kvTxnOpsMax} are allowed`);
+  }
+  for (const op of [...thenOps, ...elseOps]) checkTxnOps(op);
+}
+
+/** Returns nothing for a malformed request. @throws RpcError `KV_TOO_LARGE`, because the state machine might execute it unchecked */
 function decode(bytes: Uint8Array): KvRequest | undefined {
   try {
     return decodeRequest(bytes);
   } catch (error) {
-    if (error instanceof Refusal) return undefined;
-    throw error;
+    if (!(error instanceof Refusal)) throw error;
+    if (error.reason === 'KV_TOO_LARGE') throw RpcError.of(error.reason, error.message);
+    return undefined;
   }
 }
 
@@ -304,7 +329,7 @@ function mayUseKeys(kind: 'read' | 'write', keys: readonly string[], user: Metad
   if (first === undefined || last === undefined) return true;
   // Most leases have keys of one prefix, which takes one question.
   if (user.may(rangeRight(kind, { from: first, to: `${last}\0` }))) return true;
-  return keys.every((key) => user.may(rangeRight(kind, singleKey(key))));
+  return keys.every((key) => user.may(rangeRight(kind, singleKey(key))) || user.may(exactRight(kind, singleKey(key))));
 }
 
 /** The error names no key, because the user may not be allowed to know it. */

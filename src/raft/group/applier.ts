@@ -13,12 +13,19 @@ import type { GroupId } from '../replicated-group.js';
 import type { SnapshotStore } from '../snapshot-store.js';
 import type { GroupHost, RaftGroupParts } from './parts.js';
 import type { BatchProposer } from './proposals/batch-proposer.js';
-import type { Replies } from './proposals/pending-batch.js';
+import type { PendingBatch, Replies } from './proposals/pending-batch.js';
 
 /** The group, which is notified of the state machine's progress. */
 export interface ApplierHost extends GroupHost {
   entryApplied(entry: LogEntry): void;
   restored(meta: SnapshotMeta): void;
+}
+
+/** An entry that the state machine applies in steps. */
+interface BegunEntry {
+  readonly entry: LogEntry;
+  readonly batch: PendingBatch | undefined;
+  readonly steps: Iterator<void, Uint8Array, void>;
 }
 
 /**
@@ -35,6 +42,8 @@ export class Applier {
   /** Entries to apply, from the position `next` on. */
   private entries: readonly LogEntry[] = [];
   private next = 0;
+  /** The entry before `next`, while steps of it are left. */
+  private begun: BegunEntry | undefined;
   /** The state machine has to be restored from this snapshot before it applies the entries. */
   private snapshot: SnapshotMeta | undefined;
   private restoring: Promise<void> | undefined;
@@ -54,13 +63,14 @@ export class Applier {
     this.appliedTerm = applied.term;
   }
 
-  /** Whether the state machine is being restored from a snapshot. It must not be used meanwhile. */
-  get isRestoring(): boolean {
-    return this.restoring !== undefined;
+  /** Whether the state machine has exactly the entries up to `appliedIndex`, so that a snapshot can be taken. */
+  get isBetweenEntries(): boolean {
+    return this.restoring === undefined && this.begun === undefined;
   }
 
-  /** Resolves when the state machine is not being restored. */
+  /** Called when the group has stopped. Resolves when the state machine is not being restored. */
   async settled(): Promise<void> {
+    this.abandonEntry();
     await this.restoring;
   }
 
@@ -83,19 +93,17 @@ export class Applier {
       this.restore(this.snapshot);
       return false;
     }
-    if (this.next >= this.entries.length) return false;
+    if (!this.hasWork) return false;
     const { host } = this;
     const startMs = host.nowMs();
     let nowMs = startMs;
-    while (this.next < this.entries.length && nowMs < startMs + host.options.applySliceMs) {
-      const entry = this.entries[this.next] as LogEntry;
-      this.next += 1;
-      if (!this.apply(entry)) return false;
+    while (this.hasWork && nowMs < startMs + host.options.applySliceMs) {
+      if (!(this.begun === undefined ? this.applyNext() : this.step(this.begun))) return false;
       nowMs = host.nowMs();
     }
     host.durations.apply.record(nowMs - startMs);
     host.core.applied(this.appliedIndex);
-    if (this.next < this.entries.length) {
+    if (this.hasWork) {
       this.reportProgress(host.nowMs());
       host.wake();
       return false;
@@ -115,8 +123,14 @@ export class Applier {
     this.host.logger.info({ group: this.parts.id }, text);
   }
 
+  private get hasWork(): boolean {
+    return this.next < this.entries.length || this.begun !== undefined;
+  }
+
   /** Returns false when the state machine threw. */
-  private apply(entry: LogEntry): boolean {
+  private applyNext(): boolean {
+    const entry = this.entries[this.next] as LogEntry;
+    this.next += 1;
     const { counters } = this.host;
     const batch = this.proposer.shiftBatch(entry);
     let replies: Replies = [];
@@ -128,7 +142,12 @@ export class Applier {
         counters.commandsApplied += count;
         counters.bytesApplied += entry.data.length;
         try {
-          replies = this.replies(entry, count, batch !== undefined);
+          const result = this.replies(entry, count, batch !== undefined);
+          if ('next' in result) {
+            this.begun = { entry, batch, steps: result };
+            return true;
+          }
+          replies = result;
         } catch (error) {
           if (batch !== undefined) this.proposer.rejectUnknown(batch);
           this.failed(entry.index, error);
@@ -136,19 +155,44 @@ export class Applier {
         }
       }
     }
-    counters.entries += 1;
+    this.finish(entry, batch, replies);
+    return true;
+  }
+
+  /** Returns false when the state machine threw. */
+  private step({ entry, batch, steps }: BegunEntry): boolean {
+    let step: IteratorResult<void, Uint8Array>;
+    try {
+      step = steps.next();
+    } catch (error) {
+      this.abandonEntry();
+      this.failed(entry.index, error);
+      return false;
+    }
+    if (step.done !== true) return true;
+    this.begun = undefined;
+    this.finish(entry, batch, step.value);
+    return true;
+  }
+
+  private abandonEntry(): void {
+    if (this.begun?.batch !== undefined) this.proposer.rejectUnknown(this.begun.batch);
+    this.begun = undefined;
+  }
+
+  private finish(entry: LogEntry, batch: PendingBatch | undefined, replies: Replies): void {
+    this.host.counters.entries += 1;
     this.appliedIndex = entry.index;
     this.appliedTerm = entry.term;
     if (batch !== undefined) this.proposer.resolve(batch, replies);
     this.host.entryApplied(entry);
-    return true;
   }
 
-  private replies({ index, data }: LogEntry, count: number, areWanted: boolean): Replies {
+  private replies({ index, data }: LogEntry, count: number, areWanted: boolean): Replies | BegunEntry['steps'] {
     const { machine } = this.parts;
-    if (machine.applyList !== undefined) {
-      const list = machine.applyList(index, data, areWanted);
-      assert(!areWanted || byteListCount(list) === count, 'one reply for each command');
+    const list = machine.applyInSteps?.(index, data, areWanted) ?? machine.applyList?.(index, data, areWanted);
+    if (list !== undefined) {
+      assert(!areWanted || 'next' in list || byteListCount(list) === count, 'one reply for each command');
       return list;
     }
     const replies = machine.apply(index, decodeByteList(data) ?? [], areWanted);
@@ -158,6 +202,7 @@ export class Applier {
 
   private restore(meta: SnapshotMeta): void {
     this.snapshot = undefined;
+    this.abandonEntry();
     this.restoring = this.parts.machine
       .restore(snapshotInSlices(this.parts.snapshots, meta, this.parts))
       .then(

@@ -58,7 +58,7 @@ export class Snapshotter {
 
   /** The time at which a snapshot that has failed is repeated. */
   get dueMs(): number {
-    const isWaiting = this.hasFailed && this.taking === undefined && !this.applier.isRestoring;
+    const isWaiting = this.hasFailed && this.taking === undefined && this.applier.isBetweenEntries;
     return isWaiting ? this.retryMs : Number.POSITIVE_INFINITY;
   }
 
@@ -83,7 +83,7 @@ export class Snapshotter {
     this.boundMemory();
     this.compactSome();
     if (!this.isDue()) return;
-    if (this.taking !== undefined || this.applier.isRestoring || nowMs < this.retryMs) return;
+    if (this.taking !== undefined || !this.applier.isBetweenEntries || nowMs < this.retryMs) return;
     this.takeSnapshot().catch((error: unknown) => {
       // Other members may wait for the snapshot, and there may soon be room again.
       const tookMs = this.host.nowMs() - nowMs;
@@ -166,8 +166,9 @@ export class Snapshotter {
     const index = applier.appliedIndex;
     const last = this.kept.at(-1);
     if (last?.index === index && this.unreadable.length === 0) return last;
-    const meta = applier.isRestoring ? undefined : host.core.snapshotMeta(index);
-    if (meta === undefined) throw RpcError.of('NO_LEADER', 'a snapshot from the leader is being restored');
+    const meta = applier.isBetweenEntries ? host.core.snapshotMeta(index) : undefined;
+    if (meta === undefined)
+      throw RpcError.of('NO_LEADER', 'a snapshot from the leader is being restored, or a large entry is being applied');
     const startedMs = host.nowMs();
     this.entriesSince = 0;
     this.bytesSince = 0;

@@ -26,7 +26,7 @@ describe('etcd: watches', () => {
   let wake: () => void = () => undefined;
 
   before(async () => {
-    ({ director, client, close } = await startGateway());
+    ({ director, client, close } = await startGateway({ metadata: { etcd: { requestBytesMax: '2MiB' } } }));
   });
 
   after(() => close());
@@ -115,7 +115,7 @@ describe('etcd: watches', () => {
     await client.call('KV.Compact', { revision: header.revision });
     create({ key: key('old'), start_revision: header.revision - 1 });
     const [, last] = [...(await next()), ...(await next())];
-    expect(last).to.include({ canceled: true, compact_revision: header.revision + 1 });
+    expect(last).to.include({ canceled: true, compact_revision: header.revision });
     create({ key: key('b'), range_end: key('a') });
     expect((await next())[0]).to.include({
       canceled: true,

@@ -21,7 +21,8 @@ describe('the storage page', () => {
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION')],
       ['`node.json`', constant('src/director/open-storage.ts', 'RECORD_VERSION_WITH_JOURNAL')],
       ['command level', '1'],
-      ['command level', `2 to ${COMMAND_LEVEL}`],
+      ['command level', '2 to 4'],
+      ['command level', String(COMMAND_LEVEL)],
     ]);
   });
 });

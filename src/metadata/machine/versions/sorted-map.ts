@@ -76,3 +76,14 @@ export function compareKeys(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }
+
+/** Position of the first key that is not smaller than `from`. */
+export function lowerBound(sortedKeys: readonly string[], from: string): number {
+  let low = 0;
+  for (let high = sortedKeys.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if ((sortedKeys[middle] ?? from) < from) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}

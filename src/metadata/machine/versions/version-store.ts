@@ -5,6 +5,7 @@ import type { RangeReply } from '../../protocol/reply.js';
 import { KeyTable } from './key-table.js';
 import { NO_ROW } from './row-pages.js';
 import { compareKeys } from './sorted-map.js';
+import { KEYS_PER_STEP, type Steps, sortInSteps } from './steps.js';
 import { VersionTable } from './version-table.js';
 
 /**
@@ -33,6 +34,8 @@ export class VersionStore {
   liveBytes = 0;
   /** Number of keys in the latest state. */
   keyCount = 0;
+  /** Set between the steps of a large command. Reads of the latest state then do not see the revision that has begun. */
+  isPaused = false;
   /** The changes of all revisions after `reclaimedRevision`. */
   readonly changes: ChangeLog;
   private keys = new KeyTable();
@@ -40,6 +43,8 @@ export class VersionStore {
   /** The changes of the revision that has begun: the first one and, if there are several, the list of all. */
   private firstChange = NO_ROW;
   private allChanges: number[] | undefined;
+  /** The value of `allChanges` if {@link sortChanges} has put it in key order. */
+  private sortedChanges: number[] | undefined;
 
   constructor(changes = new ChangeLog()) {
     this.changes = changes;
@@ -105,10 +110,26 @@ export class VersionStore {
       this.changes.push(firstChange);
       return 1;
     }
-    allChanges.sort((a, b) => compareKeys(this.nameOf(a), this.nameOf(b)));
+    if (allChanges !== this.sortedChanges) allChanges.sort(this.byName);
+    this.sortedChanges = undefined;
     for (const version of allChanges) this.changes.push(version);
     return allChanges.length;
   }
+
+  /** Does in steps what would make `commit` slow after very many changes. No further change may precede `commit`. */
+  *sortChanges(): Steps {
+    if (this.allChanges === undefined) return;
+    this.sortedChanges = yield* sortInSteps(this.allChanges, this.byName);
+    this.allChanges = this.sortedChanges;
+  }
+
+  /** The keys that the revision which has begun has changed so far. */
+  uncommittedNames(): string[] {
+    const changes = this.allChanges ?? (this.firstChange === NO_ROW ? [] : [this.firstChange]);
+    return changes.map((version) => this.nameOf(version));
+  }
+
+  private readonly byName = (a: number, b: number): number => compareKeys(this.nameOf(a), this.nameOf(b));
 
   /** The name of the key that a version belongs to. */
   nameOf(version: number): string {
@@ -140,12 +161,14 @@ export class VersionStore {
     return this.itemOf(this.versions.olderThan(version));
   }
 
-  /** The position in `changes` at which those of `revision` and later ones begin. */
-  changesFrom(revision: number): number {
+  /** The position in `changes` at which those of `revision` begin, from the key `name` on, and then those of later revisions. */
+  changesFrom(revision: number, name = ''): number {
     let [low, high] = [0, this.changes.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if (this.revisionOf(this.changes.at(middle)) < revision) low = middle + 1;
+      const change = this.changes.at(middle);
+      const found = this.revisionOf(change);
+      if (found < revision || (found === revision && this.nameOf(change) < name)) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -248,6 +271,33 @@ export class VersionStore {
     return names;
   }
 
+  /**
+   * Calls `visit` for the values of a range as they were after a revision (0: the latest), for {@link KEYS_PER_STEP} keys at most,
+   * deleted ones included. `visit` may remove the key.
+   *
+   * @returns the number of keys and old versions that were visited, and the rest of the range
+   */
+  visitSome(
+    range: KeyRange,
+    revision: number,
+    visit: (version: number) => void,
+  ): { readonly visited: number; readonly rest: KeyRange | undefined } {
+    const { keys, versions } = this;
+    const search = { skipped: 0 };
+    let rest: KeyRange | undefined;
+    keys.visit(range, (key) => {
+      if (search.skipped >= KEYS_PER_STEP) {
+        rest = { from: keys.nameOf(key), to: range.to };
+        return false;
+      }
+      search.skipped += 1;
+      const version = revision === 0 ? this.liveOf(key) : versionAt(keys, versions, key, revision, search);
+      if (version !== NO_ROW) visit(version);
+      return true;
+    });
+    return { visited: search.skipped, rest };
+  }
+
   /** Makes the states before `revision` unreadable. {@link reclaimSome} frees the memory that only they need. */
   compact(revision: number): void {
     assert(revision >= this.compactRevision && revision <= this.revision, 'a compaction of what there is');
@@ -276,10 +326,52 @@ export class VersionStore {
     }
   }
 
+  /**
+   * Like {@link reclaimSome}, but leaves to {@link reclaimInSteps} the revisions with very many changes, and the last two: the compacted
+   * one, whose events stay, and the one before it, by which all members know that there is work left.
+   */
+  reclaimSmall(changesMax: number): void {
+    const { changes } = this;
+    for (let left = changesMax; left > 0 && this.reclaimedRevision < this.compactRevision - 2; ) {
+      const revision = this.reclaimedRevision + 1;
+      if (this.isChangeOf(revision, KEYS_PER_STEP)) return;
+      for (; this.isChangeOf(revision, 0); left -= 1) this.reclaimReplaced(changes.shift());
+      this.reclaimedRevision = revision;
+    }
+  }
+
+  /**
+   * Like {@link reclaimSome}, but keeps the changes of the compacted revision, deletions included, for watches that begin there. The
+   * versions that they have replaced are freed together with the revision before.
+   */
+  *reclaimInSteps(changesMax: number): Steps {
+    const { changes, compactRevision } = this;
+    let done = 0;
+    while (done < changesMax && this.reclaimedRevision < compactRevision - 1) {
+      const revision = this.reclaimedRevision + 1;
+      while (this.isChangeOf(revision, 0)) {
+        this.reclaimReplaced(changes.shift());
+        done += 1;
+        if (done % RECLAIMED_PER_STEP === 0) yield;
+      }
+      this.reclaimedRevision = revision;
+    }
+    for (let at = 0; this.isChangeOf(compactRevision, at); at += 1) {
+      this.reclaimBefore(changes.at(at));
+      if ((at + 1) % RECLAIMED_PER_STEP === 0) yield;
+    }
+  }
+
+  /** Whether `changes` has a change of `revision` at this position. */
+  isChangeOf(revision: number, at: number): boolean {
+    return at < this.changes.length && this.revisionOf(this.changes.at(at)) === revision;
+  }
+
   /** A copy from which a snapshot is written: entries, changes, versions and numbers. Later changes do not reach it. */
   copy(): VersionStore {
-    assert(this.firstChange === NO_ROW, 'a copy between two revisions');
+    assert(this.firstChange === NO_ROW || this.isPaused, 'a copy between two revisions or two steps');
     const copy = new VersionStore(this.changes.copy());
+    copy.isPaused = this.isPaused;
     copy.revision = this.revision;
     copy.compactRevision = this.compactRevision;
     copy.reclaimedRevision = this.reclaimedRevision;
@@ -314,7 +406,10 @@ export class VersionStore {
 
   /** The newest version of a key, unless that is a deletion; `NO_ROW` then. */
   liveOf(key: number): number {
-    const newest = key === NO_ROW ? NO_ROW : this.keys.newestOf(key);
+    let newest = key === NO_ROW ? NO_ROW : this.keys.newestOf(key);
+    if (this.isPaused && newest !== NO_ROW && this.revisionOf(newest) > this.revision) {
+      newest = newest === this.keys.oldestOf(key) ? NO_ROW : this.versions.olderThan(newest);
+    }
     return newest !== NO_ROW && this.versions.isLive(newest) ? newest : NO_ROW;
   }
 
@@ -337,10 +432,15 @@ export class VersionStore {
    */
   private reclaimReplaced(change: number): void {
     const key = this.versions.keyOf(change);
-    const before = this.keys.oldestOf(key);
-    if (before !== change) this.reclaimOldest(key, before);
+    this.reclaimBefore(change);
     if (!this.versions.isLive(change)) this.reclaimOldest(key, change);
     if (this.keys.oldestOf(key) === NO_ROW) this.keys.delete(key);
+  }
+
+  private reclaimBefore(change: number): void {
+    const key = this.versions.keyOf(change);
+    const before = this.keys.oldestOf(key);
+    if (before !== change) this.reclaimOldest(key, before);
   }
 
   private reclaimOldest(key: number, version: number): void {
@@ -493,9 +593,12 @@ export class ChangeLog {
 }
 
 /** Upper bound for the numbers and lengths of an encoded item. */
-const ITEM_BYTES = 48;
+export const ITEM_BYTES = 48;
 /** No reply to a range has more items. */
 export const REPLY_ITEMS_MAX = Math.ceil(LIMITS.kvReplyBytesMax / ITEM_BYTES);
+
+/** Reclaiming a change takes several times as long as making it. */
+const RECLAIMED_PER_STEP = 2_500;
 
 const PAGE_BITS = 12;
 const PAGE_SLOTS = 1 << PAGE_BITS;

@@ -1,7 +1,7 @@
 import { LIMITS } from '../../../base/index.js';
 import type { RangeOp, TxnOp } from '../../protocol/command.js';
 import { isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
-import { Refusal } from '../../protocol/refusal.js';
+import { TooManyKeys } from '../../protocol/refusal.js';
 import { REPLY_ITEMS_MAX, type VersionStore } from './version-store.js';
 
 /**
@@ -28,11 +28,7 @@ export class VisitBudget {
     this.secondMostSkipped = Math.max(this.secondMostSkipped, Math.min(this.mostSkipped, skipped));
     this.mostSkipped = Math.max(this.mostSkipped, skipped);
     if (this.visited - this.mostSkipped - this.secondMostSkipped <= LIMITS.kvVisitedKeysMax) return found;
-    const what = `more than ${LIMITS.kvVisitedKeysMax} keys, deleted keys and old versions`;
-    throw new Refusal(
-      'KV_TOO_LARGE',
-      `the ranges of the command visit ${what}; do it in parts, or compact the history`,
-    );
+    throw tooManyVisits();
   }
 
   /** Pays for operations that are executed in this order. @throws Refusal `KV_TOO_LARGE` */
@@ -49,6 +45,11 @@ export class VisitBudget {
       }
     }
   }
+}
+
+export function tooManyVisits(): TooManyKeys {
+  const what = `more than ${LIMITS.kvVisitedKeysMax} keys, deleted keys and old versions`;
+  return new TooManyKeys(`the ranges of the command visit ${what}; do it in parts, or compact the history`);
 }
 
 function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {

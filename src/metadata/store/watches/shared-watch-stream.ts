@@ -1,14 +1,14 @@
 import { LIMITS, type Quota, RpcError } from '../../../base/index.js';
 import type { CallPeer } from '../../../rpc/index.js';
 import { checkWatchedRange, isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
-import { rangeRight } from '../../protocol/required-rights.js';
+import { demandRange } from '../../protocol/required-rights.js';
 import { decodeWatchRequests, type WatchDelivery, type WatchRequest } from '../../protocol/shared-watch-codec.js';
 import { WatchSet, type WatchSetOptions } from './watch-set.js';
 
 export interface SharedWatchStreamOptions extends WatchSetOptions {
   /** Messages of `encodeWatchRequests`. The watches go on after the last one. */
   readonly requests: AsyncIterable<unknown>;
-  readonly peer: Pick<CallPeer, 'demand'>;
+  readonly peer: Pick<CallPeer, 'may' | 'demand'>;
   /** The `LIMITS.kvWatchesMax` places of this director. */
   readonly places: Quota;
 }
@@ -74,8 +74,7 @@ function start(
   request: WatchRequest & { readonly type: 'start' },
 ): void {
   const { id, range, creditBytes } = request;
-  const right = rangeRight('watch', range);
-  const checkRight = (): void => peer.demand(right);
+  const checkRight = (): void => demandRange(peer, 'watch', range);
   checkRight();
   checkWatchedRange(range);
   const count = placesOf(withoutReserved(range));

@@ -1,6 +1,6 @@
 import { type Clock, LIMITS, linkSignals, Quota, RpcError } from '../../../base/index.js';
 import type { AccessPolicy, CallContext } from '../../../rpc/index.js';
-import { rangeRight } from '../../protocol/required-rights.js';
+import { demandRange } from '../../protocol/required-rights.js';
 import { encodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared-watch-codec.js';
 import { encodeWatchMessage } from '../../protocol/watch-codec.js';
 import { eventBytesOf, type WatchEvent } from '../../protocol/watch-event.js';
@@ -61,10 +61,10 @@ export class WatchHandlers {
 
   async *watch({ from, to, fromRevision, withPrevious }: WatchStart, context: CallContext): AsyncGenerator<Uint8Array> {
     const request = { range: { from, to }, fromRevision, withPrevious };
-    const right = rangeRight('watch', request.range);
+    const checkRight = (): void => demandRange(context.peer, 'watch', request.range);
     const { unlink, ...options } = this.open(context);
     try {
-      for await (const message of watchStream({ ...options, request, checkRight: () => context.peer.demand(right) })) {
+      for await (const message of watchStream({ ...options, request, checkRight })) {
         const bytes = roomFor([message]);
         // Hundreds of streams of one client may have the same long value to send.
         if (bytes > LONG_BYTES) await options.store.replies.within(options.receiver, bytes, options.signal);

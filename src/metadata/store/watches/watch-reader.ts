@@ -79,7 +79,7 @@ export class WatchReader {
     if (events.length === 0 && !this.isReportDue) return undefined;
     this.creditBytes -= eventBytesOf(events);
     this.onTold(revision);
-    return { type: 'events', events, revision, isPartial: false };
+    return { type: 'events', events, revision, isPartial: (events.at(-1)?.revision ?? 0) > revision };
   }
 
   /** @param sendsHeartbeats whether the watch has to say something in every second pulse */
@@ -104,7 +104,7 @@ export class WatchReader {
       this.hasNews = true;
       this.report();
     };
-    this.watch = this.store.watch({ range, fromRevision, withPrevious }, onNews, 'user');
+    this.watch = this.store.watch({ range, fromRevision, withPrevious, splitsRevisions: true }, onNews, 'user');
     this.onTold(fromRevision - 1);
     return { type: 'started', revision: fromRevision - 1, heartbeatMs };
   }

@@ -35,7 +35,7 @@ describe('a director’s stream of watches', () => {
       sendsHeartbeats: false,
       places,
       requests: requests(),
-      peer: { demand: () => undefined },
+      peer: { may: () => true, demand: () => undefined },
       signal: new AbortController().signal,
       pulse: new WatchPulse(cluster.clock, 500),
       receiver: { user: 'user', unsentBytes: 0 },
