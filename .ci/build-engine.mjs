@@ -2,10 +2,10 @@
  * `npm run build:engine [-- --target TRIPLE]` builds the QUIC addon in `src/engine` and puts it into `src/engine/build`, from where
  * `npm run build` and `npm pack` take it. It needs Rust, CMake, a C++ compiler and libclang.
  */
-import { spawnSync } from 'node:child_process';
-import { copyFileSync, mkdirSync, renameSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 
@@ -43,6 +43,7 @@ const addon = join(crate, 'build', `flotilla-${platform}.node`);
 mkdirSync(join(crate, 'build'), { recursive: true });
 copyFileSync(join(env.CARGO_TARGET_DIR, target ?? '', 'release', LIBRARIES[platform.split('-')[0]]), `${addon}.tmp`);
 renameSync(`${addon}.tmp`, addon);
+writeFileSync(join(crate, 'build/LICENSES.txt'), licenses());
 console.log(`built ${addon}`);
 
 function parseArguments() {
@@ -56,6 +57,26 @@ function parseArguments() {
 function hostTriple() {
   const { stdout } = spawnSync('rustc', ['-vV'], { encoding: 'utf8' });
   return /^host: (.+)$/m.exec(stdout ?? '')?.[1].trim() ?? fail('rustc is not on PATH: install Rust');
+}
+
+/** The licences of the crates that are linked into the addon, and of BoringSSL, which must accompany a binary. */
+function licenses() {
+  const output = (...args) => execFileSync('cargo', [...args, '--locked'], { cwd: crate, env, maxBuffer: 2 ** 26 });
+  const tree = `${output('tree', '--edges', 'normal,no-proc-macro', '--prefix', 'none', '--target', triple)}`;
+  const { packages } = JSON.parse(output('metadata', '--format-version', '1', '--filter-platform', triple));
+  const linked = packages.filter(
+    ({ name, version, source }) => source && `\n${tree}`.includes(`\n${name} v${version}`),
+  );
+  const sections = linked.map(({ name, version, license, manifest_path: manifest }) => {
+    const folders = [dirname(manifest), join(dirname(manifest), 'deps/boringssl')].filter((path) => existsSync(path));
+    const texts = folders.flatMap((folder) =>
+      readdirSync(folder, { withFileTypes: true })
+        .filter((entry) => entry.isFile() && /^(?:LICEN[CS]E|COPYING|NOTICE)/i.test(entry.name))
+        .map((entry) => readFileSync(join(folder, entry.name), 'utf8')),
+    );
+    return [`==== ${name} ${version} (${license})`, ...texts].join('\n\n');
+  });
+  return sections.join('\n\n');
 }
 
 function cargo(...args) {

@@ -35,7 +35,8 @@ function writeIfChanged(file, text) {
 }
 
 function copyAddons(from, to) {
-  const addonsIn = (folder) => (existsSync(folder) ? readdirSync(folder).filter((file) => file.endsWith('.node')) : []);
+  const addonsIn = (folder) =>
+    existsSync(folder) ? readdirSync(folder).filter((file) => /\.(?:node|txt)$/.test(file)) : [];
   const addons = addonsIn(from);
   for (const file of addonsIn(to)) if (!addons.includes(file)) rmSync(join(to, file));
   for (const file of addons) {

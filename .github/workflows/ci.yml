@@ -40,10 +40,14 @@ jobs:
         with:
           go-version: 1.26.8
           cache: false
+      - uses: dtolnay/rust-toolchain@1.95.0
+        with:
+          components: clippy, rustfmt
+      - uses: mamba-org/setup-micromamba@v2
       - uses: actions/cache@v4
         with:
           path: ~/.cache/flotilla
-          key: tools-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts') }}
+          key: tools-${{ hashFiles('.ci/tool', 'test/process/etcd/go/recipes.go', 'test/compat/releases.ts', 'src/engine/Cargo.lock') }}
       - run: npm install --global npm@11.19.1
       - run: .ci/run
 
@@ -57,7 +61,7 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          # @matrixai/quic has no build for Linux arm64, so nothing that opens an endpoint can pass.
+          # @matrixai/quic has no build for Linux arm64. The release workflow runs a cluster there, on the addon.
           - { name: linux-arm64, runner: ubuntu-24.04-arm }
           # @matrixai/quic has builds for these two, but Flotilla has never run on them. The remaining tests rely on Linux in
           # places: /proc, UDP GSO and GRO, and on Windows also signals and shell scripts.

@@ -43,10 +43,9 @@ export const SETUP_REASONS = {
     remedy: 'define each method once and implement all of them',
   }),
   NATIVE_UNAVAILABLE: setup({
-    meaning: 'the native QUIC addon does not load on this platform, or not in this thread',
+    meaning: 'the chosen QUIC engine does not load on this platform or in this thread, and the options rule out TCP',
     remedy:
-      'do what the message says; there are builds for Linux x64 with glibc 2.34 or newer, macOS and Windows x64, and ' +
-      'nodes run only in the main thread of a process',
+      'build the addon with `npm run build:engine`, or leave `transport.engine` and `transport.protocol` at `auto`',
   }),
   PACKAGE_MISSING: setup({
     meaning: 'an optional package that a feature needs is not installed',

@@ -93,7 +93,7 @@ describe('the npm package', () => {
 
   it('has few files, the package.json of the repository, and no scripts that run when it is installed', () => {
     const files = installed.packageFiles();
-    expect(files.size).to.be.below(100);
+    expect(files.size).to.be.below(130);
     expect(`${files.get('package.json')}`).to.equal(read('package.json'));
     const { scripts, dependencies } = JSON.parse(read('package.json'));
     expect(scripts).to.not.have.any.keys('preinstall', 'install', 'postinstall');

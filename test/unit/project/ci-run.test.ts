@@ -29,6 +29,12 @@ const CHECKS = [
   'gofmt -d test',
   'npm run surface',
   'npm run build',
+  'cargo fmt --manifest-path src/engine/Cargo.toml --check',
+  'npm run build:engine',
+  'cargo clippy --manifest-path src/engine/Cargo.toml --release --locked -- -D warnings',
+  ...['matrixai', 'tcp', 'addon', 'mixed'].map(
+    (transport) => `node dist/test/process/chaos/main.js --seed 1 --minutes 0.4 --transport ${transport}`,
+  ),
   'npm run test:versions',
   'npm run fuzz -- --seed 1',
   'npm run demo',
@@ -40,7 +46,9 @@ describe('.ci/run', () => {
     folder = mkdtempSync(join(tmpdir(), 'flotilla-ci-'));
     for (const name of ['.ci', 'bin', 'node_modules']) mkdirSync(join(folder, name));
     copyFileSync(join(PROJECT_ROOT, '.ci/run'), join(folder, '.ci/run'));
-    const programs = ['npm', 'npx', 'shellcheck', 'actionlint', 'ruff', 'gofmt'].map((name) => `bin/${name}`);
+    const programs = ['npm', 'npx', 'node', 'cargo', 'shellcheck', 'actionlint', 'ruff', 'gofmt'].map(
+      (name) => `bin/${name}`,
+    );
     for (const path of ['.ci/tool', ...programs]) writeFileSync(join(folder, path), PROGRAM, { mode: 0o755 });
   });
   afterEach(() => rmSync(folder, { recursive: true, force: true }));
@@ -59,8 +67,8 @@ describe('.ci/run', () => {
 
   it('runs everything without an argument, and adds the tests to one count per check', () => {
     const { end, commands } = run([], { totals: '20 0 3' });
-    expect(commands).to.include.members([...CHECKS, 'npm test', 'npm run test:slow']);
-    expect(end).to.deep.equal([0, `${40 + CHECKS.length} passed, 0 failed, 6 skipped`]);
+    expect(commands).to.include.members([...CHECKS, 'npm test', 'npm run test:engine', 'npm run test:slow']);
+    expect(end).to.deep.equal([0, `${60 + CHECKS.length} passed, 0 failed, 9 skipped`]);
   });
 
   for (const failOn of CHECKS) {

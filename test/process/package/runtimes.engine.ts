@@ -1,0 +1,61 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'chai';
+import { transform } from 'esbuild';
+import { addonPlatform } from '../../../src/transport/quic/addon.js';
+import { ROOT } from '../examples/program.js';
+import { Project } from './project.js';
+
+const PRINTED = "{ counts: Map(2) { 'a' => 2, 'b' => 1 }, total: 3 }\n";
+/** With these, a program fails if the addon does not load. */
+const ADDON_ONLY = { FLOTILLA_ENGINE: 'addon', FLOTILLA_PROTOCOL: 'quic' };
+
+describe('the package with the addon', () => {
+  it('is packed with the binary and its licences', () => {
+    const [{ files }] = JSON.parse(
+      `${execFileSync('npm', ['pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: ROOT })}`,
+    );
+    const paths = files.map(({ path }: { path: string }) => path);
+    expect(paths).to.include.members([`lib/engine/flotilla-${addonPlatform()}.node`, 'lib/engine/LICENSES.txt']);
+  });
+
+  for (const [transport, env] of [
+    ['the addon', ADDON_ONLY],
+    ['TCP, where only @matrixai/quic is allowed', { FLOTILLA_ENGINE: 'matrixai' }],
+  ] as const) {
+    it(`runs the README's program in a worker thread, on ${transport}`, async () => {
+      const project = await projectWith(env);
+      project.write('main.mjs', "import { Worker } from 'node:worker_threads';new Worker('./readme.mjs');");
+      expect(await project.node('main.mjs')).to.equal(PRINTED);
+    });
+  }
+
+  it("runs the README's program in the thread pool of vitest, in several threads at once", async () => {
+    const project = await projectWith(ADDON_ONLY);
+    const test = `import { isMainThread } from 'node:worker_threads';
+      test('counts', async () => {
+        const log = vi.spyOn(console, 'log').mockImplementation(() => {});
+        await import('./readme.mjs');
+        expect([isMainThread, log.mock.calls[0][0].total]).toEqual([false, 3]);
+      }, 120000);`;
+    for (const name of ['first', 'second', 'third']) project.write(`${name}.test.mjs`, test);
+    const flags = ['--globals', '--pool=threads', '--minWorkers=2', '--maxWorkers=2', '--reporter=json', '--no-cache'];
+    const report = JSON.parse(await project.node(join(ROOT, 'node_modules/vitest/vitest.mjs'), 'run', ...flags));
+    expect(report).to.include({ numPassedTests: 3, success: true });
+  });
+});
+
+/** A project with a copy of the package as `npm run build:engine` has left it, and the dependencies of the checkout. */
+async function projectWith(env: NodeJS.ProcessEnv): Promise<Project> {
+  const project = new Project(env);
+  const installed = join(project.folder, 'node_modules/flotilla-rpc');
+  mkdirSync(installed, { recursive: true });
+  for (const path of ['package.json', 'lib']) cpSync(join(ROOT, path), join(installed, path), { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'), 'junction');
+  const source = readFileSync(join(ROOT, 'examples/typed-service/readme.ts'), 'utf8');
+  // The program's deadline is for idle machines.
+  const patient = source.replace(/timeoutMs: \d+/, 'timeoutMs: 60_000');
+  project.write('readme.mjs', (await transform(patient, { loader: 'ts', target: 'node20' })).code);
+  return project;
+}
