@@ -49,10 +49,12 @@ export { encodeRequest } from './protocol/command-codec.js';
 export { keyOfText, textOfKey } from './protocol/key-text.js';
 export {
   ALL_KEYS,
+  contains,
   isLongerThanKeys,
   isSingleKey,
   type KeyRange,
   type KeyValue,
+  overlap,
   prefixRange,
   RESERVED_PREFIX,
   singleKey,

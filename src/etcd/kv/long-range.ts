@@ -125,4 +125,4 @@ export class LongRange {
 /** What an item takes beyond its key and its value. */
 const OBJECT_BYTES = 200;
 const PART_ITEMS = 2_000;
-const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;
+export const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;

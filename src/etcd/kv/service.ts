@@ -4,6 +4,7 @@ import { etcdError } from '../errors.js';
 import { type Methods, unary } from '../grpc/method.js';
 import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
+import { LargeResults, lacksPrevious } from './large-results.js';
 import { range } from './range.js';
 import { checkSize, deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
 
@@ -23,6 +24,10 @@ export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
       const deletion = deleteOpOf(request);
       checkSize(context, encodedBytes(pb.DeleteRangeRequest, request));
       const { answer, revision } = await context.execute(deletion, call);
+      if (lacksPrevious(deletion, answer)) {
+        const results = new LargeResults(context, call, [deletion], { before: revision - 1, after: revision });
+        return await results.deletion(deletion, answer.deleted, context.header(revision));
+      }
       return { header: context.header(revision), ...deleteResultOf(answer) };
     }),
     '/etcdserverpb.KV/Txn': unary(pb.TxnRequest, pb.TxnResponse, (request, call) => txn(context, request, call)),

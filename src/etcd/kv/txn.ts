@@ -4,18 +4,20 @@ import {
   type MetadataUser,
   onlyReads,
   type PutOp,
+  type RangeOp,
+  type ReplyTo,
   type TxnCommand,
   type TxnOpReply,
   type TxnReply,
   type TxnStep,
 } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
-import { etcdError } from '../errors.js';
+import { etcdError, isEtcdError } from '../errors.js';
 import type { Call, LongResponse } from '../grpc/method.js';
-import { GrpcError, STATUS } from '../grpc/status.js';
 import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
+import { executedOps, LargeResults, lacksPrevious } from './large-results.js';
 import { checkWaiting, replyOf } from './long-reply.js';
 import { keyRangeOf, rangeOpOf, rangeResultOf } from './range.js';
 import { bytesOf, keyValueOf } from './range-items.js';
@@ -27,11 +29,19 @@ export async function txn(
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
   const command = txnOf(request, context.host.settings.txnOpsMax);
-  if (onlyReads(command)) return await readingTxn(context, request, command, call);
-  checkSize(context, encodedBytes(pb.TxnRequest, request));
-  const { answer, revision } = await context.execute(command, call, 'duplicateKey');
-  const revisions = { after: revision, hasChanged: false, changes: isChange(answer) };
-  return { header: context.header(revision), ...txnResultOf(request, answer, revisions) };
+  const isRead = onlyReads(command);
+  if (!isRead) checkSize(context, encodedBytes(pb.TxnRequest, request));
+  const { answer, revision } = await (isRead
+    ? readingTxn(context, request, command, call)
+    : context.execute(command, call, 'duplicateKey'));
+  const revisions = { before: isChange(answer) ? revision - 1 : revision, after: revision };
+  const progress: Progress = { revision: revisions.before, after: revision, missing: [] };
+  const reply = { header: context.header(revision), ...txnResultOf(request, command, answer, progress) };
+  if (progress.missing.length > 0) {
+    const results = new LargeResults(context, call, executedOps(command, answer), revisions);
+    for (const complete of progress.missing) await complete(results);
+  }
+  return isRead ? await replyOf(context, call, readBytesOf(answer), pb.TxnResponse, reply) : reply;
 }
 
 /** Executes a transaction without writes. As in etcd, it needs no log entry, and can be serializable. */
@@ -40,13 +50,16 @@ async function readingTxn(
   request: pb.TxnRequestMessage,
   command: TxnCommand,
   call: Call<MetadataUser>,
-): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
+): Promise<ReplyTo<TxnCommand>> {
   checkWaiting(call);
   if (!isSerializable(request)) await context.barrier(call.timeoutMs);
-  const { answer, revision } = await context.answer(command, call);
-  const revisions = { after: revision, hasChanged: false, changes: false };
-  const reply = { header: context.header(revision), ...txnResultOf(request, answer, revisions) };
-  return await replyOf(context, call, readBytesOf(answer), pb.TxnResponse, reply);
+  try {
+    return await context.answer(command, call);
+  } catch (error) {
+    if (!isEtcdError(error, 'requestTooLarge')) throw error;
+    // Very many keys take several steps, between which the state must not change. Only a log entry has that guarantee.
+    return await context.execute(command, call);
+  }
 }
 
 /** Whether the caller does not mind a state that is not the latest. */
@@ -129,41 +142,50 @@ function comparisonOf(compare: pb.CompareMessage): Comparison {
   return { target: 'version', key, operator: isTrue ? '!=' : '=', operand: Number.MAX_SAFE_INTEGER, ...more };
 }
 
-/** The revision that each response has: the one before the transaction until something has changed. */
-interface Revision {
+/** What is known while the responses of a transaction are made, one after the other. */
+interface Progress {
+  /** The revision of the next response: the one before the transaction until something has changed. */
+  revision: number;
   readonly after: number;
-  hasChanged: boolean;
-  readonly changes: boolean;
+  /** Functions that fill in the responses which did not fit into the reply of the store. */
+  readonly missing: ((results: LargeResults) => Promise<void>)[];
 }
 
 function txnResultOf(
   request: pb.TxnRequestMessage,
+  command: TxnCommand,
   { succeeded, replies }: TxnReply,
-  revision: Revision,
+  progress: Progress,
 ): Draft<typeof pb.TxnResponse> {
-  const requests = succeeded ? request.success : request.failure;
+  const [requests, steps] = succeeded ? [request.success, command.thenOps] : [request.failure, command.elseOps];
   const responses = replies.map((reply, at): Draft<typeof pb.ResponseOp> => {
-    const asked = requests[at] as pb.RequestOpMessage;
+    const [asked, step] = [requests[at] as pb.RequestOpMessage, steps[at] as TxnStep];
     if (reply.type === 'txn') {
-      const inner = txnResultOf(asked.request_txn as pb.TxnRequestMessage, reply, revision);
+      const inner = txnResultOf(asked.request_txn as pb.TxnRequestMessage, step as TxnCommand, reply, progress);
       return { response_txn: { header: {}, ...inner } };
     }
-    revision.hasChanged ||= isChange(reply);
-    const header = { revision: revision.changes && !revision.hasChanged ? revision.after - 1 : revision.after };
+    if (isChange(reply)) progress.revision = progress.after;
+    const header = { revision: progress.revision };
     if (reply.type === 'put') return { response_put: { header, ...putResultOf(reply) } };
-    if (reply.type === 'delete') return { response_delete_range: { header, ...deleteResultOf(reply) } };
-    const range = asked.request_range as pb.RangeRequestMessage;
-    // What does not fit into the reply of the store cannot be read later, because the next operation may change it.
-    if (reply.more && (range.limit <= 0 || reply.items.length <= range.limit)) {
-      throw revision.changes ? executedButTooLong() : etcdError('requestTooLarge');
+    const later = (field: string, read: (results: LargeResults) => Promise<LongResponse>): object => {
+      const response: Record<string, Buffer> = {};
+      progress.missing.push(async (results) => {
+        response[field] = Buffer.concat((await read(results)).parts);
+      });
+      return response;
+    };
+    if (reply.type === 'delete') {
+      const op = step as DeleteOp;
+      if (!lacksPrevious(op, reply)) return { response_delete_range: { header, ...deleteResultOf(reply) } };
+      return later('response_delete_range', (results) => results.deletion(op, reply.deleted, header));
     }
-    return { response_range: { header, ...rangeResultOf(range, reply) } };
+    const range = asked.request_range as pb.RangeRequestMessage;
+    const op = step as RangeOp;
+    const isComplete = !reply.more || (op.limit > 0 && reply.items.length === op.limit);
+    if (isComplete) return { response_range: { header, ...rangeResultOf(range, reply) } };
+    return later('response_range', (results) => results.range(op, range, header));
   });
   return { succeeded, responses };
-}
-
-function executedButTooLong(): GrpcError {
-  return new GrpcError(STATUS.unknown, 'flotilla: the transaction was executed, but what it has read is too long');
 }
 
 function isChange(reply: TxnOpReply | TxnReply): boolean {

@@ -7,12 +7,14 @@ import { checkWaiting, replyOf } from '../kv/long-reply.js';
 import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Message } from '../protobuf/schema.js';
+import { LeaseClock } from './lease-clock.js';
 
 /**
  * etcd's service Lease. Its leases belong to nobody: whoever knows the id, and may write all keys that a lease has, may renew it,
  * end it, or use it for his own keys.
  */
 export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
+  const clock = new LeaseClock(context.host.store, context.host.clock);
   return {
     '/etcdserverpb.Lease/LeaseGrant': unary(pb.LeaseGrantRequest, pb.LeaseGrantResponse, async ({ ID, TTL }, call) => {
       const seconds = Math.max(TTL, TTL_MIN);
@@ -30,7 +32,7 @@ export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
     '/etcdserverpb.Lease/LeaseTimeToLive': unary(
       pb.LeaseTimeToLiveRequest,
       pb.LeaseTimeToLiveResponse,
-      (request, call) => timeToLive(context, request, call),
+      (request, call) => timeToLive(context, clock, request, call),
     ),
     '/etcdserverpb.Lease/LeaseLeases': unary(pb.LeaseLeasesRequest, pb.LeaseLeasesResponse, async (_request, call) => {
       if (!call.user.may('read')) throw etcdError('permissionDenied');
@@ -73,6 +75,7 @@ export async function grantLease(context: EtcdContext, chosen: number, ttlMs: nu
 
 async function timeToLive(
   context: EtcdContext,
+  clock: LeaseClock,
   { ID, keys: withKeys }: Message<typeof pb.LeaseTimeToLiveRequest>,
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof pb.LeaseTimeToLiveResponse> | LongResponse> {
@@ -80,7 +83,10 @@ async function timeToLive(
   try {
     const command = { type: 'timeToLive', lease: checkedLease(ID), withKeys } as const;
     await context.barrier(call.timeoutMs);
-    const { remainingMs, ttlMs, keys } = (await context.answer(command, call)).answer;
+    const { ttlMs, keys } = (await context.answer(command, call)).answer;
+    const nowMs = await clock.nowMs();
+    const expiryMs = context.host.store.machine.leaseExpiryMs(command.lease) ?? nowMs;
+    const remainingMs = Math.min(ttlMs, Math.max(0, expiryMs - nowMs));
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);
     const reply = { header: context.header(), ID, TTL, grantedTTL, keys };

@@ -4,10 +4,11 @@ import type { EtcdContext } from '../context.js';
 import { etcdError } from '../errors.js';
 import { type Call, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
+import { ALARM_NAMES, type Alarm } from '../kv/alarms.js';
 import { readPages } from '../kv/read-pages.js';
 import { idOf } from '../members.js';
 import * as pb from '../messages.js';
-import type { Draft } from '../protobuf/schema.js';
+import type { Draft, Message } from '../protobuf/schema.js';
 import { change, nodeOf } from './cluster-service.js';
 import { sendSnapshot } from './snapshot.js';
 
@@ -15,13 +16,9 @@ import { sendSnapshot } from './snapshot.js';
 export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
     '/etcdserverpb.Maintenance/Status': unary(pb.StatusRequest, pb.StatusResponse, () => statusOf(context)),
-    '/etcdserverpb.Maintenance/Alarm': unary(pb.AlarmRequest, pb.AlarmResponse, () => {
-      const { machine } = context.host.store;
-      const isFull = machine.fullness > 1;
-      return {
-        header: context.header(),
-        alarms: isFull ? [{ memberID: idOf(context.host.node), alarm: NO_SPACE }] : [],
-      };
+    '/etcdserverpb.Maintenance/Alarm': unary(pb.AlarmRequest, pb.AlarmResponse, async (request, call) => {
+      const alarms = await runAlarm(context, request, call);
+      return { header: context.header(), alarms };
     }),
     // The directors free memory all the time, so there is nothing to do.
     '/etcdserverpb.Maintenance/Defragment': unary(pb.DefragmentRequest, pb.DefragmentResponse, () => ({
@@ -55,6 +52,25 @@ export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> 
   };
 }
 
+/** Returns the alarms that were listed, activated or deactivated. An alarm stops all writes, so changing one needs `write:*`. */
+async function runAlarm(
+  context: EtcdContext,
+  { action, memberID, alarm: type }: Message<typeof pb.AlarmRequest>,
+  { user, timeoutMs }: Call<MetadataUser>,
+): Promise<readonly Alarm[]> {
+  const { alarms } = context;
+  if (action !== GET && !user.may('administer')) user.demand('write:*');
+  await context.barrier(timeoutMs);
+  if (action === GET) return alarms.list().filter(({ alarm }) => type === NONE || alarm === type);
+  const alarm = { memberID, alarm: type };
+  if (action === ACTIVATE && type !== NONE) await alarms.activate(alarm);
+  else if (action === DEACTIVATE && alarms.has(alarm)) await alarms.deactivate(alarm);
+  else return [];
+  const input = { action: action === ACTIVATE ? 'activate' : 'deactivate', memberID, alarm: ALARM_NAMES[type] };
+  context.audit.acted(user, 'etcdserverpb.Maintenance/Alarm', input, 'ok');
+  return [alarm];
+}
+
 function statusOf(context: EtcdContext): Draft<typeof pb.StatusResponse> {
   const { store, node } = context.host;
   const { machine, group } = store;
@@ -67,12 +83,16 @@ function statusOf(context: EtcdContext): Draft<typeof pb.StatusResponse> {
     raftIndex: group.appliedIndex,
     raftTerm: term,
     raftAppliedIndex: group.appliedIndex,
-    errors: leader === undefined ? [etcdError('noLeader').message] : [],
+    errors: [...(leader === undefined ? [etcdError('noLeader').message] : []), ...context.alarms.list().map(textOf)],
     dbSizeInUse: machine.bytes - machine.historyBytes,
     isLearner: context.host.members().some((member) => member.node === node && member.isLearner),
     storageVersion: STORAGE_VERSION,
     dbSizeQuota: machine.usersBytesMax,
   };
+}
+
+function textOf({ memberID, alarm }: Alarm): string {
+  return `${memberID === 0 ? '' : `memberID:${memberID} `}alarm:${ALARM_NAMES[alarm] ?? alarm} `;
 }
 
 /** A checksum of all keys as they were after a revision, which is equal at all directors. */
@@ -95,4 +115,5 @@ async function hashKeys(
 /** The version of etcd whose API this is. Clients ask for it before they use newer calls. */
 export const ETCD_VERSION = '3.6.0';
 const STORAGE_VERSION = '3.6.0';
-const NO_SPACE = 1;
+const [GET, ACTIVATE, DEACTIVATE] = [0, 1, 2];
+const NONE = 0;

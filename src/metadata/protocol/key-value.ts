@@ -73,3 +73,8 @@ export function checkWatchedRange(range: KeyRange): void {
     throw RpcError.of('KV_TOO_LARGE', `a watch of keys longer than ${LIMITS.kvKeyBytesMax} bytes`);
   }
 }
+
+/** Whether a key can be in both ranges. */
+export function overlap(a: KeyRange, b: KeyRange): boolean {
+  return (a.to === undefined || b.from < a.to) && (b.to === undefined || a.from < b.to);
+}

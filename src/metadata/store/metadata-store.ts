@@ -246,6 +246,11 @@ export class MetadataStore {
     return withTime(command, time.at(this.clock.nowMs()));
   }
 
+  /** The present cluster time, by which leases expire; `undefined` unless this director leads. */
+  get leaderTimeMs(): number | undefined {
+    return this.time?.at(this.clock.nowMs());
+  }
+
   /** Stops the background work. Idempotent. */
   close(): void {
     this.stopListening();

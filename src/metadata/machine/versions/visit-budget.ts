@@ -1,6 +1,6 @@
 import { LIMITS } from '../../../base/index.js';
 import type { RangeOp, TxnOp } from '../../protocol/command.js';
-import { isSingleKey, type KeyRange, withoutReserved } from '../../protocol/key-value.js';
+import { isSingleKey, type KeyRange, overlap, withoutReserved } from '../../protocol/key-value.js';
 import { TooManyKeys } from '../../protocol/refusal.js';
 import { REPLY_ITEMS_MAX, type VersionStore } from './version-store.js';
 
@@ -55,10 +55,6 @@ export function tooManyVisits(): TooManyKeys {
 function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {
   if (countOnly || countsAll === true) return LIMITS.kvVisitedKeysMax;
   return limit === 0 ? REPLY_ITEMS_MAX : Math.min(limit, REPLY_ITEMS_MAX);
-}
-
-function overlap(a: KeyRange, b: KeyRange): boolean {
-  return (a.to === undefined || b.from < a.to) && (b.to === undefined || a.from < b.to);
 }
 
 /** Before this feature level, some directors would execute what the others refuse as too costly. */
