@@ -4,6 +4,7 @@ import {
   formatAddress,
   messageOf,
   type PeerIdentity,
+  patientTimer,
   type SocketAddress,
   type Timer,
 } from '../../base/index.js';
@@ -175,7 +176,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
       this.refuse(reason);
       return;
     }
-    this.closing ??= { reason, timer: this.host.clock.setTimer(CLOSING_MS, () => this.refuse(reason)) };
+    this.closing ??= { reason, timer: patientTimer(this.host.clock, CLOSING_MS, () => this.refuse(reason)) };
     this.streams.salvage(link);
   }
 
@@ -192,12 +193,15 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
       dial.link.close(closedHere('timeout', 0, dial.whyNotOpen(handshakeTimeoutMs), false));
     }
     for (const link of this.links) {
+      link.checkSession();
       const silentMs = nowMs - link.heardMs;
       if (silentMs > this.idleTimeoutMs && nowMs >= this.excusedUntilMs) {
         this.refuse(closedHere('timeout', 0, `nothing heard from the peer for ${this.idleTimeoutMs} ms`, true));
       } else if (this.initiator && keepAliveMs > 0 && silentMs >= Math.min(keepAliveMs, this.idleTimeoutMs / 2))
         link.ping();
     }
+    if (this.initiator && this.links.some(({ isWornOut }) => isWornOut))
+      this.guarded(() => this.handler.onWornOut?.(this));
     if (!this.initiator && connectionAgeMsMax > 0 && nowMs - this.startedMs > connectionAgeMsMax * AGE_GRACE) {
       this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, 'the connection has reached its maximum age', true));
     }

@@ -33,6 +33,9 @@ export class Link {
   private notices: Http2Stream | undefined;
   private partialNotice: Buffer = Buffer.alloc(0);
   private aliveTimer: Timer | undefined;
+  private writeCountAtData: number | undefined;
+  private pausedAtWrite: number | undefined;
+  private pausedChecks = 0;
   private isPinging = false;
 
   constructor(context: TcpContext, socket: TLSSocket, isClient: boolean, onFailed: (reason: CloseReason) => void) {
@@ -60,6 +63,11 @@ export class Link {
 
   get isCongested(): boolean {
     return this.backlogBytes > BACKLOG_BYTES;
+  }
+
+  /** Node.js cannot start a TLS key update. */
+  get isWornOut(): boolean {
+    return this.socket.bytesRead + this.socket.bytesWritten > KEY_BYTES_MAX;
   }
 
   /** Starts HTTP/2 with the session that `begin` makes. */
@@ -110,13 +118,8 @@ export class Link {
 
   /** The kernel acknowledges data even while this process is paused, so the sender needs another sign of life. */
   onStreamData(): void {
-    if (this.aliveTimer !== undefined) return;
-    const writeCount = this.pipe?.writeCount;
-    const answer = (): void => {
-      this.aliveTimer = undefined;
-      if (this.pipe?.writeCount === writeCount) this.notify(NOTICE.ALIVE, 0, 0);
-    };
-    this.aliveTimer = this.context.clock.setTimer(ALIVE_DELAY_MS, answer, { unref: true });
+    this.writeCountAtData = this.pipe?.writeCount;
+    this.aliveTimer ??= this.context.clock.setTimer(ALIVE_DELAY_MS, this.answerData, { unref: true });
   }
 
   /** A stream has closed before both of its directions ended. Flotilla never sends RST_STREAM. */
@@ -143,26 +146,34 @@ export class Link {
   /** Ends the link by a decision of this node. The peer first gets what was written before, then the reason. */
   close(reason: CloseReason): void {
     if (!this.report(reason)) return;
-    const { socket, session, context } = this;
-    if (this.isClient && session === undefined) {
-      socket.destroy();
-      return;
+    if (this.session !== undefined) this.flush(reason, FLUSH_POLLS, FLUSH_ITERATIONS);
+    else if (this.isClient) this.socket.destroy();
+    else this.flush(reason, 0, 0);
+  }
+
+  /** After some protocol errors a session sends GOAWAY and stops reading, without an event. Call this at intervals. */
+  checkSession(): void {
+    const { pipe } = this;
+    // A session also stops reading during each write.
+    const pausedAtWrite = pipe?.isPaused() === true ? pipe.writeCount : undefined;
+    this.pausedChecks = pausedAtWrite !== undefined && pausedAtWrite === this.pausedAtWrite ? this.pausedChecks + 1 : 0;
+    this.pausedAtWrite = pausedAtWrite;
+    if (this.pausedChecks >= 2) this.violation('HTTP/2 has failed: the peer has sent an invalid frame');
+  }
+
+  private flush(reason: CloseReason, pollsLeft: number, iterationsLeft: number): void {
+    const { socket } = this;
+    const { clock } = this.context;
+    if (this.pendingWrites > 0 && pollsLeft > 0) clock.setTimer(1, () => this.flush(reason, pollsLeft - 1, iterationsLeft));
+    else if (iterationsLeft > 0) setImmediate(() => this.flush(reason, 0, iterationsLeft - 1));
+    else {
+      if (socket.writable && this.session === undefined) socket.write(EMPTY_SETTINGS);
+      if (socket.writable) socket.end(closeFrame(reason, this.isClient));
+      this.release();
+      // Closing a socket with unread data resets the connection, and the peer may lose the reason. So the peer closes first.
+      const linger = clock.setTimer(LINGER_MS, () => socket.destroy(), { unref: true });
+      void this.gone.then(() => linger.cancel());
     }
-    // Closing a socket with unread data resets the connection, and the peer may lose the reason. So the peer closes first.
-    const linger = context.clock.setTimer(LINGER_MS, () => socket.destroy(), { unref: true });
-    void this.gone.then(() => linger.cancel());
-    const endMs = context.clock.nowMs() + FLUSH_MS;
-    const flush = (iterationsLeft: number): void => {
-      if (this.pendingWrites > 0 && context.clock.nowMs() < endMs)
-        context.clock.setTimer(1, () => flush(iterationsLeft));
-      else if (iterationsLeft > 0) setImmediate(flush, iterationsLeft - 1);
-      else {
-        if (socket.writable && session === undefined) socket.write(EMPTY_SETTINGS);
-        if (socket.writable) socket.end(closeFrame(reason, this.isClient));
-        this.release();
-      }
-    };
-    flush(session === undefined ? 0 : FLUSH_ITERATIONS);
   }
 
   /** Ends the link without a word, because the peer has ended it. */
@@ -204,6 +215,11 @@ export class Link {
     this.partialNotice = readNotices(bytes, (type, id, value) => this.owner?.onNotice(this, type, id, value));
   }
 
+  private readonly answerData = (): void => {
+    this.aliveTimer = undefined;
+    if (this.pipe?.writeCount === this.writeCountAtData) this.notify(NOTICE.ALIVE, 0, 0);
+  };
+
   private readonly onBacklog = (changeBytes: number): void => {
     if (this.owner !== undefined) this.owner.onBacklog(this, changeBytes);
     else if (this.isCongested) this.violation('the peer does not read during the handshake');
@@ -222,8 +238,8 @@ export interface LinkOwner {
 export function ignoreError(): void {}
 
 /** The messages of OpenSSL have several lines, and name its source files. */
-function causeOf(error: Error & { readonly reason?: string }): string {
-  return printable(Buffer.from(error.reason ?? error.message));
+function causeOf(error: NodeJS.ErrnoException & { readonly reason?: string }): string {
+  return printable(Buffer.from(error.reason ?? (error.message || String(error.code))));
 }
 
 /** Above this backlog, streams pass nothing more to the session. */
@@ -233,9 +249,12 @@ const ALIVE_DELAY_MS = 25;
 /** The limit of unsent notices. A stream causes at most four. */
 const NOTICES_BYTES = 64 * 1024;
 const NOTICES_BYTES_PER_STREAM = 128;
-/** How long a close waits for writes that flow control blocks, and then for the peer's close. */
-const FLUSH_MS = 50;
+/** How often a close waits a millisecond for writes that flow control blocks. */
+const FLUSH_POLLS = 50;
+/** How long it then waits for the peer's close. */
 const LINGER_MS = 1_000;
 /** A session completes a write in one event-loop iteration, and sends the frames that have gathered in the next. */
 const FLUSH_ITERATIONS = 3;
+/** A third of what one AES-GCM key may protect (RFC 8446, section 5.5). */
+const KEY_BYTES_MAX = 2 ** 37;
 const READ_ITERATIONS_MAX = 100;

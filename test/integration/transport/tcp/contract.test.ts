@@ -1,7 +1,7 @@
 import { transportContract } from '../../../../src/testing/index.js';
 import { closeTcpEndpoints, tcpEndpoint } from './support.js';
 
-const transport = { streamsMax: 20, streamWindowBytes: 256 * 1024, handshakeTimeoutMs: 60_000 };
+const transport = { streamsMax: 20, streamWindowBytes: 256 * 1024 };
 
 transportContract(
   'TCP transport',

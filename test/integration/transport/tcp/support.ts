@@ -1,32 +1,59 @@
-import { type NodeRole, silentLogger } from '../../../../src/base/index.js';
+import { once } from 'node:events';
+import net from 'node:net';
+import { type NodeRole, type SocketAddress, silentLogger } from '../../../../src/base/index.js';
 import { parseTransportOptions } from '../../../../src/config/index.js';
+import type { QuicEndpointOptions } from '../../../../src/node/index.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
-import { BufferBudget } from '../../../../src/transport/quic/index.js';
-import { createTcpEndpoint, type TcpEndpoint, type TcpEndpointOptions } from '../../../../src/transport/tcp/index.js';
+import { BufferBudget, type QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { createTcpEndpoint } from '../../../../src/transport/tcp/index.js';
 import { pemFor } from '../quic/support.js';
 
-export type TcpTestOptions = Partial<Omit<TcpEndpointOptions, 'transport'>> & {
-  readonly transport?: Partial<TcpEndpointOptions['transport']> | undefined;
-};
+const opened: { close(): unknown }[] = [];
 
-const opened: TcpEndpoint[] = [];
-
-/** An endpoint on loopback that `closeTcpEndpoints` ends. */
-export async function tcpEndpoint(role: NodeRole, id: string, options: TcpTestOptions = {}): Promise<TcpEndpoint> {
+/**
+ * An endpoint on loopback that `closeTcpEndpoints` ends. It has the type of a QUIC endpoint, so that the helpers and tests of QUIC take
+ * it. They may use only the members that both have.
+ */
+export async function tcpEndpoint(
+  role: NodeRole,
+  id: string,
+  options: Partial<QuicEndpointOptions> & { readonly accepts?: boolean } = {},
+): Promise<QuicEndpoint> {
   const made = await createTcpEndpoint({
     listen: { host: '127.0.0.1', port: 0 },
     tls: options.tls ?? (await pemFor(role, id)),
     clock: systemClock,
     random: systemRandom,
     logger: silentLogger,
-    buffers: new BufferBudget(2 ** 30),
     ...options,
-    transport: parseTransportOptions(options.transport),
+    buffers: options.buffers ?? new BufferBudget(2 ** 30),
+    transport: parseTransportOptions({ handshakeTimeoutMs: 60_000, ...options.transport }),
   });
   opened.push(made);
-  return made;
+  return made as unknown as QuicEndpoint;
 }
 
 export async function closeTcpEndpoints(): Promise<void> {
   await Promise.all(opened.splice(0).map((made) => made.close()));
+}
+
+/** A TCP server on loopback that `closeTcpEndpoints` ends, with its sockets. */
+export async function tcpServer(onSocket: (socket: net.Socket, index: number) => void): Promise<SocketAddress> {
+  let count = 0;
+  const server = net.createServer((socket) => onSocket(closedLater(socket), count++));
+  opened.push(server);
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return { host: '127.0.0.1', port: (server.address() as net.AddressInfo).port };
+}
+
+/** Forwards a socket to an address. Returns the other socket. */
+export function forward(near: net.Socket, to: SocketAddress): net.Socket {
+  const far = closedLater(net.connect(to));
+  near.pipe(far).pipe(near);
+  return far;
+}
+
+export function closedLater<S extends net.Socket>(socket: S): S {
+  opened.push({ close: () => socket.destroy() });
+  return socket.on('error', () => {});
 }
