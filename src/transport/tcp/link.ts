@@ -164,7 +164,8 @@ export class Link {
   private flush(reason: CloseReason, pollsLeft: number, iterationsLeft: number): void {
     const { socket } = this;
     const { clock } = this.context;
-    if (this.pendingWrites > 0 && pollsLeft > 0) clock.setTimer(1, () => this.flush(reason, pollsLeft - 1, iterationsLeft));
+    if (this.pendingWrites > 0 && pollsLeft > 0)
+      clock.setTimer(1, () => this.flush(reason, pollsLeft - 1, iterationsLeft));
     else if (iterationsLeft > 0) setImmediate(() => this.flush(reason, 0, iterationsLeft - 1));
     else {
       if (socket.writable && this.session === undefined) socket.write(EMPTY_SETTINGS);

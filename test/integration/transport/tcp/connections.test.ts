@@ -109,7 +109,9 @@ describe('a connection over TCP', () => {
     waiting.stream?.stop(CLOSE_CODES.CANCELLED);
     await until('the stop', () => accepted[0]?.streams[0]?.stoppedCode === CLOSE_CODES.CANCELLED);
     await until('all credit', () => connection.streamsLeft?.().bidirectional === 8);
-    expect(accepted[0]?.streams.map(({ resetCode, fin }) => [resetCode, fin])).to.deep.equal([[CLOSE_CODES.CANCELLED, false]]);
+    expect(accepted[0]?.streams.map(({ resetCode, fin }) => [resetCode, fin])).to.deep.equal([
+      [CLOSE_CODES.CANCELLED, false],
+    ]);
   });
 
   it('delivers what was written on any class right before the close', async () => {
@@ -125,7 +127,9 @@ describe('a connection over TCP', () => {
     }
     connection.close(CLOSE_CODES.GOING_AWAY, 'bye');
     expect(await accepted[0]?.end()).to.include({ by: 'peer', message: 'bye' });
-    expect(accepted[0]?.streams.map((each) => [each.text(), each.fin])).to.deep.equal(Array(3).fill(['first last', true]));
+    expect(accepted[0]?.streams.map((each) => [each.text(), each.fin])).to.deep.equal(
+      Array(3).fill(['first last', true]),
+    );
   });
 
   it('ends without a false FIN when one of its TCP connections breaks', async () => {
@@ -145,7 +149,10 @@ describe('a connection over TCP', () => {
   it('reports a sign of life for data that gets no answer, also on a paused stream', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     listen(server, ({ stream }) => stream?.pause());
-    const connection = await connect(await tcpEndpoint('client', 'c1', { transport: { keepAliveMs: 0 } }), server).open();
+    const connection = await connect(
+      await tcpEndpoint('client', 'c1', { transport: { keepAliveMs: 0 } }),
+      server,
+    ).open();
     const stream = openStream(connection);
     for (let round = 0; round < 4; round += 1) {
       const sentMs = systemClock.nowMs();
@@ -236,7 +243,11 @@ describe('a connection over TCP', () => {
   it('can be made by an endpoint without a port, and a port that is in use is a setup error', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     listenEcho(server);
-    await rejects(tcpEndpoint('worker', 'w2', { listen: server.address }), /TCP 127\.0\.0\.1:\d+ is in use/, 'ADDRESS_IN_USE');
+    await rejects(
+      tcpEndpoint('worker', 'w2', { listen: server.address }),
+      /TCP 127\.0\.0\.1:\d+ is in use/,
+      'ADDRESS_IN_USE',
+    );
     const client = await tcpEndpoint('client', 'c1', { listen: server.address, accepts: false });
     expect(await echo(await connect(client, server).open(), 'hello')).to.equal('hello');
   });

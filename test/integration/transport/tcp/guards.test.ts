@@ -46,7 +46,9 @@ function frame(type: number, flags: number, stream: number, payload: Uint8Array 
 function opening(): Buffer {
   const request = (stream: number, path: string, more = {}): Buffer => {
     const fields = Object.entries({ ':method': 'POST', ':scheme': 'https', ':authority': 'x', ':path': path, ...more });
-    const literals = fields.map(([name, value]) => [name, String(value)].map((text) => String.fromCharCode(text.length) + text));
+    const literals = fields.map(([name, value]) =>
+      [name, String(value)].map((text) => String.fromCharCode(text.length) + text),
+    );
     return frame(1, 4, stream, Buffer.from(literals.map((pair) => `\0${pair.join('')}`).join(''), 'latin1'));
   };
   const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
@@ -130,7 +132,10 @@ describe('a TCP endpoint', () => {
     'a stream twice': [(raw) => [0, 0].map((id) => raw.request(`/${id}`)), /in use/],
     'a stream of the server that was not announced': [(raw) => raw.request('/1'), /unknown/],
     'a path that is no stream id': [(raw) => raw.request('/1e99'), /unknown/],
-    'a notice that only a server may send': [(_raw, notices) => notices.write(encodeNotice(NOTICE.OPEN, 0, 0)), /announced/],
+    'a notice that only a server may send': [
+      (_raw, notices) => notices.write(encodeNotice(NOTICE.OPEN, 0, 0)),
+      /announced/,
+    ],
     RST_STREAM: [
       (raw) => {
         const stream = raw.request('/0').once('response', () => stream.destroy(new Error('reset')));
