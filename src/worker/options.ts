@@ -110,6 +110,7 @@ export function checkOptions(given: WorkerOptions): CheckedOptions {
     listen: listenAddress(given.listen, directors),
     bulkPort: numberOption('bulkPort', given.bulkPort),
     advertiseBulkPort: given.advertiseBulkPort,
+    otherListeners: [given.http],
     tls: given.tls,
     settings,
     sessions: given.sessions,
