@@ -206,7 +206,7 @@ export class Activation implements Actor<unknown> {
     }
     if (!this.confirm()) [hasFailed, outcome] = [true, this.lost()];
     this.running = undefined;
-    if (hasFailed) answer.reject(outcome);
+    if (hasFailed) answer.reject(afterHandler(outcome));
     else answer.resolve(outcome);
     // The reply is encoded first, because the next call may change the objects in it.
     if (this.mailbox !== undefined) await undefined;
@@ -281,7 +281,7 @@ export class Activation implements Actor<unknown> {
     try {
       if (!(await store.save(this.key, stored, token))) this.home.drop('the store has rejected its fencing token');
     } catch (err) {
-      if (err instanceof RpcError && !err.maybeExecuted) throw err.asMaybeExecuted();
+      if (err instanceof RpcError && !err.maybeExecuted) throw err;
       host.worker.logger.warn({ actor: this.title, err }, 'the outcome of a save is unknown');
       this.deactivate('the outcome of its save is unknown');
       this.home.taint();
@@ -290,6 +290,11 @@ export class Activation implements Actor<unknown> {
     this.state = state;
     for (const subscriber of this.subscribers ?? []) subscriber.notify();
   }
+}
+
+/** An error of a save or of a nested call may say that nothing was executed, but the handler may have saved before it. */
+function afterHandler(error: unknown): unknown {
+  return error instanceof RpcError && error.reason !== 'APPLICATION' ? error.asMaybeExecuted() : error;
 }
 
 function isThenable(value: unknown): boolean {

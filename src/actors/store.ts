@@ -1,4 +1,4 @@
-import { unsupportedFormat } from '../base/index.js';
+import { messageOf, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata } from '../metadata/index.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
 import { shardOfKey } from './definition/index.js';
@@ -37,9 +37,13 @@ export function claimKey(prefix: string, shard: number): string {
   return `${prefix}owners/shards/${shard}`;
 }
 
-/** One byte with the format, then the state as a message. @throws RpcError `INPUT_INVALID` for a value that no message can hold */
+/** One byte with the format, then the state as a message. @throws RpcError `OUTPUT_INVALID` for a value that no message can hold */
 export function encodeState(state: unknown): Uint8Array {
-  return Buffer.concat([Uint8Array.of(FORMAT), joinedMessage(encodeMessage(state, 'state'))]);
+  try {
+    return Buffer.concat([Uint8Array.of(FORMAT), joinedMessage(encodeMessage(state, 'state'))]);
+  } catch (cause) {
+    throw RpcError.of('OUTPUT_INVALID', `the state cannot be saved: ${messageOf(cause)}`, { cause });
+  }
 }
 
 /** @throws FlotillaError `FORMAT_UNSUPPORTED`; RpcError `MESSAGE_UNDECODABLE` */

@@ -102,8 +102,9 @@ export class CallRetries {
     else this.retry(noWorker(route, env.router.known), undefined, true);
   }
 
-  private searchOwner(): void {
+  private searchOwner(): OwnerSearch {
     this.search ??= new OwnerSearch(this.env, this.method.definition, this.options, this.deadlineMs);
+    return this.search;
   }
 
   private beginAtOwner(search: OwnerSearch, route: Route<WorkerLink>): void {
@@ -167,8 +168,10 @@ export class CallRetries {
       this.handler.attempt(link);
       return;
     }
-    const hasMoved = failure.reason === 'ACTOR_MOVED';
-    if (hasMoved) this.searchOwner();
+    if (failure.reason === 'ACTOR_MOVED' && inputReusable) {
+      this.retryAtOwner(this.searchOwner(), failure, false);
+      return;
+    }
     const isAtCapacity = failure.reason === 'OVERLOADED' && !failure.maybeExecuted && this.search === undefined;
     if (isAtCapacity && link !== undefined && inputReusable && (this.isPatient() || lacksSlot(failure))) {
       // Waiting uses neither an attempt nor the budget.
@@ -176,7 +179,7 @@ export class CallRetries {
       return;
     }
     const error = env.closed || link === undefined ? failure : connectionLost(failure, link.record.id);
-    if (!hasMoved && !this.recorded.includes(failure)) this.record(error, link);
+    if (!this.recorded.includes(failure)) this.record(error, link);
     const isRepeatable = inputReusable && this.isIdempotent();
     if (isRepeatable && error.reason === 'CONNECTION_LOST' && !this.mayRiskAnother([])) {
       const why = `${this.lostAt.length} workers were lost while they had this call, so it is not sent to another one`;
@@ -187,6 +190,11 @@ export class CallRetries {
       this.retryAtOwner(this.search, error, isRepeatable);
       return;
     }
+    this.retryElsewhere(error, isRepeatable, inputReusable);
+  }
+
+  private retryElsewhere(error: RpcError, isRepeatable: boolean, inputReusable: boolean): void {
+    const { env } = this;
     // Attempts that cost no worker anything are not limited for a call that waits.
     const free = this.isPatient() ? 'unlimited' : 'free';
     const verdict = inputReusable

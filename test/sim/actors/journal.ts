@@ -57,8 +57,6 @@ export function journals(process: () => SimulatedProcess, store?: ActorStore): I
 /** A user's database. While it is faulty, some saves arrive seconds late, also after their worker has seen them fail. */
 export class Database {
   isFaulty = false;
-  /** False for a mutant. */
-  checksTokens = true;
   rejected = 0;
   private readonly rows = new Map<string, { token: number; state: Uint8Array | undefined }>();
   private readonly clock: SimulatedClock;
@@ -84,12 +82,17 @@ export class Database {
       save: (key, state, token) =>
         request(true, () => {
           const row = this.raise(key, token);
-          const isAllowed = row.token === token || !this.checksTokens;
+          const isAllowed = row.token === token || !this.checksTokens();
           if (isAllowed) row.state = state;
           else this.rejected += 1;
           return isAllowed;
         }),
     };
+  }
+
+  /** A mutant replaces this. */
+  checksTokens(): boolean {
+    return true;
   }
 
   private raise(key: string, token: number) {
