@@ -1,0 +1,78 @@
+/** Entry point of each process of the suite `actors`. Its role depends on the first request. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { defineActor, implementActor } from '../../../src/actors/index.js';
+import { forEachConcurrently } from '../../../src/base/index.js';
+import { ClusterClient, Director, defineService, formatAddress, implement, unary, Worker } from '../../../src/index.js';
+import { grantToWorkers } from '../../../src/worker/index.js';
+import { cpuUs, serveRequests } from '../../harness/child.js';
+import { closedLoop, type LoadOptions } from '../../harness/load.js';
+import { benchTransport } from '../flotilla/transport.js';
+import type { TlsMaterial } from '../types.js';
+
+export interface Member {
+  readonly id: string;
+  readonly tls: TlsMaterial;
+  readonly director: string;
+}
+
+const Plain = defineService('plain', { add: unary<number, number>() });
+const Counter = defineActor('counter', {
+  add: unary<number, number>(),
+  save: unary<number, number>(),
+  pid: unary<void, number>({ idempotent: true }),
+});
+const counters = implementActor(Counter, {
+  state: () => 0,
+  idleMs: '1h',
+  handlers: {
+    add: ({ state }, amount) => state + amount,
+    async save(counter, amount) {
+      await counter.save(counter.state + amount);
+      return counter.state;
+    },
+    pid: () => process.pid,
+  },
+});
+let client: ClusterClient;
+
+serveRequests({
+  startDirector: async ({ id, tls }: Member) => {
+    const director = await Director.start({ id, listen: '127.0.0.1:0', tls, transport: benchTransport() });
+    return formatAddress(director.address);
+  },
+  startWorker: async ({ id, tls, director }: Member) => {
+    const services = [counters, implement(Plain, { add: (amount) => amount })];
+    await Worker.start({ id, listen: '127.0.0.1:0', join: [director], tls, transport: benchTransport(), services });
+  },
+  startClient: async ({ tls, director }: Member) => {
+    client = await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() });
+    await grantToWorkers(client.admin, counters.rights);
+  },
+  load: ({ system, ...options }: LoadOptions & { system: string }, emit) => {
+    const plain = client.service(Plain);
+    const actors = Array.from({ length: ACTIVE }, (_, index) => Counter.at(client, `active-${index}`));
+    let next = 0;
+    const actor = () => actors[next++ % ACTIVE] as (typeof actors)[number];
+    const calls = { plain: () => plain.add(1), flotilla: () => actor().add(1), saving: () => actor().save(1) };
+    return closedLoop(calls[system as keyof typeof calls], { ...options, onMeasuring: () => emit('measuring') });
+  },
+  activate: async ({ prefix, count }: { prefix: string; count: number }) => {
+    const keys = Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
+    await forEachConcurrently(keys, 256, async (key) => void (await Counter.at(client, key).add(1)));
+  },
+  owner: () => Counter.at(client, 'survivor').pid(),
+  cpuUs,
+  usedBytes: async () => {
+    setFlagsFromString('--expose-gc');
+    const collect = runInNewContext('gc') as () => void;
+    collect();
+    await sleep(100);
+    collect();
+    const { heapUsed, external } = process.memoryUsage();
+    return heapUsed + external;
+  },
+});
+
+const ACTIVE = 1_000;
