@@ -1,0 +1,21 @@
+import { fileURLToPath } from 'node:url';
+import { expect } from 'chai';
+import { Sandbox } from './flotilla.js';
+
+describe('flotilla up with an actor type', () => {
+  const sandbox = new Sandbox();
+
+  after(async () => {
+    await sandbox.clean();
+  });
+
+  it('grants its permissions, and flotilla call reaches the owner of a key', async () => {
+    const module = fileURLToPath(new URL('../../../examples/actors/cart.js', import.meta.url));
+    const up = sandbox.start(['up', '--listen', '127.0.0.1:0', '--workers', '2', '--service', module]);
+    const env = { FLOTILLA_CONNECT: (await up.sees(/ready role=cluster id=local address=(\S+)/))[1] ?? '' };
+    for (const count of [1, 2]) {
+      const { code, stdout, stderr } = await sandbox.run(['call', 'cart.add', '{"key":"a","input":"tea"}'], { env });
+      expect({ code, stdout }, stderr).to.deep.equal({ code: 0, stdout: `${count}\n` });
+    }
+  });
+});
