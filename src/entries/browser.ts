@@ -1,4 +1,5 @@
 /** `flotilla-rpc/browser`: defining services, and calling them through a gateway. Nothing here imports Node.js. */
+export { defineActor } from '../actors/definition/index.js';
 export {
   type BrowserCallOptions,
   type BrowserClient,
