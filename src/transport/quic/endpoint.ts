@@ -1,7 +1,6 @@
 import {
   CLOSE_CODES,
   type Clock,
-  FlotillaError,
   isPrivateAddress,
   type Logger,
   type LoopBudget,
@@ -25,8 +24,10 @@ import {
   type NodeEndpoint,
 } from '../endpoint.js';
 import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
+import { EndpointTimers, Housekeeping } from '../housekeeping.js';
 import type { SendSchedulerFactory } from '../send-scheduler.js';
 import type { SessionStore } from '../session-store.js';
+import { firstTicketKey } from '../tls/credentials.js';
 import type { TlsOptions } from '../tls/key-material.js';
 import { createMemorySessionStore } from '../tls/memory-session-store.js';
 import { PeerCertificates, type PeerTrust } from '../tls/peer-certificate.js';
@@ -35,7 +36,6 @@ import type { BufferBudget } from './buffer-budget.js';
 import { LateAcks } from './connection/ack-delay.js';
 import { type ConnectionHost, QuicConnection } from './connection/connection.js';
 import { loadEngine } from './engines.js';
-import { EndpointTimers, Housekeeping } from './housekeeping.js';
 import type { Engine, EngineName, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { PeerCosts } from './peer-costs.js';
@@ -84,13 +84,7 @@ export interface QuicEndpointOptions {
  */
 export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint> {
   const { transport, clock, random, logger } = options;
-  const ticketKey = options.ticketKey ?? random.bytes(TICKET_KEY_BYTES);
-  if (ticketKey.length !== TICKET_KEY_BYTES) {
-    throw new FlotillaError(
-      'OPTION_INVALID',
-      `ticketKey has ${ticketKey.length} bytes: it must have ${TICKET_KEY_BYTES}`,
-    );
-  }
+  const ticketKey = firstTicketKey(options.ticketKey, random);
   const engine = await loadEngine(transport.engine, logger);
   const tls = await TlsContext.load(engine, transport, options.tls, clock, logger, ticketKey);
   const socket = await DatagramSocket.bind(options.listen, transport);
@@ -232,8 +226,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
 
   /** @throws RangeError unless the key has 48 bytes */
   setTicketKey(key: Uint8Array): void {
-    if (key.length !== TICKET_KEY_BYTES) throw new RangeError(`a ticket key has 48 bytes, not ${key.length}`);
-    this.tls.setTicketKey(Uint8Array.from(key));
+    this.tls.setTicketKey(key);
   }
 
   denyCertificates(fingerprints: readonly string[]): void {
@@ -524,7 +517,6 @@ function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndp
   return given.trafficClass === 'bulk' ? 'all' : 'directors';
 }
 
-const TICKET_KEY_BYTES = 48;
 /** One byte of flags and the connection id. quiche checks the rest. */
 const SHORT_HEADER_BYTES_MIN = 21;
 /** The most that a stream's handler gets at once. If it is full of small calls, they take a few milliseconds. */

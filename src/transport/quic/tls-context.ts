@@ -1,47 +1,16 @@
-import { createHash, createHmac } from 'node:crypto';
-import {
-  type Clock,
-  FlotillaError,
-  isLoopback,
-  LIMITS,
-  type Logger,
-  messageOf,
-  OPTION,
-  OptionReader,
-  type PeerIdentity,
-} from '../../base/index.js';
-import {
-  loadDenyList,
-  loadTlsMaterial,
-  sameCredentials,
-  type TlsMaterial,
-  type TlsOptions,
-} from '../tls/key-material.js';
-import type { PeerTrust } from '../tls/peer-certificate.js';
+import { type Clock, FlotillaError, isLoopback, LIMITS, type Logger, messageOf } from '../../base/index.js';
+import { Credentials } from '../tls/credentials.js';
+import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
 import type { Engine, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
 import { proveByHandshake } from './self-handshake.js';
 
-/**
- * The key material of an endpoint and the configurations of quiche that are made of it. Both are renewed without a
- * restart.
- */
-export class TlsContext {
-  /** The interval in milliseconds at which `reload` should be called; 0 means never. */
-  readonly reloadIntervalMs: number;
+/** The credentials of an endpoint, and the configurations of its engine that are made of them. */
+export class TlsContext extends Credentials {
   private readonly engine: Engine;
   private readonly options: TransportOptions;
-  private readonly source: TlsOptions;
-  private readonly clock: Clock;
-  private readonly logger: Logger;
-  private material: TlsMaterial;
-  /** The certificates that the cluster denies. */
-  private deniedByCluster: readonly string[] = [];
-  private present: PeerTrust;
   /** One for each packet size, shared by client and server connections. A connection keeps the one that it began with. */
   private configs = new Map<number, NativeConfig>();
-  private ticketKey: Uint8Array;
-  private lastFailure: string | undefined;
   /** Whether the material in use has passed a handshake as both client and server. */
   private isProved = false;
 
@@ -54,16 +23,9 @@ export class TlsContext {
     material: TlsMaterial,
     ticketKey: Uint8Array,
   ) {
+    super(source, clock, logger, material, ticketKey);
     this.engine = engine;
     this.options = options;
-    this.source = source;
-    this.reloadIntervalMs =
-      'caFile' in source ? OPTIONS.argument('reloadIntervalMs', source.reloadIntervalMs ?? RELOAD_INTERVAL_MS) : 0;
-    this.clock = clock;
-    this.logger = logger;
-    this.material = material;
-    this.present = material;
-    this.ticketKey = ticketKey;
   }
 
   /** @throws FlotillaError `CERT_MISSING` or `CERT_INVALID` */
@@ -81,30 +43,9 @@ export class TlsContext {
     return context;
   }
 
-  get identity(): PeerIdentity {
-    return this.material.identity;
-  }
-
-  /** A digest of what a client's session depends on: this node's certificate and the authorities that it trusts. */
-  get sessionOwner(): string {
-    const { identity, authoritiesDigest } = this.material;
-    return createHash('sha256').update(identity.fingerprint).update(authoritiesDigest).digest('hex');
-  }
-
   /** The private key as PEM. It stays the same when the node is restarted. */
   get privateKey(): string {
     return this.material.key;
-  }
-
-  /** What the certificates of peers are checked against. It is another object after each change. */
-  get trust(): PeerTrust {
-    return this.present;
-  }
-
-  /** Replaces the list of certificates that are denied in addition to those in the files. */
-  denyAlso(fingerprints: readonly string[]): void {
-    this.deniedByCluster = fingerprints;
-    this.updateTrust();
   }
 
   /** Returns the configuration for new connections whose packets have at most `packetBytes`. */
@@ -117,51 +58,19 @@ export class TlsContext {
     return config;
   }
 
-  setTicketKey(key: Uint8Array): void {
-    this.ticketKey = key;
-    const effective = this.effectiveTicketKey(this.material);
-    for (const config of this.configs.values()) config.setTicketKey(effective);
-  }
-
-  /**
-   * Reads the files again. If they cannot be used, the old ones stay in use, and the error is logged once. A changed deny list
-   * applies even then.
-   *
-   * @returns whether anything has changed
-   */
-  async reload(): Promise<boolean> {
-    const before = this.material;
-    try {
-      const denied = await loadDenyList(this.source);
-      if (!sameSet(denied, this.material.denied)) {
-        this.material = { ...this.material, denied };
-        this.updateTrust();
-      }
-      const material = await loadTlsMaterial(this.source, this.clock, this.material);
-      if (!sameCredentials(material, this.material)) await this.adopt(material);
-      this.lastFailure = undefined;
-      if (this.material !== before)
-        this.logger.info({ fingerprint: material.identity.fingerprint }, 'certificate files reloaded');
-    } catch (error) {
-      const message = messageOf(error);
-      if (message !== this.lastFailure) {
-        this.logger.error({ error: message }, 'changed certificate files cannot be used; the old ones stay');
-      }
-      this.lastFailure = message;
-    }
-    return this.material !== before;
+  protected sealTicketsWith(key: Uint8Array): void {
+    for (const config of this.configs.values()) config.setTicketKey(key);
   }
 
   /** Uses the material for new connections, after a handshake with it has succeeded. @throws FlotillaError `CERT_INVALID` */
-  private async adopt(material: TlsMaterial): Promise<void> {
+  protected async adopt(material: TlsMaterial): Promise<void> {
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     const config = this.build(material, packetBytes);
     await this.prove(material, config, packetBytes);
     // The ticket key may have changed meanwhile.
     config.setTicketKey(this.effectiveTicketKey(material));
     this.configs = new Map([[packetBytes, config]]);
-    this.material = material;
-    this.updateTrust();
+    this.use(material);
   }
 
   /** Warns of a certificate that works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
@@ -183,19 +92,6 @@ export class TlsContext {
     }
     this.isProved = cause === undefined;
     if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
-  }
-
-  private updateTrust(): void {
-    const { authorities, denied } = this.material;
-    this.present = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
-  }
-
-  /**
-   * Tickets are good only while the node trusts the same authorities. When one is withdrawn, its peers make full
-   * handshakes, which tell them what is wrong, instead of being rejected again and again with a session that looks good.
-   */
-  private effectiveTicketKey(material: TlsMaterial): Uint8Array {
-    return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
   }
 
   private build(material: TlsMaterial, packetBytes: number, verifiesPeer = true): NativeConfig {
@@ -228,10 +124,6 @@ export class TlsContext {
   }
 }
 
-function sameSet(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
-  return a.size === b.size && [...a].every((entry) => b.has(entry));
-}
-
 /** The largest datagram for the path to `host`. Over IPv6 loopback, the MTU of the interface (65,536) limits it. */
 export function datagramBytesFor(host: string, option: 'auto' | number): number {
   if (option !== 'auto') return option;
@@ -250,10 +142,8 @@ const SIGNATURE_ALGORITHMS = [
   'rsa_pss_rsae_sha384',
   'rsa_pss_rsae_sha512',
 ].join(':');
-const RELOAD_INTERVAL_MS = 5_000;
 const DATAGRAM_QUEUE_LENGTH = 64;
 /** Jumbo frames. Larger packets are those of loopback, whose size is known, and long packets, which leave in fragments. */
 const PROBE_BYTES_MAX = 9_000;
 /** The MTU of 65,536 less the headers of IPv6 (40) and UDP (8). */
 const IPV6_LOOPBACK_BYTES = 65_488;
-const OPTIONS = new OptionReader('OPTION_INVALID', { reloadIntervalMs: OPTION.duration });

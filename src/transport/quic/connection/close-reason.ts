@@ -1,4 +1,5 @@
 import { CLOSE_CODES, type Reason } from '../../../base/index.js';
+import { closedHere, closedWithCode, printable } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { NativeConnection, NativeConnectionError } from '../native.js';
 
@@ -9,17 +10,10 @@ import type { NativeConnection, NativeConnectionError } from '../native.js';
  */
 export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer', wasOpen: boolean): CloseReason {
   const code = error.errorCode;
-  const text = printable(Buffer.from(error.reason));
+  const sent = Buffer.from(error.reason);
+  if (error.isApp) return closedWithCode(by, code, sent, wasOpen);
+  const text = printable(sent);
   const fallback: Reason = wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED';
-  if (error.isApp) {
-    return {
-      by,
-      code,
-      message: text === '' ? `closed by ${by === 'peer' ? 'the peer' : 'this node'} with code ${code}` : text,
-      reason: APPLICATION_REASONS[code] ?? fallback,
-      wasOpen,
-    };
-  }
   const alert = code >= 0x100 && code <= 0x1ff ? code - 0x100 : undefined;
   const side = by === 'peer' ? 'the peer refused' : 'this node refused';
   if (alert !== undefined) {
@@ -40,11 +34,6 @@ export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer'
     reason: fallback,
     wasOpen,
   };
-}
-
-/** The reason for a close that this node has decided or found out. */
-export function closedHere(by: CloseReason['by'], code: number, message: string, wasOpen: boolean): CloseReason {
-  return { by, code, message, reason: wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED', wasOpen };
 }
 
 /** The reason to refuse a peer whose datagrams take much processor time and carry little. */
@@ -69,24 +58,6 @@ export function nativeEndReason(native: NativeConnection, wasOpen: boolean, idle
   if (error !== null) return closeReasonOf(error, 'local', wasOpen);
   return closedHere('transport', 0, 'the peer does not know this connection: it was restarted', wasOpen);
 }
-
-export function certificateRefused(message: string, wasOpen: boolean): CloseReason {
-  return { by: 'local', code: CLOSE_CODES.UNAUTHENTICATED, message, reason: 'UNAUTHENTICATED', wasOpen };
-}
-
-/** The text of a close as the peer gets it. quiche does not send a close that is too long for one datagram. */
-export function peerText(message: string): Buffer {
-  return Buffer.from(message).subarray(0, CLOSE_REASON_BYTES_MAX);
-}
-
-const CLOSE_REASON_BYTES_MAX = 256;
-
-const APPLICATION_REASONS: Partial<Record<number, Reason>> = {
-  [CLOSE_CODES.UNAUTHENTICATED]: 'UNAUTHENTICATED',
-  [CLOSE_CODES.EXCESSIVE_LOAD]: 'OVERLOADED',
-  [CLOSE_CODES.PROTOCOL_VIOLATION]: 'PEER_VIOLATION',
-  [CLOSE_CODES.VERSION_UNSUPPORTED]: 'PEER_VIOLATION',
-};
 
 /** The TLS alerts (RFC 8446, section 6.2) that a wrong configuration causes, with a description. */
 const TLS_ALERTS: Partial<Record<number, readonly [Reason, string]>> = {
@@ -128,12 +99,3 @@ const TRANSPORT_ERRORS: Partial<Record<number, string>> = {
   15: 'AEAD limit reached',
   16: 'no viable path',
 };
-
-/** The text of a peer, made safe for logs: one line of at most 200 characters. */
-function printable(reason: Uint8Array): string {
-  return Buffer.from(reason)
-    .toString('utf8', 0, 400)
-    .replaceAll(/[\p{C}\p{Zl}\p{Zp}]+/gu, ' ')
-    .trim()
-    .slice(0, 200);
-}

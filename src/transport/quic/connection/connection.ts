@@ -6,6 +6,7 @@ import {
   type SocketAddress,
   transportMark,
 } from '../../../base/index.js';
+import { certificateRefused, closedHere, peerText } from '../../close-reasons.js';
 import {
   type CloseReason,
   type Connection,
@@ -205,7 +206,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** Ends the connection after an internal error, or because it could not be started. */
   fail(message: string): void {
-    this.refuse(reasons.closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
+    this.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
   }
 
   /**
@@ -336,7 +337,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       'a connection has stalled although the peer is reading; it is closed and replaced',
     );
     const message = `the connection has stalled: ${unsentBytes} bytes could not be sent although the peer is reading`;
-    this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+    this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
   }
 
   /** Has the client replace the connection. In-flight calls continue. */
@@ -373,10 +374,10 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     const { handshakeTimeoutMs, streamsMax } = this.endpoint.options;
     // `wasOpen` would be wrong here: 0-RTT data opens a server's side before the client has proved that it exists.
     if (!this.confirmed && upkeep.isHandshakeOverdue(nowMs)) {
-      this.refuse(reasons.closedHere('timeout', 0, this.path.whyNoHandshake(handshakeTimeoutMs), false));
+      this.refuse(closedHere('timeout', 0, this.path.whyNoHandshake(handshakeTimeoutMs), false));
     } else if (!this.initiator && this.usable && (upkeep.isTooOld(nowMs) || streams.isWornOut(streamsMax))) {
       const message = 'the connection has reached its maximum age or number of streams';
-      this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+      this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
     }
     this.buffers.countHidden(upkeep.receivedBytes, streams.reader.readBytes, this.sender.sentBytes);
     if (native === undefined || !this.usable) return;
@@ -384,7 +385,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     upkeep.countLosses(native, nowMs);
     if (upkeep.keyUse >= KEY_USE_TO_CLOSE) {
       const message = 'the connection has sent as many packets as its keys may protect';
-      this.refuse(reasons.closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
+      this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
       return;
     }
     if (upkeep.keyUse >= KEY_USE_TO_REPLACE || streams.lacksStreams(native, nowMs)) this.onWornOut();
@@ -398,7 +399,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (this.peer === undefined || this.state === 'closed') return;
     if (this.endpoint.peerCosts.isRefused(this.peer.fingerprint)) this.refuse(reasons.tooCostly(this.wasOpen));
     const reason = reasonToDisconnect(this.peer, denied, wallMs);
-    if (reason !== undefined) this.refuse(reasons.certificateRefused(reason, this.wasOpen));
+    if (reason !== undefined) this.refuse(certificateRefused(reason, this.wasOpen));
   }
 
   /** Frees the connection of quiche. Datagrams that arrive later are dropped. */
@@ -442,9 +443,13 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   /** quiche could not make a datagram: either TLS has failed, or there is an internal error. */
   private sendFailed(native: NativeConnection, error: unknown): void {
-    if (this.state === 'closed') this.abandon();
-    else if (native.localError() === null) this.fail(`internal error: ${String(error)}`);
-    else this.onNativeError(native);
+    if (this.state !== 'closed' && native.localError() !== null) {
+      this.onNativeError(native);
+      return;
+    }
+    // `fail` would send again.
+    this.finish(closedHere('transport', CLOSE_CODES.INTERNAL, `internal error: ${String(error)}`, this.wasOpen));
+    this.abandon();
   }
 
   /** Sends at the end of this turn. */
@@ -544,7 +549,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (native !== undefined) {
       // During the handshake the peer needs our part of it before it can read the close.
       this.guarded(() => this.send(native));
-      this.guarded(() => native.close(reason.code, reasons.peerText(reason.message)));
+      this.guarded(() => native.close(reason.code, peerText(reason.message)));
     }
     this.finish(reason);
     this.sender.allowBurst();

@@ -1,4 +1,5 @@
 import type { Clock, PeerIdentity } from '../../../base/index.js';
+import { certificateRefused } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { ConnectTarget } from '../../endpoint.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
@@ -7,7 +8,7 @@ import { type SessionCache, sessionKey } from '../../tls/session-cache.js';
 import type { NativeConnection } from '../native.js';
 import type { TransportOptions } from '../options.js';
 import type { PeerCosts } from '../peer-costs.js';
-import { certificateRefused, tooCostly } from './close-reason.js';
+import { tooCostly } from './close-reason.js';
 
 /** The TLS side of a connection: the check of the peer's certificate and, on a client, resumption and 0-RTT data. */
 export class Handshake {

@@ -1,8 +1,8 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { CLOSE_CODES, type Clock, LIMITS, type Random, type SocketAddress } from '../../../base/index.js';
+import { closedHere } from '../../close-reasons.js';
 import type { CloseReason } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
-import { closedHere } from '../connection/close-reason.js';
 import type { Engine } from '../native.js';
 import type { TransportOptions } from '../options.js';
 import type { DatagramSocket } from './datagram-socket.js';

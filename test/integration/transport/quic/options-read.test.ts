@@ -30,6 +30,8 @@ describe('the options of QUIC connections', () => {
       OPTION_DOCS.filter(({ key, readers }) => key.startsWith('transport.') && readers.includes(role)).map(
         ({ key }) => key,
       );
+    // The node reads it, to decide whether it opens this endpoint.
+    for (const read of Object.values(reads)) read.add('transport.protocol');
     expect([...reads.worker].sort()).to.deep.equal(promised('worker').sort());
     // The socket of a client makes the list of unfinished incoming handshakes, which stays empty.
     reads.client.delete('transport.halfOpenMax');

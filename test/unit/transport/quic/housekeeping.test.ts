@@ -1,6 +1,6 @@
 import { expect } from 'chai';
 import { SimulatedClock } from '../../../../src/testing/index.js';
-import { EndpointTimers, Housekeeping } from '../../../../src/transport/quic/housekeeping.js';
+import { EndpointTimers, Housekeeping } from '../../../../src/transport/housekeeping.js';
 
 describe('the housekeeping of an endpoint', () => {
   it('looks after all connections, and lets other events have their turn when that takes long', async () => {

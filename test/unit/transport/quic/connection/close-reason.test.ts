@@ -1,6 +1,7 @@
 import { expect } from 'chai';
 import fc from 'fast-check';
-import { closeReasonOf, peerText } from '../../../../../src/transport/quic/connection/close-reason.js';
+import { peerText } from '../../../../../src/transport/close-reasons.js';
+import { closeReasonOf } from '../../../../../src/transport/quic/connection/close-reason.js';
 
 function error(isApp: boolean, errorCode: number, reason = '') {
   return { isApp, errorCode, reason: Buffer.from(reason) };

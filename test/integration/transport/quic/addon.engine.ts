@@ -1,0 +1,250 @@
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { createRequire } from 'node:module';
+import { promisify } from 'node:util';
+import { expect } from 'chai';
+import { serverNameOf } from '../../../../src/base/index.js';
+import { UdpProxy } from '../../../../src/testing/index.js';
+import { type Addon, addonFile } from '../../../../src/transport/quic/addon.js';
+import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
+import type { NativeConnection, NativeSettings } from '../../../../src/transport/quic/native.js';
+import { skip } from '../../../support/skip.js';
+import { RawProxy } from './raw-peer.js';
+import { closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, until } from './support.js';
+
+const run = promisify(execFile);
+const file = addonFile() ?? expect.fail('these tests need the addon: npm run build:engine && npm run build');
+const addon: Addon = createRequire(import.meta.url)(file);
+const ADDON = { engine: 'addon', handshakeTimeoutMs: 60_000, idleTimeoutMs: 180_000 } as const;
+const SETTINGS: NativeSettings = {
+  ...(await pemFor('worker', 'w1')),
+  verifiesPeer: true,
+  signatureAlgorithms: 'ecdsa_secp256r1_sha256',
+  alpn: 'test',
+  earlyData: true,
+  congestionControl: 'cubic',
+  idleTimeoutMs: 180_000,
+  packetBytes: 1_350,
+  discoversSize: true,
+  connectionWindowBytes: 100_000,
+  streamWindowBytes: 100_000,
+  streamsMax: 10,
+  datagramQueueLength: 4,
+};
+
+function pass(from: number, to: number): void {
+  const datagram = Buffer.alloc(1_350);
+  for (let size = addon.send(from, datagram); size > 0; size = addon.send(from, datagram)) {
+    addon.recv(to, datagram.subarray(0, size));
+  }
+}
+
+/** The handles of two connections whose handshake is complete. */
+function connected() {
+  const config = new addon.Config(SETTINGS);
+  const [client, server] = [config.connect(serverNameOf('worker'), randomBytes(20)), config.accept(randomBytes(20))];
+  for (let round = 0; round < 3; round += 1) {
+    pass(client, server);
+    pass(server, client);
+  }
+  expect([addon.isEstablished(client), addon.isEstablished(server)]).to.deep.equal([true, true]);
+  return { config, client, server };
+}
+
+function detached(): Buffer {
+  const buffer = Buffer.from(new ArrayBuffer(2_000));
+  structuredClone(buffer.buffer, { transfer: [buffer.buffer as ArrayBuffer] });
+  return buffer;
+}
+
+/** The functions of a connection that take more than its handle, with valid arguments. */
+const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
+  recv: [Buffer.alloc(100)],
+  send: [Buffer.alloc(1_350)],
+  close: [0, Buffer.from('reason')],
+  setSession: [Buffer.alloc(100)],
+  streamSend: [0, Buffer.alloc(1), false],
+  streamEnd: [0],
+  streamRecv: [0, Buffer.alloc(1)],
+  streamCapacity: [0],
+  streamReadable: [0],
+  streamFinished: [0],
+  streamPriority: [0, 1, true],
+  streamShutdown: [0, true, 0],
+  dgramSend: [Buffer.alloc(1)],
+};
+const CALLS = Object.keys(addon).filter((name) => !['INTERFACE', 'Config', 'retry', 'connectionCount'].includes(name));
+const WRONG = [undefined, null, 'text', {}, [1], 1n, Symbol('wrong'), new Float64Array(9), new ArrayBuffer(9)];
+const WRONG_NUMBERS = [-1, 0.5, Number.NaN, Number.POSITIVE_INFINITY, 2 ** 62];
+
+function call(name: string, ...given: readonly unknown[]): unknown {
+  return Reflect.apply(addon[name as 'free'], undefined, given);
+}
+
+describe('the addon, when it is misused,', () => {
+  it('rejects a wrong type or range in every argument, and the connection still works', () => {
+    const { client, server } = connected();
+    expect(CALLS).to.include.members(Object.keys(ARGUMENTS));
+    for (const name of CALLS) {
+      const valid = [client, ...(ARGUMENTS[name] ?? [])];
+      for (const [at, right] of valid.entries()) {
+        for (const wrong of [...WRONG, ...WRONG_NUMBERS, typeof right === 'boolean' ? 1 : true]) {
+          const given = valid.map((each, index) => (index === at ? wrong : each));
+          expect(() => call(name, ...given), `argument ${at} of ${name}: ${String(wrong)}`).to.throw(Error);
+        }
+      }
+    }
+    expect(addon.streamSend(client, 0, Buffer.from('hello'), true)).to.equal(5);
+    pass(client, server);
+    expect(addon.streamRecv(server, 0, Buffer.alloc(100))).to.equal(2 * 5 + 1);
+  });
+
+  it('rejects detached buffers', () => {
+    const { client } = connected();
+    for (const name of ['recv', 'send', 'streamSend', 'streamRecv', 'dgramSend']) {
+      const given = (ARGUMENTS[name] ?? []).map((each) => (each instanceof Buffer ? detached() : each));
+      expect(() => call(name, client, ...given), name).to.throw('empty or detached');
+    }
+  });
+
+  it('rejects every call after free, also when other connections were made since', () => {
+    const { client } = connected();
+    addon.free(client);
+    addon.free(client);
+    connected();
+    for (const name of CALLS.filter((each) => each !== 'free')) {
+      expect(() => call(name, client, ...(ARGUMENTS[name] ?? [])), name).to.throw('was freed');
+    }
+  });
+
+  it('survives every call before the handshake and after a close, without a panic', () => {
+    const { config, client, server } = connected();
+    addon.close(client, 7, Buffer.from('bye'));
+    pass(client, server);
+    expect(addon.peerError(server)).to.deep.equal({ isApp: true, errorCode: 7, reason: 'bye' });
+    for (const name of CALLS.filter((each) => each !== 'free')) {
+      for (const handle of [client, server, config.connect('name', randomBytes(20)), config.accept(randomBytes(20))]) {
+        try {
+          call(name, handle, ...(ARGUMENTS[name] ?? []));
+        } catch (error) {
+          expect((error as Error).message, `the error of ${name}`).to.match(/^[A-Z][A-Za-z]+(\(\d+\))?$/);
+        }
+      }
+    }
+  });
+
+  it('rejects a session after the handshake has begun, for which BoringSSL would abort the process', () => {
+    const { config, client } = connected();
+    const session = addon.session(client) ?? expect.fail('no session');
+    const next = config.connect(serverNameOf('worker'), randomBytes(20));
+    addon.setSession(next, session);
+    addon.send(next, Buffer.alloc(1_350));
+    for (const handle of [client, next]) expect(() => addon.setSession(handle, session)).to.throw('InvalidState');
+  });
+
+  it('rejects wrong settings, keys and ids', async () => {
+    const { key } = await pemFor('worker', 'w2');
+    const wrongSettings = [{ key }, { key: '' }, { cert: '' }, { alpn: '' }, { congestionControl: 'vegas' }];
+    for (const wrong of [...wrongSettings, { packetBytes: 2 ** 16 }, { streamsMax: -1 }, { ca: undefined }]) {
+      expect(() => new addon.Config({ ...SETTINGS, ...wrong } as never), Object.keys(wrong)[0]).to.throw(Error);
+    }
+    const config = new addon.Config(SETTINGS);
+    const id = randomBytes(20);
+    expect(() => config.setTicketKey(randomBytes(47))).to.throw('48 bytes');
+    expect(() => config.connect('name', randomBytes(21))).to.throw('at most 20 bytes');
+    expect(() => config.connect('', id)).to.throw('server name');
+    expect(() => config.accept(id, undefined, randomBytes(15))).to.throw('16 bytes');
+    expect(() => config.accept.call({}, id)).to.throw(Error);
+    expect(() => addon.retry(id, id, id, randomBytes(2_000))).to.throw('BufferTooShort');
+  });
+});
+
+describe('the binary of the addon', () => {
+  it('exports only its entry point, so that BoringSSL and the OpenSSL of Node.js stay apart', async function () {
+    if (process.platform !== 'linux') skip(this, 'the test reads an ELF file');
+    const { stdout } = await run('readelf', ['--dyn-syms', '--wide', file]);
+    const defined = stdout.split('\n').filter((line) => / (GLOBAL|WEAK) /.test(line) && !line.includes(' UND '));
+    expect(defined.map((line) => line.split(' ').at(-1))).to.deep.equal(['napi_register_module_v1']);
+  });
+
+  it('works in worker threads that end or are terminated, in a process whose main thread never loads it', async () => {
+    const inThread = `
+      const { parentPort, workerData } = require('node:worker_threads');
+      import(${JSON.stringify(new URL('./support.js', import.meta.url).href)}).then(async (support) => {
+        const transport = ${JSON.stringify(ADDON)};
+        const server = await support.endpoint('worker', 'w1', { transport });
+        support.listenEcho(server);
+        const connection = await support.connect(await support.endpoint('client', 'c1', { transport }), server).open();
+        parentPort.postMessage(await support.echo(connection, server.engine));
+        if (workerData === 'ends') return support.closeEndpoints();
+        for (;;) await support.echo(connection, 'busy');
+      });`;
+    const inProcess = `
+      const { Worker } = require('node:worker_threads');
+      const thread = (workerData) => new Promise((resolve) => {
+        const worker = new Worker(${JSON.stringify(inThread)}, { eval: true, workerData }).on('exit', resolve);
+        worker.on('message', (text) => { console.log(text); if (workerData !== 'ends') worker.terminate(); });
+      });
+      thread('ends').then(() => Promise.all([thread('ends'), thread('is terminated')]));`;
+    const { stdout } = await run(process.execPath, ['--eval', inProcess]);
+    expect(stdout).to.equal('addon\n'.repeat(3));
+  });
+});
+
+describe('a connection on the addon', () => {
+  afterEach(closeEndpoints);
+
+  it('is freed when it has ended, without a garbage collection', async () => {
+    const before = addon.connectionCount();
+    const server = await endpoint('worker', 'w1', { transport: ADDON });
+    listenEcho(server);
+    const connection = await connect(await endpoint('client', 'c1', { transport: ADDON }), server).open();
+    const native = (connection as QuicConnection).native as NativeConnection;
+    await echo(connection, 'hello');
+    expect(addon.connectionCount()).to.be.above(before);
+    connection.close(0, '');
+    await until('both sides to be freed', () => addon.connectionCount() <= before);
+    expect(() => native.isClosed()).to.throw('was freed');
+  });
+
+  it('finds the exact size of a narrow path without sending data', async () => {
+    const transport = { ...ADDON, datagramBytesMax: 1_452 };
+    const server = await endpoint('worker', 'w1', { transport });
+    const accepted = listenEcho(server);
+    const proxy = await RawProxy.open(server.address);
+    try {
+      proxy.toServer = (datagram) => (datagram.length > 1_301 ? [] : [datagram]);
+      const client = await endpoint('client', 'c1', { transport });
+      const near = await connect(client, server, { address: proxy.address }).open();
+      const sizes = () => [near.datagramSize, accepted[0]?.connection?.datagramSize];
+      await until('the end of both searches', () => sizes().every((size) => size?.isSettled));
+      expect(sizes().map((size) => size?.bytes)).to.deep.equal([1_301, 1_452]);
+    } finally {
+      proxy.close();
+    }
+  });
+
+  it('is paced with BBR on a long path, and continues after each pause', async () => {
+    const transport = { ...ADDON, datagramBytesMax: 1_350, congestionControl: 'bbr' } as const;
+    const server = await endpoint('worker', 'w1', { transport });
+    listenEcho(server);
+    const proxy = await UdpProxy.start({ target: server.address, path: { delayMs: 50 } });
+    try {
+      const client = await endpoint('client', 'c1', { transport });
+      const connection = await connect(client, server, { address: proxy.address }).open();
+      const native = (connection as QuicConnection).native as NativeConnection;
+      const send = native.send.bind(native);
+      let pauses = 0;
+      native.send = (out) => {
+        const size = send(out);
+        if (native.isPaced) pauses += 1;
+        return size;
+      };
+      const text = randomBytes(100_000).toString('hex');
+      do expect((await echo(connection, text)) === text, 'the echo is intact').to.equal(true);
+      while (pauses === 0);
+    } finally {
+      await proxy.close();
+    }
+  });
+});
