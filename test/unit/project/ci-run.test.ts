@@ -29,6 +29,7 @@ const CHECKS = [
   'gofmt -d test',
   'npm run surface',
   'npm run build',
+  'npm run book',
   'cargo fmt --manifest-path src/engine/Cargo.toml --check',
   'npm run build:engine',
   'cargo clippy --manifest-path src/engine/Cargo.toml --release --locked -- -D warnings',
