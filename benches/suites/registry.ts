@@ -1,3 +1,4 @@
+import { actorsSuite } from './actors.js';
 import type { Suite } from '../harness/suite.js';
 import { backupSuite } from './backup.js';
 import { clusterSuite } from './cluster.js';
@@ -20,6 +21,7 @@ export const SUITES: Readonly<Record<string, Suite>> = {
   rpc: rpcSuite,
   cluster: clusterSuite,
   pool: poolSuite,
+  actors: actorsSuite,
   isolation: isolationSuite,
   resumption: resumptionSuite,
   loss: lossSuite,
