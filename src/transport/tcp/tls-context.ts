@@ -160,8 +160,9 @@ function shakeHands({ ca, cert, key, identity }: TlsMaterial, secureContext: tls
     const problem = (socket: tls.TLSSocket): string | undefined =>
       socket.authorized ? undefined : whyUnauthorized(socket.authorizationError);
     const servername = serverNameOf(identity.role);
+    // An error has OpenSSL's text, and `authorizationError` only a code. The certificate of a client need not be good for a server.
     const client = tls
-      .connect({ socket: near, secureContext, servername, rejectUnauthorized: false })
+      .connect({ socket: near, secureContext, servername, rejectUnauthorized: identity.role !== 'client' })
       .on('error', fail);
     tls
       .createServer({ ca, cert, key, requestCert: true, rejectUnauthorized: false })
@@ -209,6 +210,7 @@ const CAUSES: Partial<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired',
   CERT_NOT_YET_VALID: 'is not valid yet',
   CERT_SIGNATURE_FAILURE: 'has a signature that does not verify',
+  PATH_LENGTH_EXCEEDED: 'has a longer chain than an authority allows',
   INVALID_PURPOSE: 'is not for this purpose',
   ERR_TLS_CERT_ALTNAME_INVALID: 'is not for this role',
 };

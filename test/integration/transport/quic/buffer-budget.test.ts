@@ -1,11 +1,12 @@
 import { expect } from 'chai';
 import { CLOSE_CODES } from '../../../../src/base/index.js';
 import { BufferBudget } from '../../../../src/transport/quic/index.js';
-import { closeEndpoints, connect, echo, endpoint, listen, openStream, until, type Watched, write } from './support.js';
+import { describeTransports } from '../tcp/support.js';
+import { closeEndpoints, connect, echo, listen, openStream, until, type Watched, write } from './support.js';
 
 const MiB = 1024 * 1024;
 
-describe('a node whose peers do not read what they asked for', () => {
+describeTransports('a node whose peers do not read what they asked for', (endpoint) => {
   afterEach(closeEndpoints);
 
   it('holds no more than its budget, over all connections, and keeps serving others', async () => {

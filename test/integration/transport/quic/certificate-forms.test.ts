@@ -10,11 +10,12 @@ import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { temporaryDirectory } from '../../../support/certs.js';
 import { type Authority, authority, issue, type NodeTemplate } from '../../../support/pki.js';
 import { rejects } from '../../../support/rejects.js';
-import { closeEndpoints, connect, echo, endpoint, listenEcho } from './support.js';
+import { describeTransports } from '../tcp/support.js';
+import { closeEndpoints, connect, echo, listenEcho } from './support.js';
 
 type Contents = Readonly<Record<'ca' | 'cert' | 'key', string | Buffer>>;
 
-describe('certificates of other authorities than the development one', () => {
+describeTransports('certificates of other authorities than the development one', (endpoint) => {
   let root: Authority;
   let upper: Authority;
   let lower: Authority;

@@ -6,8 +6,19 @@ import type { Clock, FlotillaError } from '../../../../src/base/index.js';
 import { systemClock } from '../../../../src/system/index.js';
 import { createMemorySessionStore, type TlsFiles, type TlsPem } from '../../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
+import { describeTransports } from '../tcp/support.js';
 import { RawClient } from './raw-peer.js';
-import { ca, closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, rogueCa, until } from './support.js';
+import {
+  ca,
+  closeEndpoints,
+  connect,
+  echo,
+  listenEcho,
+  pemFor,
+  endpoint as quicEndpoint,
+  rogueCa,
+  until,
+} from './support.js';
 
 const HOUR = 3_600_000;
 const MINUTE = 60_000;
@@ -20,8 +31,8 @@ function clockAt(offsetMs: () => number): Clock {
   };
 }
 
-function sessionOf(server: QuicEndpoint): string {
-  return `worker@${server.address.host}:${server.address.port}`;
+function sessionOf(server: QuicEndpoint, isTcp: boolean): string {
+  return `${isTcp ? 'tcp ' : ''}worker@${server.address.host}:${server.address.port}`;
 }
 
 async function codeOf(attempt: Promise<unknown>): Promise<[string, string]> {
@@ -34,7 +45,7 @@ async function codeOf(attempt: Promise<unknown>): Promise<[string, string]> {
   throw new Error('no error was thrown');
 }
 
-describe('certificates', () => {
+describeTransports('certificates', (endpoint, isTcp) => {
   let directory = '';
 
   beforeEach(() => {
@@ -64,7 +75,7 @@ describe('certificates', () => {
     const accepted = listenEcho(server);
     const reason = await connect(await endpoint('client', 'c1'), server).end();
     expect(reason).to.include({ by: 'transport', reason: 'UNAUTHENTICATED', wasOpen: false });
-    expect(reason.message).to.contain('unknown_ca');
+    expect(reason.message).to.contain(isTcp ? 'not signed by a known authority' : 'unknown_ca');
     expect(accepted).to.deep.equal([]);
   });
 
@@ -74,22 +85,10 @@ describe('certificates', () => {
     const client = await endpoint('client', 'c1', { tls: await pemFor('client', 'c1', { authority: rogueCa }) });
     const reason = await connect(client, server).end();
     expect(reason.reason).to.equal('UNAUTHENTICATED');
-    expect(reason.message).to.contain('unknown_ca');
+    expect(reason.message).to.contain(isTcp ? 'not signed by a known authority' : 'unknown_ca');
     expect(accepted).to.deep.equal([]);
+    await until('the failure to be counted', () => server.counters.handshakesFailed > 0);
     expect(server.counters).to.include({ connectionsAccepted: 0, handshakesFailed: 1 });
-  });
-
-  it('are demanded of clients', async () => {
-    const server = await endpoint('worker', 'w1');
-    const accepted = listenEcho(server);
-    const client = await RawClient.open(server.address, { ca: ca.certPem });
-    try {
-      await client.run('the refusal', () => client.native.peerError() !== null);
-      expect(client.native.peerError()).to.include({ isApp: false, errorCode: 0x174 });
-      expect(accepted).to.deep.equal([]);
-    } finally {
-      client.close();
-    }
   });
 
   it('that have expired are refused by the client and by the server', async () => {
@@ -116,24 +115,12 @@ describe('certificates', () => {
     const client = await endpoint('client', 'c1');
     const asDirector = await connect(client, worker, { role: 'director' }).end();
     expect(asDirector.reason).to.equal('UNAUTHENTICATED');
+    expect(asDirector.message).to.match(/role|expected a director/);
     const asOther = await connect(client, worker, { id: 'w2' as never }).end();
     expect(asOther).to.deep.include({ by: 'local', code: 3, reason: 'UNAUTHENTICATED' });
     expect(asOther.message).to.contain('worker w1').and.to.contain('w2');
     const right = await connect(client, worker, { id: 'w1' as never }).open();
     expect(await echo(right, 'fine')).to.equal('fine');
-  });
-
-  it('do not help a peer that speaks another protocol', async () => {
-    const server = await endpoint('worker', 'w1');
-    listenEcho(server);
-    const tls = await pemFor('client', 'c1');
-    const client = await RawClient.open(server.address, { ca: ca.certPem, tls, alpn: 'h3' });
-    try {
-      await client.run('the refusal', () => client.native.peerError() !== null);
-      expect(client.native.peerError()).to.include({ isApp: false, errorCode: 0x178 });
-    } finally {
-      client.close();
-    }
   });
 
   it('that a running node denies end the live connection', async () => {
@@ -150,6 +137,7 @@ describe('certificates', () => {
     expect(accepted[0]?.closed).to.deep.include({ by: 'local', reason: 'UNAUTHENTICATED' });
     const again = await connect(client, server).end();
     expect(again.reason).to.equal('UNAUTHENTICATED');
+    expect(again.message).to.contain('deny list');
   });
 
   it('that expire end the live connection', async () => {
@@ -183,13 +171,15 @@ describe('certificates', () => {
       const connection = await dialled.open();
       expect(await echo(connection, 'trusted')).to.equal('trusted');
       expect(connection.resumed).to.equal(resumed);
-      await until('the session', () => sessions.get(sessionOf(server)) !== undefined);
+      await until('the session', () => sessions.get(sessionOf(server, isTcp)) !== undefined);
       connection.close(0, '');
       await dialled.end();
     }
     writeFiles({ ...own, ca: rogueCa.certPem });
     expect(await server.reloadTls()).to.equal(true);
-    expect(await connect(client, server, { earlyData: false }).end()).to.include({ reason: 'UNAUTHENTICATED' });
+    const reason = await connect(client, server, { earlyData: false }).end();
+    expect(reason.reason).to.equal('UNAUTHENTICATED');
+    expect(reason.message).to.contain('known authority');
   });
 
   it('of a server whose authority the client has withdrawn are refused, whatever session it has', async () => {
@@ -202,12 +192,14 @@ describe('certificates', () => {
     const client = await endpoint('client', 'c1', { sessions, tls: { ...files, reloadIntervalMs: 0 } });
     const dialled = connect(client, server);
     expect(await echo(await dialled.open(), 'trusted')).to.equal('trusted');
-    await until('the session', () => sessions.get(sessionOf(server)) !== undefined);
+    await until('the session', () => sessions.get(sessionOf(server, isTcp)) !== undefined);
     dialled.connection?.close(0, '');
     await dialled.end();
     writeFileSync(files.caFile, ca.certPem);
     expect(await client.reloadTls()).to.equal(true);
-    expect(await connect(client, server).end()).to.include({ reason: 'UNAUTHENTICATED' });
+    const reason = await connect(client, server).end();
+    expect(reason.reason).to.equal('UNAUTHENTICATED');
+    expect(reason.message).to.contain('known authority');
   });
 
   it('are renewed from their files without a restart', async () => {
@@ -276,5 +268,35 @@ describe('certificates', () => {
     expect(anonymous[1]).to.contain('flotilla://');
     const deny = await codeOf(endpoint('worker', 'w1', { tls: { ...good, deny: ['zz'] } }));
     expect(deny[0]).to.equal('CERT_INVALID');
+  });
+});
+
+describe('certificates', () => {
+  afterEach(closeEndpoints);
+
+  it('are demanded of clients', async () => {
+    const server = await quicEndpoint('worker', 'w1');
+    const accepted = listenEcho(server);
+    const client = await RawClient.open(server.address, { ca: ca.certPem });
+    try {
+      await client.run('the refusal', () => client.native.peerError() !== null);
+      expect(client.native.peerError()).to.include({ isApp: false, errorCode: 0x174 });
+      expect(accepted).to.deep.equal([]);
+    } finally {
+      client.close();
+    }
+  });
+
+  it('do not help a peer that speaks another protocol', async () => {
+    const server = await quicEndpoint('worker', 'w1');
+    listenEcho(server);
+    const tls = await pemFor('client', 'c1');
+    const client = await RawClient.open(server.address, { ca: ca.certPem, tls, alpn: 'h3' });
+    try {
+      await client.run('the refusal', () => client.native.peerError() !== null);
+      expect(client.native.peerError()).to.include({ isApp: false, errorCode: 0x178 });
+    } finally {
+      client.close();
+    }
   });
 });

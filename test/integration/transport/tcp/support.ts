@@ -6,7 +6,7 @@ import type { QuicEndpointOptions } from '../../../../src/node/index.js';
 import { systemClock, systemRandom } from '../../../../src/system/index.js';
 import { BufferBudget, type QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { createTcpEndpoint } from '../../../../src/transport/tcp/index.js';
-import { pemFor } from '../quic/support.js';
+import { endpoint, pemFor } from '../quic/support.js';
 
 const opened: { close(): unknown }[] = [];
 
@@ -35,6 +35,15 @@ export async function tcpEndpoint(
 
 export async function closeTcpEndpoints(): Promise<void> {
   await Promise.all(opened.splice(0).map((made) => made.close()));
+}
+
+/** Declares the same tests for QUIC and for TCP. */
+export function describeTransports(title: string, tests: (open: typeof endpoint, isTcp: boolean) => void): void {
+  describe(title, () => tests(endpoint, false));
+  describe(`over TCP, ${title}`, () => {
+    afterEach(closeTcpEndpoints);
+    tests(tcpEndpoint, true);
+  });
 }
 
 /** A TCP server on loopback that `closeTcpEndpoints` ends, with its sockets. */
