@@ -28,7 +28,8 @@ export interface DirectorDependencies
   readonly audit?: ((entry: AuditEntry) => void) | undefined;
   /** Where clients of etcd are served, and the certificate for it. */
   readonly etcd?:
-    | (Pick<EtcdGatewayOptions, 'listen' | 'httpWrites' | 'tls' | 'bufferBytesMax'> & Pick<EtcdHost, 'settings'>)
+    | (Pick<EtcdGatewayOptions, 'listen' | 'httpWrites' | 'tls' | 'etcdTls' | 'bufferBytesMax'> &
+        Pick<EtcdHost, 'settings'>)
     | undefined;
   /** The user's own services. */
   readonly services: readonly Implementation[];
@@ -45,7 +46,7 @@ export interface DirectorDependencies
  * @throws FlotillaError `ADDRESS_INVALID`, `ID_INVALID`, `OPTION_INVALID` when `advertise` or `peers` is not valid
  */
 export async function directorDependencies(
-  { given, settings, heartbeatMs, ticketRotationMs, join, userGroups }: CheckedOptions,
+  { given, settings, heartbeatMs, ticketRotationMs, join, userGroups, etcdTls }: CheckedOptions,
   runtime: NodeRuntime,
   storage: DirectorStorage,
 ): Promise<DirectorDependencies> {
@@ -83,6 +84,7 @@ export async function directorDependencies(
             listen: given.etcd,
             httpWrites: given.etcdHttpWrites === true,
             tls: given.tls,
+            etcdTls,
             settings: settings.metadata.etcd,
             bufferBytesMax: ETCD_BUFFER_SHARE * bufferBytesMax(settings, systemMemoryBytes()),
           },

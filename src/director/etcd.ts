@@ -37,7 +37,7 @@ export async function startEtcd(
       random,
       logger,
       members: () => membersOf(cluster),
-      accessRules: () => access.state?.rules ?? [],
+      accounts: () => cluster.access.etcdAccounts,
       onAccessChange: (listener) => access.onChange(listener),
       changeMembers: async (change, askedBy, timeoutMs) => {
         await changeMembers(cluster, { ...change, askedBy }, timeoutMs, deps.runtime);

@@ -1,4 +1,4 @@
-import { FlotillaError, type Logger, parseAddress, type SocketAddress } from '../base/index.js';
+import { FlotillaError, type Logger, OPTION, OptionReader, parseAddress, type SocketAddress } from '../base/index.js';
 import {
   type DirectorSettings,
   numberOption,
@@ -8,6 +8,7 @@ import {
   parseDirectorOptions,
   parseDirectors,
 } from '../config/index.js';
+import type { EtcdTlsOptions } from '../etcd/index.js';
 import type { AuditEntry, NodeOptions } from '../node/index.js';
 import type { Implementation, ServerInterceptor } from '../rpc/index.js';
 import type { TlsOptions } from '../transport/index.js';
@@ -57,10 +58,12 @@ export interface DirectorOptions extends Options {
    */
   readonly etcd?: string | undefined;
   /**
-   * Whether clients of `etcd` may also write with plain HTTP/1.1 requests, such as those of `curl`, without a certificate.
+   * Whether clients of `etcd` may also write with plain HTTP requests, such as those of `curl`, without a certificate or token.
    * Default false: such requests only read.
    */
   readonly etcdHttpWrites?: boolean | undefined;
+  /** Certificates for clients of `etcd` that keep their own credentials. Default: TLS as between nodes. */
+  readonly etcdTls?: EtcdTlsOptions | undefined;
   /** Your own services, which the director offers in addition to those of the framework. */
   readonly services?: readonly Implementation[] | undefined;
   /** Your own state machines, each replicated in its own Raft group. They must be the same at all directors. */
@@ -99,6 +102,7 @@ export interface CheckedOptions {
   readonly ticketRotationMs: number;
   readonly join: readonly SocketAddress[];
   readonly userGroups: readonly UserGroup[];
+  readonly etcdTls: EtcdTlsOptions;
   /** The options for opening the director's sockets. */
   readonly node: NodeOptions;
 }
@@ -120,14 +124,42 @@ export function checkOptions(given: DirectorOptions): CheckedOptions {
     listen: parseAddress(given.listen),
     bulkPort: numberOption('bulkPort', given.bulkPort),
     advertiseBulkPort: given.advertiseBulkPort,
+    otherListeners: [given.http, given.etcd],
     tls: given.tls,
     settings,
     bufferShare: given.etcd === undefined ? 1 : 1 - ETCD_BUFFER_SHARE,
     sessions: 'memory',
     logger: given.logger,
   };
-  return { given, settings, heartbeatMs, ticketRotationMs, join, userGroups, node };
+  return { given, etcdTls: etcdTlsOf(given), settings, heartbeatMs, ticketRotationMs, join, userGroups, node };
 }
+
+/** @throws FlotillaError `OPTION_INVALID` */
+function etcdTlsOf({ etcd, etcdTls }: DirectorOptions): EtcdTlsOptions {
+  const options = ETCD_TLS.read(etcdTls);
+  const unknown = Object.keys(options).find((name) => !(name in ETCD_TLS_RULES));
+  if (unknown !== undefined) {
+    const known = Object.keys(ETCD_TLS_RULES).join(', ');
+    throw new FlotillaError('OPTION_INVALID', `option etcdTls has no ${JSON.stringify(unknown)}; allowed: ${known}`);
+  }
+  if ((options.certFile === undefined) !== (options.keyFile === undefined)) {
+    const message =
+      'etcdTls.certFile (--etcd-cert-file) and etcdTls.keyFile (--etcd-key-file) belong together; give both';
+    throw new FlotillaError('OPTION_INVALID', message);
+  }
+  if (etcd === undefined && Object.values(options).some(Boolean)) {
+    throw new FlotillaError('OPTION_INVALID', 'the TLS options for etcd clients need the option etcd (--etcd)');
+  }
+  return options;
+}
+
+const ETCD_TLS_RULES = {
+  certFile: OPTION.key,
+  keyFile: OPTION.key,
+  clientCaFile: OPTION.key,
+  allowsAnonymous: OPTION.flag,
+};
+const ETCD_TLS = new OptionReader('OPTION_INVALID', ETCD_TLS_RULES);
 
 const OWN: OwnOptions<DirectorOptions> = {
   id: true,
@@ -141,6 +173,7 @@ const OWN: OwnOptions<DirectorOptions> = {
   tls: true,
   etcd: true,
   etcdHttpWrites: true,
+  etcdTls: true,
   services: true,
   groups: true,
   interceptors: true,

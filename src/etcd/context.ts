@@ -1,3 +1,4 @@
+import type { EtcdAccounts } from '../access/index.js';
 import { type Clock, FixedQueue, LIMITS, type Logger, type NodeId, type Random, RpcError } from '../base/index.js';
 import {
   decodeReply,
@@ -44,8 +45,8 @@ export interface EtcdHost {
   members(): readonly EtcdMember[];
   /** @throws RpcError as `flotilla member` */
   changeMembers(change: MemberChange, askedBy: NodeId, timeoutMs: number): Promise<void>;
-  /** Who may do what; see `AccessRule`. */
-  accessRules(): readonly { readonly who: string; readonly rights: readonly string[] }[];
+  /** The users and roles, as this director knows them. */
+  readonly accounts: () => EtcdAccounts;
   /** Calls `listener` after each change of the rules. Returns a function that stops that. */
   onAccessChange(listener: () => void): () => void;
   readonly clock: Clock;

@@ -1,4 +1,4 @@
-import type { Server as HttpServer, IncomingMessage } from 'node:http';
+import type { Server as HttpServer } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import {
@@ -13,16 +13,18 @@ import {
 } from '../base/index.js';
 import type { MetadataUser } from '../metadata/index.js';
 import type { ReplicatedGroup } from '../raft/index.js';
-import { type AccessPolicy, CallingPeer, type ForbiddenCall } from '../rpc/index.js';
+import type { AccessPolicy, ForbiddenCall } from '../rpc/index.js';
 import { HttpTurns, isOwnHost, LongChunks, PacedSocket } from '../system/index.js';
 import type { TlsOptions } from '../transport/index.js';
+import { ANONYMOUS, Callers, EtcdCaller } from './auth/callers.js';
 import { authMethods } from './auth/service.js';
-import { ANONYMOUS_ID, type CallAudit, EtcdContext, type EtcdHost } from './context.js';
+import { type CallAudit, EtcdContext, type EtcdHost } from './context.js';
 import { etcdError, etcdErrorOf } from './errors.js';
+import { healthMethods } from './grpc/health.js';
 import type { Methods } from './grpc/method.js';
 import { GrpcServer } from './grpc/server.js';
 import type { GrpcError } from './grpc/status.js';
-import { createHttpServer } from './http/server.js';
+import { HttpApi } from './http/server.js';
 import { Http2Connection } from './http2/connection.js';
 import { kvMethods } from './kv/service.js';
 import { leaseMethods } from './lease/service.js';
@@ -31,16 +33,18 @@ import { clusterMethods } from './maintenance/cluster-service.js';
 import { maintenanceMethods } from './maintenance/service.js';
 import { ClientMemory, StalledClients, type WaitingClient } from './memory.js';
 import { recipeMethods } from './recipes/service.js';
-import { TlsAcceptor } from './tls.js';
+import { RejectionLog, remoteOf } from './rejections.js';
+import { type EtcdTlsOptions, TlsAcceptor } from './tls.js';
 import { watchMethods } from './watch/service.js';
 
 export interface EtcdGatewayOptions {
   /** `HOST:PORT`, with `http://` to allow plaintext beyond loopback, or with `https://` to refuse it there too. */
   readonly listen: string;
   readonly host: EtcdHost;
-  /** Whether requests over HTTP/1.1 may change something without a certificate. */
+  /** Whether requests that are not gRPC may change something without credentials. */
   readonly httpWrites: boolean;
   readonly tls: TlsOptions;
+  readonly etcdTls?: EtcdTlsOptions | undefined;
   /** What clients may do, by their certificate. */
   readonly access: AccessPolicy;
   /** Most bytes that all clients together may make the director keep. */
@@ -53,7 +57,7 @@ export interface EtcdGatewayOptions {
 
 /**
  * Serves the metadata of a director to clients of etcd v3: gRPC, its JSON form, and requests for single keys, all on one port.
- * Clients without a certificate have the identity `client:etcd`.
+ * Clients without a certificate have the identity `client:etcd`, and etcd users `client:etcd:NAME`.
  */
 export class EtcdGateway {
   readonly address: SocketAddress;
@@ -61,14 +65,15 @@ export class EtcdGateway {
   private readonly allowsPlaintext: boolean;
   private readonly server: Server;
   private readonly http: HttpServer;
-  private readonly grpc: GrpcServer<MetadataUser>;
+  private readonly grpc: GrpcServer<EtcdCaller>;
   private readonly tls: TlsAcceptor;
   private readonly leaders: LeaderWatch;
   private readonly connections = new Map<Socket, Http2Connection | PacedSocket>();
   private readonly quota = new Quota(CONNECTIONS_MAX);
   /** By the socket, or by the one that the server for HTTP/1.1 has got. */
-  private readonly users = new WeakMap<Duplex, CallingPeer>();
-  private readonly callers = new WeakMap<MetadataUser, Omit<ForbiddenCall, 'error' | 'method'>>();
+  private readonly users = new WeakMap<Duplex, EtcdCaller>();
+  private readonly callers: Callers;
+  private readonly rejections: RejectionLog;
   private readonly longChunks: LongChunks;
   private readonly httpTurns: HttpTurns;
   private readonly memory: ClientMemory;
@@ -77,12 +82,15 @@ export class EtcdGateway {
 
   private constructor(
     options: EtcdGatewayOptions,
-    { server, address, tls }: { readonly server: Server; readonly address: SocketAddress; readonly tls: TlsAcceptor },
+    { server, address }: { readonly server: Server; readonly address: SocketAddress },
+    tls: TlsAcceptor,
+    rejections: RejectionLog,
   ) {
     this.options = options;
     this.server = server;
     this.address = address;
     this.tls = tls;
+    this.rejections = rejections;
     const listen = parseEtcdAddress(options.listen);
     this.allowsPlaintext = listen.allowsPlaintext;
     const { host } = options;
@@ -91,40 +99,63 @@ export class EtcdGateway {
     const memory = new ClientMemory(() => this.waitingBytes(), options.bufferBytesMax);
     this.memory = memory;
     const context = new EtcdContext(host, memory, this.audit());
-    const methods = etcdMethods(context);
-    this.leaders = new LeaderWatch(host.store.group, host.clock);
-    this.grpc = new GrpcServer({
+    const callers = new Callers(context, options.access, rejections);
+    this.callers = callers;
+    const methods = etcdMethods(context, callers);
+    const httpApi = new HttpApi({
+      context,
       methods,
+      callers,
+      allowsWrites: options.httpWrites,
+      // Beyond loopback, clients without a certificate are the operator's choice, and the names of the machine are not known.
+      allowsHost: (name) => !isLoopback(listen.host) || isOwnHost(name, listen.host),
+    });
+    this.http = httpApi.createServer(({ socket }) => this.users.get(socket));
+    this.leaders = new LeaderWatch(host.store.group, host.clock);
+    this.grpc = new GrpcServer<EtcdCaller>({
+      methods: { ...methods, ...healthMethods() },
       memory,
       messageBytesMax: host.settings.requestBytesMax + GRPC_EXTRA_BYTES,
       errorOf: etcdErrorOf,
       onLeaderLost: (end) => this.leaders.add(end),
       onDenied: context.audit.denied,
+      callerOf: (connection, headers) => callers.ofRequest(connection, headers),
+      admit: (caller, path, headers) => {
+        if (host.store.group.leadership.leader === undefined && headers.get('hasleader') === 'true')
+          throw etcdError('noLeader');
+        return callers.admit(caller, path);
+      },
+      acceptHttp: (...request) => httpApi.accept(...request),
     });
-    const hasCertificate = ({ socket }: IncomingMessage) =>
-      this.users.get(socket)?.fingerprint !== ANONYMOUS.fingerprint;
-    this.http = createHttpServer(
-      context,
-      methods,
-      ({ socket }) => this.users.get(socket),
-      (request) => options.httpWrites || hasCertificate(request),
-      // Plaintext beyond loopback is the operator's choice, and the names of the machine are not known there.
-      (request) => hasCertificate(request) || !isLoopback(listen.host) || isOwnHost(request.headers.host, listen.host),
-    );
     this.timer = this.armLook();
   }
 
-  /** @throws FlotillaError `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`, `CERT_MISSING`, `CERT_INVALID` */
+  /** @throws FlotillaError `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`, `CERT_MISSING`, `CERT_INVALID`, `FILE_UNUSABLE` */
   static async start(options: EtcdGatewayOptions): Promise<EtcdGateway> {
     const { clock, logger } = options.host;
     let gateway: EtcdGateway | undefined;
-    const tls = await TlsAcceptor.create(options.tls, clock, logger, (socket, protocol, client) =>
-      gateway?.serve(socket, protocol, client),
-    );
-    const listening = await listenForEtcd(parseEtcdAddress(options.listen), (socket, protocol, onKnown) =>
-      gateway?.onConnection(socket, protocol, onKnown),
-    );
-    gateway = new EtcdGateway(options, { ...listening, tls });
+    const address = parseEtcdAddress(options.listen);
+    const rejections = new RejectionLog(clock, logger);
+    const tls = await TlsAcceptor.create({
+      tls: options.tls,
+      etcdTls: options.etcdTls,
+      clock,
+      logger,
+      rejections,
+      accept: (socket, protocol, client) => gateway?.serve(socket, protocol, client),
+    });
+    try {
+      const listening = await listenForEtcd(address, rejections, (socket, protocol, onKnown) =>
+        gateway?.onConnection(socket, protocol, onKnown),
+      );
+      gateway = new EtcdGateway(options, listening, tls, rejections);
+    } catch (error) {
+      tls.close();
+      throw error;
+    }
+    if (options.etcdTls?.allowsAnonymous === true && !options.host.accounts().isEnabled) {
+      logger.warn({ address: formatAddress(gateway.address) }, OPEN_TO_ALL);
+    }
     return gateway;
   }
 
@@ -139,8 +170,10 @@ export class EtcdGateway {
   closeDenied(): void {
     const nowMs = this.options.host.clock.wallMs();
     for (const socket of this.connections.keys()) {
-      const user = this.users.get(socket);
-      if (user !== undefined && (user.notAfterMs < nowMs || this.options.isDenied(user.fingerprint))) socket.destroy();
+      const client = this.users.get(socket)?.certified;
+      if (client === undefined) continue;
+      if (client.notAfterMs < nowMs) this.reject(socket, `the certificate of ${client.id} has expired`);
+      else if (this.options.isDenied(client.fingerprint)) this.reject(socket, denied(client));
     }
   }
 
@@ -157,6 +190,7 @@ export class EtcdGateway {
     this.tls.close();
     this.timer.cancel();
     this.leaders.close();
+    this.rejections.close();
     for (const socket of this.connections.keys()) socket.destroy();
   }
 
@@ -173,14 +207,16 @@ export class EtcdGateway {
 
   private audit(): CallAudit {
     const { access } = this.options;
+    const callerOf = (user: MetadataUser) =>
+      user instanceof EtcdCaller ? { peer: user.peer, remote: user.remote } : undefined;
     return {
       denied: (user, method, error) => {
-        const caller = this.callers.get(user);
+        const caller = callerOf(user);
         const cause = error.cause instanceof RpcError ? error.cause : RpcError.of('FORBIDDEN', error.message);
         if (caller !== undefined) access.onForbidden?.({ ...caller, method: method.replace(/^\//, ''), error: cause });
       },
       acted: (user, method, input, result) => {
-        const caller = this.callers.get(user);
+        const caller = callerOf(user);
         if (caller !== undefined) this.options.acted({ ...caller, method }, input, result);
       },
     };
@@ -189,6 +225,7 @@ export class EtcdGateway {
   private armLook(): Timer {
     const look = (): void => {
       this.closeDenied();
+      this.callers.tokens.forgetExpired();
       this.stalled.look(this.waitingClients(), this.memory.excessBytes);
       this.timer = this.armLook();
     };
@@ -200,19 +237,23 @@ export class EtcdGateway {
     else if (this.allowsPlaintext) {
       onKnown();
       this.serve(socket, protocol, ANONYMOUS);
-    } else socket.destroy();
+    } else this.reject(socket, 'it does not use TLS; an address with http:// in --etcd allows that');
+  }
+
+  private reject(socket: Socket, cause: string): void {
+    this.rejections.add(remoteOf(socket), cause);
+    socket.destroy();
   }
 
   private serve(socket: Socket, protocol: 'http2' | 'http1', client: PeerIdentity): void {
-    const user = new CallingPeer(client, this.options.access);
     const name = `${client.role}:${client.id}`;
-    if (this.options.isDenied(client.fingerprint) || !this.quota.take(name)) {
-      socket.destroy();
+    const isDenied = this.options.isDenied(client.fingerprint);
+    if (isDenied || !this.quota.take(name)) {
+      this.reject(socket, isDenied ? denied(client) : `${name} has too many connections`);
       return;
     }
+    const user = this.callers.ofConnection(client, remoteOf(socket));
     this.users.set(socket, user);
-    const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 };
-    this.callers.set(user, { peer: client, remote });
     socket.on('close', () => {
       this.connections.delete(socket);
       this.quota.give(name);
@@ -229,15 +270,19 @@ export class EtcdGateway {
   }
 }
 
+function denied({ id }: PeerIdentity): string {
+  return `the certificate of ${id} is on the deny list`;
+}
+
 /** All services of etcd. */
-export function etcdMethods(context: EtcdContext): Methods<MetadataUser> {
+export function etcdMethods(context: EtcdContext, callers: Callers): Methods<MetadataUser> {
   return {
     ...kvMethods(context),
     ...watchMethods(context),
     ...leaseMethods(context),
     ...clusterMethods(context),
     ...maintenanceMethods(context),
-    ...authMethods(context),
+    ...authMethods(context, callers),
     ...recipeMethods(context),
   };
 }
@@ -288,13 +333,8 @@ export class LeaderWatch {
 /** How often the gateway looks for certificates that have expired, and for clients that take no replies. */
 const LOOK_MS = 5_000;
 const CONNECTIONS_MAX = 10_000;
-/** What clients are that have no certificate. Access rules may name it. */
-const ANONYMOUS: PeerIdentity = {
-  role: 'client',
-  id: ANONYMOUS_ID,
-  notAfterMs: Number.POSITIVE_INFINITY,
-  fingerprint: '',
-};
+const OPEN_TO_ALL =
+  'etcd authentication is disabled, so everyone who reaches this port has the permissions of client:etcd; run `etcdctl auth enable`';
 /** By so much a gRPC message may exceed the request size, as in etcd. */
 const GRPC_EXTRA_BYTES = 512 * 1024;
 /** An election is usually over sooner. */

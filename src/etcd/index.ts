@@ -3,3 +3,4 @@ export { EtcdGateway, type EtcdGatewayOptions } from './gateway.js';
 export type { FileBytes } from './import/bolt-reader.js';
 export { importSnapshot } from './import/import-snapshot.js';
 export type { EtcdMember, MemberChange } from './members.js';
+export type { EtcdTlsOptions } from './tls.js';

@@ -2,6 +2,7 @@ import { METHODS } from 'node:http';
 import { createServer, type Server, type Socket } from 'node:net';
 import { formatAddress, parseAddress, type SocketAddress } from '../base/index.js';
 import { listenOn } from '../system/index.js';
+import { type RejectionLog, remoteOf } from './rejections.js';
 
 /** What a connection speaks, according to its first bytes. */
 export type Protocol = 'tls' | 'http2' | 'http1';
@@ -22,17 +23,23 @@ export type OnConnection = (socket: Socket, protocol: Protocol, onKnown: () => v
  */
 export async function listenForEtcd(
   address: SocketAddress,
+  rejections: Pick<RejectionLog, 'add'>,
   onConnection: OnConnection,
 ): Promise<{ readonly server: Server; readonly address: SocketAddress }> {
   const unknown = new Set<Socket>();
+  const reject = (socket: Socket, cause: string): void => {
+    rejections.add(remoteOf(socket), cause);
+    socket.destroy();
+  };
   const server = createServer({ pauseOnConnect: false }, (socket) => {
     const onKnown = (): void => void unknown.delete(socket);
     socket.once('close', onKnown);
     unknown.add(socket);
     const [oldest] = unknown;
-    if (unknown.size > UNKNOWN_MAX) oldest?.destroy();
+    if (unknown.size > UNKNOWN_MAX && oldest !== undefined)
+      reject(oldest, 'too many connections have not finished their handshake');
     socket.on('error', () => socket.destroy());
-    socket.setTimeout(FIRST_BYTES_MS, () => socket.destroy());
+    socket.setTimeout(FIRST_BYTES_MS, () => reject(socket, 'it has sent nothing'));
     socket.once('data', (chunk: Buffer) => {
       socket.setTimeout(0);
       socket.removeAllListeners('timeout');
@@ -40,7 +47,7 @@ export async function listenForEtcd(
       socket.unshift(chunk);
       const protocol = protocolOf(chunk);
       if (protocol === undefined) {
-        socket.destroy();
+        reject(socket, 'it uses neither TLS nor HTTP');
         return;
       }
       onConnection(socket, protocol, onKnown);

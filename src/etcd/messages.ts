@@ -327,9 +327,10 @@ export const DowngradeResponse = { header, version: text(2) } as const satisfies
 /** From `auth.proto`. */
 export const Permission = {
   permType: enumeration(1, ['READ', 'WRITE', 'READWRITE']),
-  key: bytes(2),
-  range_end: bytes(3),
+  key: key(2),
+  range_end: key(3),
 } as const satisfies Schema;
+export const UserAddOptions = { no_password: flag(1) } as const satisfies Schema;
 
 export const AuthStatusRequest = {} as const satisfies Schema;
 export const AuthStatusResponse = { header, enabled: flag(2), authRevision: integer(3) } as const satisfies Schema;
@@ -347,6 +348,35 @@ export const AuthRoleGetResponse = {
   header,
   perm: repeated(message(2, () => Permission)),
 } as const satisfies Schema;
+
+export const AuthEnableRequest = {} as const satisfies Schema;
+export const AuthDisableRequest = {} as const satisfies Schema;
+export const AuthUserAddRequest = {
+  name: text(1),
+  password: text(2),
+  options: message(3, () => UserAddOptions),
+  hashedPassword: text(4),
+} as const satisfies Schema;
+export const AuthUserDeleteRequest = { name: text(1) } as const satisfies Schema;
+export const AuthUserChangePasswordRequest = {
+  name: text(1),
+  password: text(2),
+  hashedPassword: text(3),
+} as const satisfies Schema;
+export const AuthUserGrantRoleRequest = { user: text(1), role: text(2) } as const satisfies Schema;
+export const AuthUserRevokeRoleRequest = { name: text(1), role: text(2) } as const satisfies Schema;
+export const AuthRoleAddRequest = { name: text(1) } as const satisfies Schema;
+export const AuthRoleDeleteRequest = { role: text(1) } as const satisfies Schema;
+export const AuthRoleGrantPermissionRequest = {
+  name: text(1),
+  perm: message(2, () => Permission),
+} as const satisfies Schema;
+export const AuthRoleRevokePermissionRequest = {
+  role: text(1),
+  key: key(2),
+  range_end: key(3),
+} as const satisfies Schema;
+export const AuthEnableResponse = { header } as const satisfies Schema;
 
 // The services Lock and Election.
 

@@ -1,66 +1,96 @@
+import { constants, X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { createServer, type Server, type TLSSocket } from 'node:tls';
-import type { Clock, Logger, PeerIdentity, Timer } from '../base/index.js';
+import {
+  createServer,
+  type DetailedPeerCertificate,
+  type SecureContextOptions,
+  type Server,
+  type TLSSocket,
+} from 'node:tls';
+import { etcdUserId } from '../access/index.js';
+import {
+  type Clock,
+  FlotillaError,
+  type Logger,
+  type PeerIdentity,
+  type SocketAddress,
+  type Timer,
+} from '../base/index.js';
+import { chainProblem, PEM_FORMAT, parseCredentials } from '../certs/index.js';
+import { readText } from '../system/index.js';
 import { loadTlsMaterial, readPeerCertificate, type TlsOptions } from '../transport/index.js';
+import { ANONYMOUS } from './auth/callers.js';
+import { type RejectionLog, remoteOf } from './rejections.js';
 
-/** What a TLS connection speaks, and whose certificate the client has. */
-export type AcceptTls = (socket: TLSSocket, protocol: 'http2' | 'http1', client: PeerIdentity) => void;
+/** TLS on the port for etcd clients, where it differs from that between nodes. */
+export interface EtcdTlsOptions {
+  /** The certificate that the director shows, for clients that trust another authority, and its key. Default: the node's. */
+  readonly certFile?: string | undefined;
+  readonly keyFile?: string | undefined;
+  /**
+   * Further authorities for client certificates. The common name of such a certificate is its etcd user, and it never gives the
+   * identity of a node. Default: none.
+   */
+  readonly clientCaFile?: string | undefined;
+  /** Whether clients may use TLS without a certificate. They are `client:etcd` unless they log in. Default false. */
+  readonly allowsAnonymous?: boolean | undefined;
+}
 
-/** Sockets in the handshake by the address of the client, with what to call when the client is known. */
-type Handshakes = Map<string, () => void>;
-type Load = () => ReturnType<typeof loadTlsMaterial>;
+export interface TlsAcceptorOptions {
+  /** The credentials of the node. */
+  readonly tls: TlsOptions;
+  readonly etcdTls?: EtcdTlsOptions | undefined;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly rejections: Pick<RejectionLog, 'add'>;
+  /** Gets each connection, with its protocol and the identity of its client. */
+  readonly accept: (socket: TLSSocket, protocol: 'http2' | 'http1', client: PeerIdentity) => void;
+}
 
-/**
- * Makes TLS connections with the node's certificate, out of sockets that something else has accepted. Clients need a
- * certificate of the same authority. Changed certificate files are used within a minute.
- */
+type Credentials = ReturnType<typeof parseCredentials>;
+
+interface PortCredentials {
+  readonly node: Awaited<ReturnType<typeof loadTlsMaterial>>;
+  readonly context: SecureContextOptions;
+  /** With the authorities of `clientCaFile`. */
+  readonly forUsers: Credentials | undefined;
+}
+
+/** Makes TLS connections out of sockets that something else has accepted. Changed certificate files are used within a minute. */
 export class TlsAcceptor {
+  private readonly options: TlsAcceptorOptions;
   private readonly server: Server;
-  /** Reads the files again, and rejects a renewal that is worse than the certificate in use. */
-  private readonly load: Load;
-  private readonly clock: Clock;
-  private readonly logger: Logger;
+  /** What to call when the client is known, by the address of a socket in the handshake. */
+  private readonly handshakes = new Map<string, () => void>();
+  private credentials: PortCredentials;
   private timer: Timer;
+  /** By the TCP socket, because a TLS socket that has failed no longer has its address. */
+  private readonly remotes = new WeakMap<object, SocketAddress>();
 
-  private readonly handshakes: Handshakes;
-
-  private constructor(server: Server, handshakes: Handshakes, load: Load, clock: Clock, logger: Logger) {
-    this.server = server;
-    this.handshakes = handshakes;
-    this.load = load;
-    this.clock = clock;
-    this.logger = logger;
+  private constructor(options: TlsAcceptorOptions, credentials: PortCredentials) {
+    this.options = options;
+    this.credentials = credentials;
+    // Node.js would drop a client with an untrusted certificate without a word. `identify` rejects it, and names the cause.
+    const verify = { requestCert: true, rejectUnauthorized: false };
+    this.server = createServer({ ...credentials.context, ...verify, ...PROTOCOLS }, (socket) => this.onSecure(socket));
+    this.server.on('tlsClientError', (error: Error & { readonly reason?: string }, socket) => {
+      const remote = this.remotes.get((socket as { _parent?: object })._parent ?? socket) ?? remoteOf(socket);
+      options.rejections.add(remote, `the TLS handshake failed: ${error.reason ?? error.message}`);
+      socket.destroy();
+    });
     this.timer = this.arm();
   }
 
-  /** @throws FlotillaError `CERT_MISSING`, `CERT_INVALID` */
-  static async create(options: TlsOptions, clock: Clock, logger: Logger, accept: AcceptTls): Promise<TlsAcceptor> {
-    let material = await loadTlsMaterial(options, clock);
-    const load: Load = async () => {
-      material = await loadTlsMaterial(options, clock, material);
-      return material;
-    };
-    const { ca, cert, key } = material;
-    const handshakes: Handshakes = new Map();
-    const verify = { requestCert: true, rejectUnauthorized: true, minVersion: 'TLSv1.3' } as const;
-    const server = createServer({ ca, cert, key, ...verify, ...PROTOCOLS }, (socket) => {
-      handshakes.get(addressOf(socket))?.();
-      socket.on('error', () => socket.destroy());
-      const facts = readPeerCertificate(socket.getPeerCertificate().raw);
-      if (typeof facts === 'string') socket.destroy();
-      else accept(socket, socket.alpnProtocol === 'h2' ? 'http2' : 'http1', facts.identity);
-    });
-    server.on('tlsClientError', (error, socket) => {
-      logger.debug({ error: error.message }, 'a client of etcd had no valid certificate');
-      socket.destroy();
-    });
-    return new TlsAcceptor(server, handshakes, load, clock, logger);
+  /** @throws FlotillaError `CERT_MISSING`, `CERT_INVALID`, `FILE_UNUSABLE` */
+  static async create(options: TlsAcceptorOptions): Promise<TlsAcceptor> {
+    return new TlsAcceptor(options, await loadCredentials(options, undefined));
   }
 
-  /** Begins the handshake on a socket of which nothing was read. Calls `onKnown` when the client has proved who it is. */
+  /** Begins the handshake on a socket of which nothing was read. Calls `onKnown` when the client is accepted. */
   accept(socket: Socket, onKnown: () => void): void {
     const address = addressOf(socket);
     this.handshakes.set(address, onKnown);
+    this.remotes.set(socket, remoteOf(socket));
     socket.once('close', () => this.handshakes.delete(address));
     this.server.emit('connection', socket);
   }
@@ -69,19 +99,106 @@ export class TlsAcceptor {
     this.timer.cancel();
   }
 
+  private onSecure(socket: TLSSocket): void {
+    socket.on('error', () => socket.destroy());
+    const client = this.identify(socket);
+    if (typeof client === 'string') {
+      this.options.rejections.add(remoteOf(socket), client);
+      socket.destroy();
+      return;
+    }
+    this.handshakes.get(addressOf(socket))?.();
+    this.options.accept(socket, socket.alpnProtocol === 'h2' ? 'http2' : 'http1', client);
+  }
+
+  /** Returns the identity of the client, or why it is rejected. */
+  private identify(socket: TLSSocket): PeerIdentity | string {
+    const { node, forUsers } = this.credentials;
+    const peer = socket.getPeerCertificate(forUsers !== undefined) as DetailedPeerCertificate | null;
+    if (peer?.raw === undefined) {
+      return this.options.etcdTls?.allowsAnonymous === true ? ANONYMOUS : NO_CERTIFICATE;
+    }
+    const name = commonName(peer.subject);
+    const which = `its certificate (CN=${name.slice(0, NAME_CHARS)}, issued by CN=${commonName(peer.issuer).slice(0, NAME_CHARS)})`;
+    if (!socket.authorized) {
+      const code = String(socket.authorizationError);
+      return `${which} is not trusted: ${code}${/ISSUER|SELF_SIGNED|LEAF/.test(code) ? `; ${NAME_AUTHORITY}` : ''}`;
+    }
+    const facts = readPeerCertificate(peer.raw);
+    if (forUsers === undefined) {
+      return typeof facts === 'string' ? `${which} has no flotilla:// name; ${NAME_AUTHORITY}` : facts.identity;
+    }
+    // The handshake has checked the chain against all authorities together. Only the cluster's can vouch for a node.
+    const chain = chainOf(peer);
+    const wallMs = this.options.clock.wallMs();
+    const isSignedBy = (authorities: readonly X509Certificate[]): boolean =>
+      chainProblem({ ...forUsers, chain, authorities }, wallMs) === undefined;
+    if (typeof facts !== 'string' && isSignedBy(node.authorities)) return facts.identity;
+    if (!isSignedBy(forUsers.authorities))
+      return `${which} has no flotilla:// name, and is not from ${forUsers.names.ca}`;
+    const fingerprint = peer.fingerprint256.replaceAll(':', '').toLowerCase();
+    const id = name === '' ? ANONYMOUS.id : etcdUserId(name);
+    return { role: 'client', id, notAfterMs: Date.parse(peer.valid_to), fingerprint };
+  }
+
   private arm(): Timer {
-    return this.clock.setTimer(RELOAD_MS, () => void this.reload(), { unref: true });
+    return this.options.clock.setTimer(RELOAD_MS, () => void this.reload(), { unref: true });
   }
 
   private async reload(): Promise<void> {
     this.timer = this.arm();
     try {
-      const { ca, cert, key } = await this.load();
-      this.server.setSecureContext({ ca, cert, key, minVersion: 'TLSv1.3' });
+      const credentials = await loadCredentials(this.options, this.credentials);
+      this.server.setSecureContext(credentials.context);
+      this.credentials = credentials;
     } catch (error) {
-      this.logger.warn({ error }, 'the etcd gateway cannot use the changed certificate files');
+      this.options.logger.warn({ error }, 'the etcd gateway cannot use the changed certificate files');
     }
   }
+}
+
+/** @param previous what is in use; a renewal of the node's certificate that is worse is rejected */
+async function loadCredentials(
+  { tls, etcdTls = {}, clock }: TlsAcceptorOptions,
+  previous: PortCredentials | undefined,
+): Promise<PortCredentials> {
+  const node = await loadTlsMaterial(tls, clock, previous?.node);
+  const { certFile, keyFile, clientCaFile } = etcdTls;
+  const [ca, cert = node.cert, key = node.key] = await Promise.all(
+    [clientCaFile, certFile, keyFile].map((file) => (file === undefined ? undefined : readText(file, PEM_FORMAT))),
+  );
+  const names = {
+    ca: clientCaFile ?? node.names.ca,
+    cert: certFile ?? node.names.cert,
+    key: keyFile ?? node.names.key,
+  };
+  const own = (ca ?? certFile) === undefined ? undefined : parseCredentials({ ca: ca ?? node.ca, cert, key }, names);
+  if (own !== undefined && Date.parse(own.chain[0].validTo) < clock.wallMs()) {
+    throw new FlotillaError('CERT_INVALID', `${names.cert} expired at ${own.chain[0].validTo}; issue it again`);
+  }
+  const forUsers = ca === undefined ? undefined : own;
+  const context = {
+    ca: node.ca + (forUsers?.authorities.join('') ?? ''),
+    cert: own?.chain.join('') ?? node.cert,
+    key: own?.key.export({ type: 'pkcs8', format: 'pem' }) ?? node.key,
+    ...SECURITY,
+  };
+  return { node, context, forUsers };
+}
+
+/** The certificate of a peer, followed by its issuers. */
+function chainOf(peer: DetailedPeerCertificate): Credentials['chain'] {
+  // The root is its own issuer.
+  const issuers = new Set<DetailedPeerCertificate>();
+  for (let next = peer.issuerCertificate; next !== undefined && !issuers.has(next); next = next.issuerCertificate) {
+    issuers.add(next);
+  }
+  return [new X509Certificate(peer.raw), ...[...issuers].map(({ raw }) => new X509Certificate(raw))];
+}
+
+/** Of several, etcd takes the last. */
+function commonName(name: { readonly CN?: string | readonly string[] | undefined } | undefined): string {
+  return [name?.CN ?? []].flat().at(-1) ?? '';
 }
 
 function addressOf({ remoteAddress, remotePort }: Socket): string {
@@ -89,5 +206,13 @@ function addressOf({ remoteAddress, remotePort }: Socket): string {
 }
 
 const RELOAD_MS = 60_000;
-/** Clients of gRPC know HTTP/2 only. Those that know both want the JSON form or single keys. */
-const PROTOCOLS = { ALPNProtocols: ['http/1.1', 'h2'], handshakeTimeout: 10_000 };
+const NAME_CHARS = 64;
+const PROTOCOLS = { ALPNProtocols: ['h2', 'http/1.1'], handshakeTimeout: 10_000 };
+/** TLS 1.2 only with the ciphers that HTTP/2 allows. No session is resumed, because it would come without its chain. */
+const SECURITY = {
+  minVersion: 'TLSv1.2',
+  ciphers: 'ECDHE+AESGCM:ECDHE+CHACHA20',
+  secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+} as const;
+const NO_CERTIFICATE = 'it has sent no certificate; --etcd-anonymous-tls allows that';
+const NAME_AUTHORITY = 'to accept it as an etcd user, name its authority in --etcd-client-ca-file';

@@ -44,6 +44,10 @@ interface DirectorFlags extends NodeServingFlags, HttpFlags, BackupFlags {
   readonly metadataMemory?: number;
   readonly etcd?: string;
   readonly etcdHttpWrites?: boolean;
+  readonly etcdCertFile?: string;
+  readonly etcdKeyFile?: string;
+  readonly etcdClientCaFile?: string;
+  readonly etcdAnonymousTls?: boolean;
   readonly etcdMaxRequestBytes?: number;
   readonly etcdMaxTxnOps?: number;
   readonly etcdProgressInterval?: number;
@@ -102,6 +106,16 @@ function addEtcdFlags(command: Command): Command {
   return command
     .option('--etcd <HOST:PORT>', ETCD, etcdAddress)
     .option('--etcd-http-writes', ETCD_HTTP_WRITES)
+    .option('--etcd-cert-file <FILE>', "certificate that etcd clients are shown (default: the director's)")
+    .option('--etcd-key-file <FILE>', 'key of --etcd-cert-file')
+    .option(
+      '--etcd-client-ca-file <FILE>',
+      'further authorities for etcd clients; the common name of such a certificate is the etcd user (default: none)',
+    )
+    .option(
+      '--etcd-anonymous-tls',
+      'etcd clients may use TLS without a certificate; they are client:etcd unless they log in (default: they need one)',
+    )
     .option('--etcd-max-request-bytes <SIZE>', 'maximum size of a request of an etcd client (default: 1.5MiB)', size())
     .option(
       '--etcd-max-txn-ops <N>',
@@ -156,6 +170,12 @@ async function runDirector(flags: DirectorFlags): Promise<number> {
     operators,
     etcd,
     etcdHttpWrites,
+    etcdTls: {
+      certFile: flags.etcdCertFile,
+      keyFile: flags.etcdKeyFile,
+      clientCaFile: flags.etcdClientCaFile,
+      allowsAnonymous: flags.etcdAnonymousTls,
+    },
     logger,
     audit,
     http,

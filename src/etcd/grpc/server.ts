@@ -14,7 +14,7 @@ import {
   type RequestLimits,
   withMessageHead,
 } from './framing.js';
-import { type Call, LongResponse, type Methods, type UnaryMethod } from './method.js';
+import { type Call, LongResponse, type Method, type Methods, type StreamMethod, type UnaryMethod } from './method.js';
 import { CANCELLED, GrpcError, STATUS, TOO_MANY } from './status.js';
 import { StreamCall } from './stream-call.js';
 
@@ -26,7 +26,20 @@ export interface GrpcServerOptions<User> extends RequestLimits {
   readonly onDenied: (user: User, path: string, error: GrpcError) => void;
   /** Turns what a method throws into the error that the client gets. */
   readonly errorOf: (thrown: unknown) => GrpcError;
+  /** Who makes a call, by its connection and its headers. Default: the user of the connection. */
+  readonly callerOf?: (connection: User, headers: Headers) => User;
+  /** Rejects a call by throwing. The method waits for a promise that it returns. Default: all calls are admitted. */
+  readonly admit?: (user: User, path: string, headers: Headers) => Promise<void> | undefined;
+  /** Serves the requests that are not gRPC, and counts them in `running`. Default: they are unknown methods. */
+  readonly acceptHttp?: (
+    connection: User,
+    stream: ServerStream,
+    headers: Headers,
+    running: { count: number },
+  ) => StreamReader;
 }
+
+type Headers = ReadonlyMap<string, string>;
 
 /** Serves gRPC (https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md) over HTTP/2 streams. */
 export class GrpcServer<User> {
@@ -37,36 +50,52 @@ export class GrpcServer<User> {
   }
 
   /** Accepts the calls of one connection. */
-  callsOf(user: User): AcceptStream {
+  callsOf(connection: User): AcceptStream {
     const running = { count: 0 };
+    const { methods, callerOf, admit, acceptHttp } = this.options;
     return (stream, headers) => {
-      const path = headers.get(':path') ?? '';
-      const method = this.options.methods[path];
-      if (!(headers.get('content-type') ?? '').startsWith('application/grpc')) return notGrpc(stream, headers);
-      if (method === undefined) return refused(stream, unknown(path));
       // A client that cancels its calls does not stop what they have begun.
       if (running.count >= RUNNING_MAX) return refused(stream, TOO_MANY);
-      const limits = this.options;
-      if (method.kind === 'unary') {
-        const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
-        return new UnaryCall(this, method, stream, { user, path, timeoutMs, running, limits });
+      const path = headers.get(':path') ?? '';
+      if (!(headers.get('content-type') ?? '').startsWith('application/grpc')) {
+        return acceptHttp?.(connection, stream, headers, running) ?? refused(stream, unknown(path));
       }
-      const call = new StreamCall(method, stream, user, limits);
-      running.count += 1;
-      const forget =
-        headers.get('hasleader') === 'true' ? limits.onLeaderLost((error) => call.finish(error)) : undefined;
-      void method
-        .run(call)
-        .then(
-          () => call.finish(),
-          (thrown: unknown) => call.finish(this.failure(thrown, user, path)),
-        )
-        .finally(() => {
-          forget?.();
-          running.count -= 1;
-        });
-      return call;
+      let method = Object.hasOwn(methods, path) ? methods[path] : undefined;
+      if (method === undefined) return refused(stream, unknown(path));
+      const user = callerOf?.(connection, headers) ?? connection;
+      try {
+        const admitted = admit?.(user, path, headers);
+        if (admitted !== undefined) method = after(admitted, method);
+      } catch (thrown) {
+        return refused(stream, this.failure(thrown, user, path));
+      }
+      const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
+      const context = { user, path, timeoutMs, running, limits: this.options };
+      if (method.kind === 'unary') return new UnaryCall(this, method, stream, context);
+      return this.startStream(method, stream, context, headers.get('hasleader') === 'true');
     };
+  }
+
+  private startStream(
+    method: StreamMethod<User>,
+    stream: ServerStream,
+    { user, path, running, limits }: CallContext<User>,
+    needsLeader: boolean,
+  ): StreamReader {
+    const call = new StreamCall(method, stream, user, limits);
+    running.count += 1;
+    const forget = needsLeader ? this.options.onLeaderLost((error) => call.finish(error)) : undefined;
+    void method
+      .run(call)
+      .then(
+        () => call.finish(),
+        (thrown: unknown) => call.finish(this.failure(thrown, user, path)),
+      )
+      .finally(() => {
+        forget?.();
+        running.count -= 1;
+      });
+    return call;
   }
 
   /** The error for the client. */
@@ -85,7 +114,7 @@ export class GrpcServer<User> {
   }
 }
 
-interface UnaryContext<User> {
+interface CallContext<User> {
   readonly user: User;
   readonly path: string;
   readonly timeoutMs: number;
@@ -108,7 +137,7 @@ class UnaryCall<User> implements StreamReader, Call<User> {
   private cancelling: AbortController | undefined;
   isCancelled = false;
 
-  constructor(server: GrpcServer<User>, method: UnaryMethod<User>, stream: ServerStream, context: UnaryContext<User>) {
+  constructor(server: GrpcServer<User>, method: UnaryMethod<User>, stream: ServerStream, context: CallContext<User>) {
     this.server = server;
     this.method = method;
     this.stream = stream;
@@ -187,13 +216,14 @@ class UnaryCall<User> implements StreamReader, Call<User> {
   }
 }
 
-/** Answers a request of HTTP that is no call, when it has ended. */
-function notGrpc(stream: ServerStream, headers: ReadonlyMap<string, string>): StreamReader {
-  const end = (): void => {
-    if (headers.get(':method') === 'HEAD') stream.finish(NOT_GRPC_BLOCK);
-    else stream.respond(NOT_GRPC_BLOCK, NOT_GRPC_TEXT, NOT_GRPC_TRAILERS);
-  };
-  return { data: () => undefined, end, reset: () => undefined };
+/** Returns a method that runs when `admitted` has resolved, and fails with its error. */
+function after<User>(admitted: Promise<void>, method: Method<User>): Method<User> {
+  admitted.catch(() => undefined); // The request may never come.
+  if (method.kind === 'unary') {
+    return { ...method, run: (request, call, headBytes) => admitted.then(() => method.run(request, call, headBytes)) };
+  }
+  const run: StreamMethod<User>['run'] = (stream) => admitted.then(() => method.run(stream));
+  return { ...method, run };
 }
 
 /** Ends a stream that nobody reads. */
@@ -216,13 +246,6 @@ function unknown(path = ''): GrpcError {
 
 /** Many calls can fail with the same error. */
 const failureBlocks = new WeakMap<GrpcError, Buffer>();
-const NOT_GRPC = new GrpcError(STATUS.invalidArgument, 'the content type is not application/grpc');
-const NOT_GRPC_TEXT = Buffer.from(`With HTTP/2 this port serves gRPC only: ${NOT_GRPC.message}.\n`);
-const NOT_GRPC_BLOCK = encodeHeaders([
-  [':status', '415'],
-  ['content-type', 'text/plain'],
-]);
-const NOT_GRPC_TRAILERS = encodeHeaders(errorTrailers(NOT_GRPC));
 /** There cannot be so many calls that shorter requests matter. */
 const LONG_BYTES = 16 * 1024;
 /** Most calls of one connection that are being executed. */

@@ -1,117 +1,120 @@
-import { once } from 'node:events';
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import { setImmediate } from 'node:timers/promises';
 import { MalformedBytes } from '../../base/index.js';
 import type { MetadataUser } from '../../metadata/index.js';
-import type { EtcdContext } from '../context.js';
 import { etcdErrorOf } from '../errors.js';
-import { LongResponse, type MessageStream, type Method, type Methods } from '../grpc/method.js';
+import { LongResponse, type MessageStream, type Method, type StreamMethod, type UnaryMethod } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { decodeMessage, FIELDS_MAX } from '../protobuf/decode.js';
 import { fromJson, toJson } from '../protobuf/json.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
-import { readBody } from './body.js';
-import { JSON_PATHS } from './paths.js';
+import { readBody, readObjects } from './body.js';
+import type { HttpExchange } from './exchange.js';
+import { type ApiRequest, HTTP_STATUS, TIMEOUT_MS } from './request.js';
 
-/**
- * Answers a request of etcd's JSON gateway, such as `POST /v3/kv/put` with `{"key":"Zm9v","value":"YmFy"}`. Returns false when
- * it has no such path.
- */
-export async function answerJson(
-  { methods, context }: { readonly methods: Methods<MetadataUser>; readonly context: EtcdContext },
-  user: MetadataUser,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<boolean> {
-  const path = JSON_PATHS[request.url ?? ''] ?? '';
-  const method = methods[path];
-  if (method === undefined) return false;
-  const gone = new AbortController();
-  response.on('close', () => gone.abort());
+/** Answers a request of etcd's JSON gateway, such as `POST /v3/kv/put` with `{"key":"Zm9v","value":"YmFy"}`. */
+export async function answerJson(request: ApiRequest, method: Method<MetadataUser>): Promise<void> {
+  const { context, user, exchange } = request;
+  const { call = '' } = request.route;
   try {
-    if (request.method !== 'POST') throw new GrpcError(STATUS.unimplemented, 'Method Not Allowed');
-    const input = fromJson(method.request, parse(await readBody(request, context.memory)));
-    await run(method, input, { user, response, signal: gone.signal });
+    await request.admit();
+    if (!READS.has(call) && !request.mayWrite()) return;
+    if (exchange.method !== 'POST') throw new GrpcError(STATUS.unimplemented, 'Method Not Allowed');
+    if (method.kind === 'stream') await runStream(request, method);
+    else await runUnary(request, method);
   } catch (thrown) {
     const failure = errorOf(thrown);
     const { status, message } = failure;
-    if (status === STATUS.permissionDenied) context.audit.denied(user, path, failure);
+    if (status === STATUS.permissionDenied) context.audit.denied(user, call, failure);
     const error = { error: message, code: status, message };
-    if (response.headersSent) response.end(`${JSON.stringify({ error })}\n`);
-    else send(response, HTTP_STATUS[status] ?? 500, error);
+    if (exchange.hasBegun) exchange.end(`${JSON.stringify({ error })}\n`);
+    else send(exchange, HTTP_STATUS[status] ?? 500, error);
   }
-  return true;
 }
 
-interface Exchange {
-  readonly user: MetadataUser;
-  readonly response: ServerResponse;
-  readonly signal: AbortSignal;
-}
-
-async function run(method: Method<MetadataUser>, input: Message<Schema>, exchange: Exchange): Promise<void> {
-  const { user, response, signal } = exchange;
-  if (method.kind === 'stream') {
-    await method.run(new JsonStream(method.response, input, exchange));
-    response.end();
-    return;
-  }
-  const call = { user, signal, timeoutMs: TIMEOUT_MS, waitingBytes: response.writableLength };
+async function runUnary(request: ApiRequest, method: UnaryMethod<MetadataUser>): Promise<void> {
+  const { user, exchange, route, limits } = request;
+  const input = fromJson(method.request, parse(await readBody(exchange.body(), limits)));
+  // The same call lists alarms, and activates or deactivates one.
+  if (route.call === ALARM && input.action !== 0 && !request.mayWrite()) return;
+  const call = { user, signal: exchange.signal, timeoutMs: TIMEOUT_MS, waitingBytes: exchange.waitingBytes };
   const reply = await method.runDecoded(input, call);
   if (reply instanceof LongResponse) await sendInParts(method.response, reply, exchange);
-  else send(response, 200, toJson(method.response, reply));
+  else send(exchange, 200, toJson(method.response, reply));
 }
 
-async function sendInParts(schema: Schema, reply: LongResponse, { response, signal }: Exchange): Promise<void> {
-  response.writeHead(200, JSON_HEADERS);
+async function runStream({ user, exchange, limits }: ApiRequest, method: StreamMethod<MetadataUser>): Promise<void> {
+  const objects = readObjects(exchange.body(), limits);
+  const decode = (object: Buffer): Message<Schema> => fromJson(method.request, parse(object));
+  try {
+    // A malformed first request gets its own HTTP status, and an empty body counts as an empty request.
+    const first = decode((await objects.next()).value ?? Buffer.alloc(0));
+    async function* requests(): AsyncGenerator<Message<Schema>, void, undefined> {
+      yield first;
+      let count = 1;
+      for await (const object of objects) {
+        count += 1;
+        if (count % REQUESTS_PER_TURN === 0) await setImmediate();
+        await exchange.room();
+        if (exchange.signal.aborted) return;
+        yield decode(object);
+      }
+    }
+    const stream = new JsonStream(method.response, requests, user, exchange);
+    await method.run(stream);
+    stream.finish();
+  } finally {
+    // It may be waiting for the client, which ends with the response.
+    objects.return().catch(() => undefined);
+  }
+}
+
+async function sendInParts(schema: Schema, reply: LongResponse, exchange: HttpExchange): Promise<void> {
+  exchange.begin(200, JSON_HEADERS);
   for (const text of jsonTexts(schema, reply.parts)) {
-    response.write(text);
-    if (response.writableNeedDrain) await once(response, 'drain', { signal });
+    exchange.write(text);
+    await exchange.room();
+    if (exchange.signal.aborted) return;
     await setImmediate(); // Others may go on in between.
   }
-  response.end();
+  exchange.end();
 }
 
-/** A call with one request, whose responses are lines of `{"result":...}`. It goes on until the client leaves. */
+/** A call whose requests are JSON objects, one after the other, and whose responses are lines of `{"result":...}`. */
 class JsonStream implements MessageStream<Schema, Schema, MetadataUser> {
   readonly user: MetadataUser;
   readonly signal: AbortSignal;
+  readonly requests: () => AsyncGenerator<Message<Schema>, void, undefined>;
   private readonly schema: Schema;
-  private readonly input: Message<Schema>;
-  private readonly response: ServerResponse;
+  private readonly exchange: HttpExchange;
 
-  constructor(schema: Schema, input: Message<Schema>, { user, response, signal }: Exchange) {
+  constructor(schema: Schema, requests: JsonStream['requests'], user: MetadataUser, exchange: HttpExchange) {
     this.schema = schema;
-    this.input = input;
+    this.requests = requests;
     this.user = user;
-    this.response = response;
-    this.signal = signal;
+    this.exchange = exchange;
+    this.signal = exchange.signal;
   }
 
   get waitingBytes(): number {
-    return this.response.writableLength;
-  }
-
-  async *requests(): AsyncGenerator<Message<Schema>, void, undefined> {
-    yield this.input;
+    return this.exchange.waitingBytes;
   }
 
   begin(): void {
-    if (!this.response.headersSent) this.response.writeHead(200, JSON_HEADERS);
+    if (!this.exchange.hasBegun) this.exchange.begin(200, JSON_HEADERS);
   }
 
   send(message: Draft<Schema>): void {
     this.begin();
-    this.response.write(`${JSON.stringify({ result: toJson(this.schema, message) })}\n`);
+    this.exchange.write(`${JSON.stringify({ result: toJson(this.schema, message) })}\n`);
   }
 
-  async room(): Promise<void> {
-    if (this.response.writableNeedDrain) await once(this.response, 'drain', { signal: this.signal }).catch(() => []);
+  room(): Promise<void> {
+    return this.exchange.room();
   }
 
   finish(error?: GrpcError): void {
-    if (error !== undefined) this.response.write(`${JSON.stringify({ error: { message: error.message } })}\n`);
-    this.response.end();
+    this.begin();
+    this.exchange.end(error === undefined ? '' : `${JSON.stringify({ error: { message: error.message } })}\n`);
   }
 }
 
@@ -137,9 +140,9 @@ function errorOf(thrown: unknown): GrpcError {
   return thrown instanceof MalformedBytes ? new GrpcError(STATUS.invalidArgument, thrown.message) : etcdErrorOf(thrown);
 }
 
-function send(response: ServerResponse, status: number, body: object): void {
-  response.writeHead(status, JSON_HEADERS);
-  response.end(JSON.stringify(body));
+function send(exchange: HttpExchange, status: number, body: object): void {
+  exchange.begin(status, JSON_HEADERS);
+  exchange.end(JSON.stringify(body));
 }
 
 /**
@@ -171,17 +174,18 @@ export function* jsonTexts(schema: Schema, parts: readonly Buffer[]): Generator<
 /** What separates the values of JSON. Keys and values are in base64, which has none of these characters. */
 const MARKS = [',', '[', '{'];
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' };
-const TIMEOUT_MS = 10_000;
-const HTTP_STATUS: Readonly<Record<number, number>> = {
-  [STATUS.invalidArgument]: 400,
-  [STATUS.outOfRange]: 400,
-  [STATUS.failedPrecondition]: 400,
-  [STATUS.unauthenticated]: 401,
-  [STATUS.permissionDenied]: 403,
-  [STATUS.notFound]: 404,
-  [STATUS.alreadyExists]: 409,
-  [STATUS.resourceExhausted]: 429,
-  [STATUS.unimplemented]: 501,
-  [STATUS.unavailable]: 503,
-  [STATUS.deadlineExceeded]: 504,
-};
+const REQUESTS_PER_TURN = 50;
+const ALARM = '/etcdserverpb.Maintenance/Alarm';
+/** The calls that change nothing. */
+const READS: ReadonlySet<string> = new Set([
+  '/etcdserverpb.KV/Range',
+  '/etcdserverpb.Watch/Watch',
+  ...['LeaseTimeToLive', 'LeaseLeases'].map((name) => `/etcdserverpb.Lease/${name}`),
+  '/etcdserverpb.Cluster/MemberList',
+  ALARM,
+  ...['Status', 'Hash', 'HashKV', 'Snapshot'].map((name) => `/etcdserverpb.Maintenance/${name}`),
+  ...['AuthStatus', 'Authenticate', 'UserGet', 'UserList', 'RoleGet', 'RoleList'].map(
+    (name) => `/etcdserverpb.Auth/${name}`,
+  ),
+  ...['Leader', 'Observe'].map((name) => `/v3electionpb.Election/${name}`),
+]);

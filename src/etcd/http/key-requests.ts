@@ -1,10 +1,12 @@
-import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type KeyValue, keyOfText, type MetadataUser, singleKey } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { STATUS } from '../grpc/status.js';
 import { changeAfter } from '../recipes/queue.js';
 import { readBody } from './body.js';
+import type { HttpExchange } from './exchange.js';
+import { KEYS } from './paths.js';
+import { type ApiRequest, HTTP_STATUS, TIMEOUT_MS } from './request.js';
 
 /**
  * Answers requests for single keys, which scripts can make with `curl`:
@@ -16,48 +18,46 @@ import { readBody } from './body.js';
  *   DELETE /kv/KEY
  * ```
  */
-export async function answerKey(
-  context: EtcdContext,
-  user: MetadataUser,
-  request: IncomingMessage,
-  response: ServerResponse,
-): Promise<void> {
-  const url = new URL(request.url ?? '', 'http://localhost');
-  const gone = new AbortController();
-  response.on('close', () => gone.abort());
+export async function answerKey({ context, user, route, exchange, admit, mayWrite }: ApiRequest): Promise<void> {
+  const { method, signal } = exchange;
   try {
-    const key = keyOfText(decodeURIComponent(url.pathname.slice(KEYS.length)));
+    await admit();
+    if (method !== 'GET' && method !== 'HEAD' && !mayWrite()) return;
+    const key = keyOfText(decodeURIComponent(route.key ?? ''));
     if (key === '') throw etcdError('emptyKey');
     const call = { user, timeoutMs: TIMEOUT_MS };
-    if (request.method === 'PUT') {
+    if (method === 'PUT') {
       const put = {
         type: 'put',
         key,
-        value: await readBody(request, context.memory),
+        value: await readBody(exchange.body(), {
+          memory: context.memory,
+          bodyBytesMax: context.host.settings.requestBytesMax,
+        }),
         lease: 0,
         returnPrevious: false,
       } as const;
       const { revision } = await context.execute(put, call);
-      answer(response, 204, revision);
-    } else if (request.method === 'DELETE') {
+      answer(exchange, 204, revision);
+    } else if (method === 'DELETE') {
       const deletion = { type: 'delete', range: singleKey(key), returnPrevious: false } as const;
       const reply = await context.execute(deletion, call);
-      answer(response, reply.answer.deleted === 0 ? 404 : 204, reply.revision);
-    } else if (request.method === 'GET' || request.method === 'HEAD') {
-      const after = url.searchParams.get('wait');
-      const item = await read(context, key, { user, after, signal: gone.signal });
+      answer(exchange, reply.answer.deleted === 0 ? 404 : 204, reply.revision);
+    } else if (method === 'GET' || method === 'HEAD') {
+      const after = route.query.get('wait');
+      const item = await read(context, key, { user, after, signal });
       answer(
-        response,
+        exchange,
         item === undefined ? 404 : 200,
         item?.modRevision ?? context.host.store.machine.revision,
         item?.value,
       );
-    } else answer(response, 405, 0);
+    } else answer(exchange, 405, 0);
   } catch (thrown) {
     const error = etcdErrorOf(thrown);
     const { status, message } = error;
-    if (status === STATUS.permissionDenied) context.audit.denied(user, `${request.method} ${KEYS}`, error);
-    answer(response, HTTP_STATUS[status] ?? 400, 0, Buffer.from(`${message}\n`));
+    if (status === STATUS.permissionDenied) context.audit.denied(user, `${method} ${KEYS}`, error);
+    answer(exchange, HTTP_STATUS[status] ?? 400, 0, Buffer.from(`${message}\n`));
   }
 }
 
@@ -79,21 +79,14 @@ async function read(
   return context.read(get, user).items[0];
 }
 
-function answer(response: ServerResponse, status: number, revision: number, body: Uint8Array = NOTHING): void {
-  response.writeHead(status, {
+function answer(exchange: HttpExchange, status: number, revision: number, body: Uint8Array = NOTHING): void {
+  exchange.begin(status, {
     ...(status === 204 ? {} : { 'content-type': 'application/octet-stream', 'content-length': body.length }),
     'x-revision': String(revision),
     'cache-control': 'no-store',
     'x-content-type-options': 'nosniff',
   });
-  response.end(body);
+  exchange.end(body);
 }
 
-export const KEYS = '/kv/';
 const NOTHING = new Uint8Array(0);
-const TIMEOUT_MS = 10_000;
-const HTTP_STATUS: Readonly<Record<number, number>> = {
-  [STATUS.permissionDenied]: 403,
-  [STATUS.resourceExhausted]: 429,
-  [STATUS.unavailable]: 503,
-};

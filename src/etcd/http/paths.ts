@@ -1,3 +1,27 @@
+/** What a request asks for. Its URL is read only here, so that the guards and the handlers agree. */
+export interface Route {
+  /** Without the query, and with `/v3/` for the older `/v3beta/`. */
+  readonly path: string;
+  readonly query: URLSearchParams;
+  /** The method of the JSON gateway, such as `/etcdserverpb.KV/Put`. */
+  readonly call: string | undefined;
+  /** The rest of `/kv/KEY`, still percent-encoded. */
+  readonly key: string | undefined;
+}
+
+export function routeOf(url: string): Route {
+  const [, given = '', query = ''] = /^([^?]*)(.*)$/s.exec(url) ?? [];
+  const path = given.replace(/^\/v3beta\//, '/v3/');
+  return {
+    path,
+    query: new URLSearchParams(query),
+    call: Object.hasOwn(JSON_PATHS, path) ? JSON_PATHS[path] : undefined,
+    key: path.startsWith(KEYS) ? path.slice(KEYS.length) : undefined,
+  };
+}
+
+export const KEYS = '/kv/';
+
 /** The paths of etcd's JSON gateway, and the methods that they call. */
 export const JSON_PATHS: Readonly<Record<string, string>> = {
   ...service('/v3/kv/', 'etcdserverpb.KV', {

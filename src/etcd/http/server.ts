@@ -1,107 +1,159 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type Server } from 'node:http';
 import type { MetadataUser } from '../../metadata/index.js';
 import { endLongQueues } from '../../system/index.js';
+import type { Callers, EtcdCaller } from '../auth/callers.js';
 import type { EtcdContext } from '../context.js';
+import { etcdError } from '../errors.js';
 import type { Methods } from '../grpc/method.js';
+import type { ServerStream, StreamReader } from '../http2/stream.js';
+import { ALARM_NAMES } from '../kv/alarms.js';
 import { ETCD_VERSION } from '../maintenance/service.js';
+import type { BodyLimits } from './body.js';
+import { Http1Exchange, Http2Exchange, type HttpExchange } from './exchange.js';
 import { answerJson } from './json-gateway.js';
-import { answerKey, KEYS } from './key-requests.js';
-import { JSON_PATHS } from './paths.js';
+import { answerKey } from './key-requests.js';
+import { type Route, routeOf } from './paths.js';
 
-/**
- * Serves HTTP/1.1 on connections that it is given with `emit('connection', socket)`.
- *
- * @param mayWrite whether this client may change something, as far as its rights allow
- * @param mayName whether this client may call the server by the name in its header `host`
- */
-export function createHttpServer(
-  context: EtcdContext,
-  methods: Methods<MetadataUser>,
-  userOf: (request: IncomingMessage) => MetadataUser | undefined,
-  mayWrite: (request: IncomingMessage) => boolean,
-  mayName: (request: IncomingMessage) => boolean,
-): Server {
-  const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-    const user = userOf(request);
-    if (user === undefined || request.headers.origin !== undefined) {
-      text(response, 403, user === undefined ? 'the certificate is not accepted' : 'requests of web pages are refused');
-      return;
-    }
-    const { url = '' } = request;
-    if (answerProbe(context, url, response)) return;
-    // A web page must not use the rights that this machine has. For a name of its own, its browser sends no origin.
-    if (!mayName(request)) text(response, 421, 'the header host names another server; use the IP address');
-    else if (isWrite(request) && !mayWrite(request)) text(response, 403, READ_ONLY);
-    else if (url.startsWith(KEYS)) await answerKey(context, user, request, response);
-    else if (!(await answerJson({ methods, context }, user, request, response))) notFound(url, response);
-  };
-  const server = createServer(TIMEOUTS, (request, response) => {
-    respond(request, response).catch((error: unknown) => {
-      context.host.logger.warn({ error }, 'a request to the etcd gateway failed');
-      response.destroy();
-    });
-  });
-  endLongQueues(server);
-  // It never listens itself, but looks for requests that take too long only after this event.
-  server.emit('listening');
-  return server;
+export interface HttpApiOptions {
+  readonly context: EtcdContext;
+  readonly methods: Methods<MetadataUser>;
+  readonly callers: Callers;
+  /** Whether clients without credentials may change something, as far as their permissions allow. */
+  readonly allowsWrites: boolean;
+  /** Whether a client without a certificate may call the server by the name in its header `host`. */
+  readonly allowsHost: (host: string | undefined) => boolean;
 }
 
-/** Answers what balancers and probes ask. Returns false for other paths. */
-function answerProbe({ host }: EtcdContext, url: string, response: ServerResponse): boolean {
-  const hasLeader = host.store.group.leadership.leader !== undefined;
-  const status = hasLeader ? 200 : 503;
-  switch (url.split('?', 1)[0]) {
-    case '/version':
-      text(response, 200, VERSION, JSON_TYPE);
-      return true;
-    case '/health':
-      text(response, status, JSON.stringify({ health: String(hasLeader), reason: hasLeader ? '' : 'no leader' }));
-      return true;
-    case '/readyz':
-      text(response, status, hasLeader ? 'ok' : 'no leader');
-      return true;
-    case '/livez':
-      text(response, 200, 'ok');
-      return true;
-    default:
+/** Serves the requests that are not gRPC: the JSON gateway, single keys and probes. */
+export class HttpApi {
+  private readonly options: HttpApiOptions;
+  private readonly limits: BodyLimits;
+
+  constructor(options: HttpApiOptions) {
+    this.options = options;
+    const { memory, host } = options.context;
+    // Keys and values take a third more in base64.
+    this.limits = { memory, bodyBytesMax: Math.ceil((4 * host.settings.requestBytesMax) / 3) + JSON_EXTRA_BYTES };
+  }
+
+  /** Serves HTTP/1.1 on connections that it is given with `emit('connection', socket)`. */
+  createServer(callerOf: (request: IncomingMessage) => EtcdCaller | undefined): Server {
+    const server = createServer(TIMEOUTS, (request, response) => {
+      const connection = callerOf(request);
+      if (connection === undefined) response.destroy();
+      else void this.serve(connection, new Http1Exchange(request, response));
+    });
+    endLongQueues(server);
+    // It never listens itself, but looks for requests that take too long only after this event.
+    server.emit('listening');
+    return server;
+  }
+
+  /**
+   * Serves a request over HTTP/2, which clients such as curl choose when they use TLS. Only streams are answered before their request
+   * is complete.
+   *
+   * @param running counts the requests of the connection that are being executed
+   */
+  accept(
+    connection: EtcdCaller,
+    stream: ServerStream,
+    headers: ReadonlyMap<string, string>,
+    running: { count: number },
+  ): StreamReader {
+    let hasStarted = false;
+    const start = (): void => {
+      if (hasStarted) return;
+      hasStarted = true;
+      running.count += 1;
+      void this.serve(connection, exchange).finally(() => {
+        running.count -= 1;
+      });
+    };
+    const exchange = new Http2Exchange(stream, headers, this.limits, start);
+    if (this.options.methods[routeOf(exchange.url).call ?? '']?.kind === 'stream') start();
+    return exchange.reader;
+  }
+
+  private async serve(connection: EtcdCaller, exchange: HttpExchange): Promise<void> {
+    try {
+      await this.respond(connection, exchange);
+    } catch (error) {
+      this.options.context.host.logger.warn({ error }, 'a request to the etcd gateway failed');
+      if (!exchange.hasBegun) exchange.begin(500, {});
+      exchange.end();
+    }
+  }
+
+  private async respond(connection: EtcdCaller, exchange: HttpExchange): Promise<void> {
+    const { context, methods, callers, allowsWrites, allowsHost } = this.options;
+    const { headers } = exchange;
+    const route = routeOf(exchange.url);
+    const reject = (status: number, cause: string): void => {
+      callers.reject(connection, cause);
+      text(exchange, status, cause);
+    };
+    if (headers.get('origin') !== undefined) return reject(403, 'requests of web pages are refused');
+    if (answerProbe(context, route, exchange)) return;
+    // A web page must not use the rights that this machine has. For a name of its own, its browser sends no origin.
+    if (!connection.hasCredentials && !allowsHost(headers.get('host'))) {
+      return reject(421, 'the header host names another server; use the IP address');
+    }
+    const user = callers.ofRequest(connection, headers);
+    const admit = async (): Promise<void> => {
+      if (headers.get('grpc-metadata-hasleader') === 'true' && !hasLeader(context)) throw etcdError('noLeader');
+      await callers.admit(user, route.call ?? route.path);
+    };
+    // Any program on the machine can send a request without credentials, so those only read unless the operator allows more.
+    const mayWrite = (): boolean => {
+      if (allowsWrites || user.hasCredentials) return true;
+      reject(403, READ_ONLY);
       return false;
+    };
+    const request = { context, user, route, exchange, limits: this.limits, admit, mayWrite };
+    const method = route.call === undefined ? undefined : methods[route.call];
+    if (route.key !== undefined) await answerKey(request);
+    else if (method !== undefined) await answerJson(request, method);
+    else if (route.path.startsWith('/v3/')) text(exchange, 404, '{"code":5,"message":"Not Found"}', JSON_TYPE);
+    else text(exchange, 404, '404 page not found');
   }
 }
 
-function notFound(url: string, response: ServerResponse): void {
-  if (url.startsWith('/v3/')) text(response, 404, '{"code":5,"message":"Not Found"}', JSON_TYPE);
-  else text(response, 404, '404 page not found');
+/** Answers what balancers and probes ask. Returns false for other paths. */
+function answerProbe(context: EtcdContext, { path, query }: Route, exchange: HttpExchange): boolean {
+  if (path === '/version') text(exchange, 200, VERSION, JSON_TYPE);
+  else if (path === '/livez') text(exchange, 200, 'ok');
+  else if (path === '/health') {
+    const reason = troubleOf(context, query.getAll('exclude'), query.get('serializable') !== 'true');
+    text(exchange, reason === '' ? 200 : 503, JSON.stringify({ health: String(reason === ''), reason }));
+  } else if (path === '/readyz') {
+    const ignored = query.getAll('exclude').includes('data_corruption') ? ['NOSPACE', 'CORRUPT'] : ['NOSPACE'];
+    const reason = troubleOf(context, ignored, true);
+    text(exchange, reason === '' ? 200 : 503, reason || 'ok');
+  } else return false;
+  return true;
 }
 
-function text(response: ServerResponse, status: number, body: string, type = 'text/plain; charset=utf-8'): void {
-  response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' });
-  response.end(`${body}\n`);
+/** Why this director is not healthy; empty if it is. */
+function troubleOf(context: EtcdContext, ignoredAlarms: readonly string[], needsLeader: boolean): string {
+  const names = context.alarms.list().map(({ alarm }) => ALARM_NAMES[alarm] ?? 'UNKNOWN');
+  const alarm = names.find((name) => !ignoredAlarms.includes(name));
+  if (alarm !== undefined) return `ALARM ${alarm}`;
+  return needsLeader && !hasLeader(context) ? 'no leader' : '';
 }
 
-/**
- * Whether a request over HTTP may change something. Any program on the machine can send one without a certificate, so such
- * requests only read unless the operator allows more.
- */
-function isWrite({ method = '', url = '' }: IncomingMessage): boolean {
-  if (url.startsWith(KEYS)) return method !== 'GET' && method !== 'HEAD';
-  const call = JSON_PATHS[url];
-  return call !== undefined && !READS.has(call);
+function hasLeader({ host }: EtcdContext): boolean {
+  return host.store.group.leadership.leader !== undefined;
+}
+
+function text(exchange: HttpExchange, status: number, body: string, type = 'text/plain; charset=utf-8'): void {
+  exchange.begin(status, { 'content-type': type, 'cache-control': 'no-store' });
+  exchange.end(`${body}\n`);
 }
 
 const READ_ONLY =
-  'without a certificate, requests over HTTP/1.1 only read: start the directors with --etcd-http-writes, or use https and a client certificate';
+  'without a certificate or a token, requests that are not gRPC only read: start the directors with --etcd-http-writes, or use https and a client certificate';
 const JSON_TYPE = 'application/json';
+const JSON_EXTRA_BYTES = 1024 * 1024;
 const VERSION = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION });
 const TIMEOUTS = { requestTimeout: 30_000, headersTimeout: 10_000 };
-const READS: ReadonlySet<string> = new Set([
-  '/etcdserverpb.KV/Range',
-  '/etcdserverpb.Watch/Watch',
-  ...['LeaseTimeToLive', 'LeaseLeases'].map((name) => `/etcdserverpb.Lease/${name}`),
-  '/etcdserverpb.Cluster/MemberList',
-  ...['Alarm', 'Status', 'Hash', 'HashKV', 'Snapshot'].map((name) => `/etcdserverpb.Maintenance/${name}`),
-  ...['AuthStatus', 'Authenticate', 'UserGet', 'UserList', 'RoleGet', 'RoleList'].map(
-    (name) => `/etcdserverpb.Auth/${name}`,
-  ),
-  ...['Leader', 'Observe'].map((name) => `/v3electionpb.Election/${name}`),
-]);

@@ -108,7 +108,7 @@ export class ServerStream {
     this.sendWaiting();
   }
 
-  /** Ends the response, after what waits has been sent. */
+  /** Ends the response, after what waits has been sent. @param trailers empty for none */
   finish(trailers: Buffer): void {
     if (this.isOver) return;
     this.trailers = trailers;
@@ -189,7 +189,8 @@ export class ServerStream {
     this.onRoom?.();
     this.onRoom = undefined;
     if (this.trailers === undefined) return;
-    connection.write(frameOf(FRAME.headers, FLAG.endHeaders | FLAG.endStream, this.id, this.trailers));
+    if (this.trailers.length === 0) connection.write(frameHead(FRAME.data, FLAG.endStream, this.id, 0));
+    else connection.write(frameOf(FRAME.headers, FLAG.endHeaders | FLAG.endStream, this.id, this.trailers));
     this.end();
   }
 

@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import { expect } from 'chai';
+import type { Callers } from '../../../src/etcd/auth/callers.js';
 import type { EtcdContext } from '../../../src/etcd/context.js';
 import { etcdMethods } from '../../../src/etcd/gateway.js';
 import { JSON_PATHS } from '../../../src/etcd/http/paths.js';
@@ -12,7 +13,7 @@ describe('etcd: the calls of the official definitions', () => {
   const paths = Object.values(official)
     .filter((definition) => !('format' in definition))
     .flatMap((service) => Object.values(service as ServiceDefinition).map(({ path }) => path));
-  const methods = etcdMethods({} as EtcdContext);
+  const methods = etcdMethods({} as EtcdContext, {} as Callers);
 
   it('are served, but for one that no release of etcd has', () => {
     expect(paths).to.have.length.greaterThan(40);

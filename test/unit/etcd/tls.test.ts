@@ -27,7 +27,13 @@ describe('TLS of the etcd gateway', () => {
       setTimer: { value: (_ms: number, reload: () => void) => void reloads.push(reload) },
     });
     const warned = deferred<object>();
-    const acceptor = await TlsAcceptor.create(files, clock, { ...silentLogger, warn: warned.resolve }, () => {});
+    const acceptor = await TlsAcceptor.create({
+      tls: files,
+      clock,
+      logger: { ...silentLogger, warn: warned.resolve },
+      rejections: { add() {} },
+      accept() {},
+    });
     await renew(await authority('Intermediate', root));
     reloads[0]?.();
     expect(await warned.promise).to.have.nested.property('error.code', 'CERT_INVALID');

@@ -1,0 +1,36 @@
+import type { MetadataUser } from '../../metadata/index.js';
+import type { EtcdContext } from '../context.js';
+import { STATUS } from '../grpc/status.js';
+import type { BodyLimits } from './body.js';
+import type { HttpExchange } from './exchange.js';
+import type { Route } from './paths.js';
+
+/** What the JSON gateway and the requests for single keys get. */
+export interface ApiRequest {
+  readonly context: EtcdContext;
+  readonly user: MetadataUser;
+  readonly route: Route;
+  readonly exchange: HttpExchange;
+  readonly limits: BodyLimits;
+  /** Call it first. @throws GrpcError when the credentials are not valid, or a leader is required and missing */
+  admit(): Promise<void>;
+  /** Call it before anything is changed. If it returns false, it has answered the request. */
+  mayWrite(): boolean;
+}
+
+/** The status of HTTP for one of gRPC, as in etcd's JSON gateway. */
+export const HTTP_STATUS: Readonly<Record<number, number>> = {
+  [STATUS.invalidArgument]: 400,
+  [STATUS.outOfRange]: 400,
+  [STATUS.failedPrecondition]: 400,
+  [STATUS.unauthenticated]: 401,
+  [STATUS.permissionDenied]: 403,
+  [STATUS.notFound]: 404,
+  [STATUS.alreadyExists]: 409,
+  [STATUS.resourceExhausted]: 429,
+  [STATUS.unimplemented]: 501,
+  [STATUS.unavailable]: 503,
+  [STATUS.deadlineExceeded]: 504,
+};
+/** The longest time for a call. */
+export const TIMEOUT_MS = 10_000;
