@@ -1,0 +1,20 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { expect } from 'chai';
+import { temporaryDirectory } from '../../support/certs.js';
+import { PRINT_LOADED_ETCD } from './loaded-code.js';
+
+describe('the code for etcd clients', () => {
+  it('is loaded only by a director that serves them, and not by the command line', async () => {
+    const url = (path: string): string => JSON.stringify(new URL(`../../../src/${path}.js`, import.meta.url));
+    const program = `
+      import { Cluster, Director } from ${url('index')};
+      import { initCertificates } from ${url('entries/certs')};
+      import ${url('cli/program')};
+      import ${url('cli/commands/director')};
+      ${PRINT_LOADED_ETCD}`;
+    const args = ['--input-type=module', '--eval', program];
+    const { stdout } = await promisify(execFile)(process.execPath, args, { cwd: temporaryDirectory() });
+    expect(stdout).to.equal('false\ntrue\n');
+  });
+});
