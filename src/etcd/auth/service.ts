@@ -1,5 +1,5 @@
 import { ADMINISTER, ETCD_ROOT, type EtcdAccounts, type EtcdUser, etcdUserId } from '../../access/index.js';
-import { COMMAND_LEVEL, type MetadataUser } from '../../metadata/index.js';
+import type { MetadataUser } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { type Call, type Methods, unary } from '../grpc/method.js';
@@ -205,7 +205,7 @@ function givenHash(encoded: string): string {
 
 const SERVICE = 'etcdserverpb.Auth';
 /** The feature level of the first release that knows users and roles. */
-const AUTH_LEVEL = Math.min(5, COMMAND_LEVEL);
+const AUTH_LEVEL = 5;
 const ROOT_PERMISSION = { permType: 2, key: '', range_end: '\0' };
 const NAME_CHARS = 64;
 const NO_PASSWORD = new GrpcError(

@@ -1,4 +1,4 @@
-import { type MetadataUser, prefixRange, rangeRight, singleKey } from '../../metadata/index.js';
+import { demandRange, type MetadataUser, prefixRange, singleKey } from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdErrorOf } from '../errors.js';
 import { type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
@@ -73,7 +73,7 @@ async function observe(
   let told = 0;
   while (!stream.signal.aborted) {
     try {
-      stream.user.demand(rangeRight('watch', range));
+      demandRange(stream.user, 'watch', range);
     } catch (error) {
       throw etcdErrorOf(error);
     }

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { expect } from 'chai';
+import { silentLogger } from '../../../src/base/index.js';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import { type AuditEntry, ClusterClient, Director, formatAddress } from '../../../src/index.js';
-import { silentLogger } from '../../../src/base/index.js';
 import { pemFor } from '../transport/quic/support.js';
 import { EtcdClient, type RangeReply } from './etcd-client.js';
 
@@ -49,10 +49,16 @@ describe('etcd: users, roles and passwords', () => {
   before(async () => {
     const ports = await freePorts('127.0.0.1', 2);
     const peers = { d1: `127.0.0.1:${ports[0]}`, d2: `127.0.0.1:${ports[1]}` };
-    const logger = { ...silentLogger, warn: ({ cause }: { cause?: unknown }) => void causes.push(cause), child: () => logger };
+    const logger = {
+      ...silentLogger,
+      warn: ({ cause }: { cause?: unknown }) => void causes.push(cause),
+      child: () => logger,
+    };
     const common = { peers, etcd: '127.0.0.1:0', logger, audit: (entry: AuditEntry) => audit.push(entry) };
     directors = await Promise.all(
-      Object.entries(peers).map(async ([id, listen]) => Director.start({ ...common, listen, tls: await pemFor('director', id) })),
+      Object.entries(peers).map(async ([id, listen]) =>
+        Director.start({ ...common, listen, tls: await pemFor('director', id) }),
+      ),
     );
     operator = await ClusterClient.connect({ directors: [peers.d2], tls: await pemFor('client', 'operator') });
     anonymous = clientAt(0);
@@ -78,7 +84,9 @@ describe('etcd: users, roles and passwords', () => {
     }
     expect(await clientAt(0, 'lol').failure('KV.Range', {})).to.equal('16 etcdserver: invalid auth token');
     for (const name of ['root', 'no\nbody']) {
-      expect(await anonymous.failure('Auth.Authenticate', { name, password: 'wrong' })).to.include('authentication failed');
+      expect(await anonymous.failure('Auth.Authenticate', { name, password: 'wrong' })).to.include(
+        'authentication failed',
+      );
     }
     expect(causes).to.include.members([
       'its token is invalid or has expired',
@@ -116,12 +124,17 @@ describe('etcd: users, roles and passwords', () => {
     expect(all.find(({ who }) => who === 'client:etcd')?.rights).to.deep.equal([]);
     const refusal = await operator.admin.setAccess('client:etcd:anna', ['*']).catch(({ message }) => message);
     expect(refusal).to.include('roles decide');
-    expect(audit.find(({ what }) => what.endsWith('KV/DeleteRange'))).to.include({ who: 'client:etcd:anna', result: 'denied' });
+    expect(audit.find(({ what }) => what.endsWith('KV/DeleteRange'))).to.include({
+      who: 'client:etcd:anna',
+      result: 'denied',
+    });
   });
 
   it('end a quiet watch when its permission is revoked', async () => {
     const range = { key: key('q'), range_end: key('s5') };
-    const watch = (await addUser('bert', { permType: 'READ', ...range })).stream('Watch.Watch').on('error', () => undefined);
+    const watch = (await addUser('bert', { permType: 'READ', ...range }))
+      .stream('Watch.Watch')
+      .on('error', () => undefined);
     watch.write({ create_request: range });
     expect((await once(watch, 'data'))[0]).to.include({ created: true, canceled: false });
     const ended = once(watch, 'data');
@@ -142,7 +155,9 @@ describe('etcd: users, roles and passwords', () => {
 
   it('accept a bcrypt hash of etcd, and end the tokens of the previous password', async () => {
     const before = await addUser('cleo', { permType: 'READ', key: key('a') });
-    const hashedPassword = Buffer.from('$2a$04$t6wUZGYN0QG96jP4mrMj3OrgE5zJF02I1de5OjAvaKqohQ4HBwDom').toString('base64');
+    const hashedPassword = Buffer.from('$2a$04$t6wUZGYN0QG96jP4mrMj3OrgE5zJF02I1de5OjAvaKqohQ4HBwDom').toString(
+      'base64',
+    );
     await root.call('Auth.UserChangePassword', { name: 'cleo', hashedPassword });
     expect(await before.failure('KV.Range', { key: key('a') })).to.equal('16 etcdserver: invalid auth token');
     expect(await anonymous.failure('Auth.Authenticate', { name: 'cleo', password: 'secret' })).to.include('failed');
@@ -153,11 +168,16 @@ describe('etcd: users, roles and passwords', () => {
   });
 
   it('lose no change when two directors make them concurrently, and delete a role of many users', async () => {
-    const { token } = await anonymous.call<{ token: string }>('Auth.Authenticate', { name: 'root', password: 'top secret' });
+    const { token } = await anonymous.call<{ token: string }>('Auth.Authenticate', {
+      name: 'root',
+      password: 'top secret',
+    });
     const roots = [clientAt(0, token), root];
     await root.call('Auth.RoleAdd', { name: 'all' });
     const keys = ['0', '1', '2', '3', '4', '5'];
-    await Promise.all(keys.map((one, at) => roots[at % 2]!.call('Auth.RoleGrantPermission', { name: 'all', perm: { key: key(one) } })));
+    await Promise.all(
+      keys.map((one, at) => roots[at % 2]!.call('Auth.RoleGrantPermission', { name: 'all', perm: { key: key(one) } })),
+    );
     const { perm } = await root.call<{ perm: { key: Buffer }[] }>('Auth.RoleGet', { role: 'all' });
     expect(perm.map((one) => `${one.key}`)).to.deep.equal(keys);
     for (let count = 0; count < 130; count += 1) {
@@ -171,7 +191,10 @@ describe('etcd: users, roles and passwords', () => {
 
   it('apply to the JSON gateway and to single keys, where a token also allows writes', async () => {
     const url = `http://${formatAddress(directors[0]!.etcdAddress!)}`;
-    const login = await fetch(`${url}/v3/auth/authenticate`, { method: 'POST', body: '{"name":"root","password":"top secret"}' });
+    const login = await fetch(`${url}/v3/auth/authenticate`, {
+      method: 'POST',
+      body: '{"name":"root","password":"top secret"}',
+    });
     const { token } = (await login.json()) as { token: string };
     const statusOf = async (path: string, method: string, headers = {}) =>
       (await fetch(url + path, { method, headers, body: method === 'GET' ? null : '{"key":"YQ=="}' })).status;

@@ -50,7 +50,9 @@ describe('etcd: the client port', () => {
   it('has the health service of gRPC', async () => {
     expect(await post(session, '/grpc.health.v1.Health/Check', framed(), GRPC)).to.equal('0 0801');
     expect(await post(session, '/grpc.health.v1.Health/Check', framed(10, 1, 97), GRPC)).to.equal('5 unknown service');
-    const watch = session.request({ ':method': 'POST', ':path': '/grpc.health.v1.Health/Watch', ...GRPC }).end(framed());
+    const watch = session
+      .request({ ':method': 'POST', ':path': '/grpc.health.v1.Health/Watch', ...GRPC })
+      .end(framed());
     expect((await once(watch, 'data'))[0]).to.deep.equal(framed(8, 1));
     watch.close();
   });
@@ -80,7 +82,9 @@ describe('etcd: the client port', () => {
       sent.on('error', () => undefined);
       sent.write('{"create_request":{"key":"YQ=="}}{"create_request":{"key":"Yg=="}}\n{"cancel_');
       const input = http2 ?? (await once(sent, 'response'))[0];
-      const lines = createInterface({ input }).on('error', () => undefined)[Symbol.asyncIterator]();
+      const lines = createInterface({ input })
+        .on('error', () => undefined)
+        [Symbol.asyncIterator]();
       const next = async () => JSON.parse((await lines.next()).value);
       expect((await next()).result).to.include({ created: true });
       expect((await next()).result).to.include({ created: true, watch_id: '1' });
@@ -108,7 +112,9 @@ describe('etcd: the client port', () => {
       await second!.close();
       while (!(await post(lonely, '/readyz', '')).startsWith('503')) await new Promise((go) => setTimeout(go, 50));
       for (const path of ['KV/Range', 'KV/Put', 'Watch/Watch']) {
-        expect(await post(lonely, `/etcdserverpb.${path}`, serializable, required)).to.equal('14 etcdserver: no leader');
+        expect(await post(lonely, `/etcdserverpb.${path}`, serializable, required)).to.equal(
+          '14 etcdserver: no leader',
+        );
       }
       expect(await post(lonely, '/etcdserverpb.KV/Range', serializable, GRPC)).to.match(/^0 /);
     } finally {
@@ -120,10 +126,18 @@ describe('etcd: the client port', () => {
 
 describe('etcd: the certificates of existing clients', () => {
   const dir = temporaryDirectory();
-  const files = { certFile: join(dir, 'server.crt'), keyFile: join(dir, 'server.key'), clientCaFile: join(dir, 'ca.crt') };
+  const files = {
+    certFile: join(dir, 'server.crt'),
+    keyFile: join(dir, 'server.key'),
+    clientCaFile: join(dir, 'ca.crt'),
+  };
   const audit: AuditEntry[] = [];
   const causes: string[] = [];
-  const logger = { ...silentLogger, warn: ({ cause }: { cause?: unknown }) => void causes.push(`${cause}`), child: () => logger };
+  const logger = {
+    ...silentLogger,
+    warn: ({ cause }: { cause?: unknown }) => void causes.push(`${cause}`),
+    child: () => logger,
+  };
   let cluster: Authority;
   let others: Authority;
 
@@ -131,7 +145,14 @@ describe('etcd: the certificates of existing clients', () => {
 
   async function start(etcdTls: DirectorOptions['etcdTls']): Promise<Director> {
     const tls = { ca: cluster.pem, ...(await issue({ role: 'director', id: 'd1', by: cluster })) };
-    return await Director.start({ listen: '127.0.0.1:0', etcd: 'https://127.0.0.1:0', tls, etcdTls, logger, audit: (entry) => audit.push(entry) });
+    return await Director.start({
+      listen: '127.0.0.1:0',
+      etcd: 'https://127.0.0.1:0',
+      tls,
+      etcdTls,
+      logger,
+      audit: (entry) => audit.push(entry),
+    });
   }
 
   /** Who the director takes the client for, according to the audit log, or why it rejects the client. */
@@ -139,7 +160,10 @@ describe('etcd: the certificates of existing clients', () => {
     audit.length = 0;
     causes.length = 0;
     const trust = { ca: [cluster.pem, others.pem], servername: 'director.flotilla.internal' };
-    const session = connect(`https://${formatAddress(director.etcdAddress!)}`, { ...trust, ...client }).on('error', () => undefined);
+    const session = connect(`https://${formatAddress(director.etcdAddress!)}`, { ...trust, ...client }).on(
+      'error',
+      () => undefined,
+    );
     // An administrator's call is logged as an act, and any other as denied.
     await post(session, '/etcdserverpb.Auth/AuthDisable', framed(), GRPC).catch(() => undefined);
     session.destroy();
@@ -158,9 +182,13 @@ describe('etcd: the certificates of existing clients', () => {
   it('are rejected by default, with the cause in the log', async () => {
     await using director = await start(undefined);
     expect(await identityAt(director, {})).to.include('no certificate; --etcd-anonymous-tls');
-    expect(await identityAt(director, await commonNameOnly('kube', cluster))).to.match(/CN=kube.* no flotilla:.*--etcd-client-ca-file/);
+    expect(await identityAt(director, await commonNameOnly('kube', cluster))).to.match(
+      /CN=kube.* no flotilla:.*--etcd-client-ca-file/,
+    );
     expect(await identityAt(director, await commonNameOnly('kube', others))).to.match(/CN=Others\) is not trusted/);
-    expect(await identityAt(director, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-SHA' })).to.include('no shared cipher');
+    expect(await identityAt(director, { maxVersion: 'TLSv1.2', ciphers: 'ECDHE-ECDSA-AES128-SHA' })).to.include(
+      'no shared cipher',
+    );
     await fetch(`http://${formatAddress(director.etcdAddress!)}/version`).catch(() => undefined);
     expect(causes.at(-1)).to.include('does not use TLS');
   });
@@ -180,8 +208,12 @@ describe('etcd: the certificates of existing clients', () => {
     ] as const) {
       expect(await identityAt(director, client)).to.equal(identity);
     }
-    expect(await identityAt(director, { ...forged, cert: forged.cert + impostor.pem })).to.match(/^client:etcd:d2$|is not trusted/);
-    expect(await identityAt(director, await commonNameOnly('kube', cluster))).to.include(`is not from ${files.clientCaFile}`);
+    expect(await identityAt(director, { ...forged, cert: forged.cert + impostor.pem })).to.match(
+      /^client:etcd:d2$|is not trusted/,
+    );
+    expect(await identityAt(director, await commonNameOnly('kube', cluster))).to.include(
+      `is not from ${files.clientCaFile}`,
+    );
 
     const trust = { ca: others.pem, servername: 'director.flotilla.internal' };
     const socket = connectTls({ ...director.etcdAddress!, ...trust, ALPNProtocols: ['http/1.1', 'h2'] });

@@ -31,11 +31,17 @@ describe('`etcdctl user`, `role` and `auth`', () => {
   let gateway: { readonly director: Director; close(): Promise<void> } | undefined;
 
   before(async function () {
-    const reason = versionOf(ETCD, '--version') === undefined ? 'etcd is missing: export $(.ci/tool etcd)' : lacksEtcdctl();
+    const reason =
+      versionOf(ETCD, '--version') === undefined ? 'etcd is missing: export $(.ci/tool etcd)' : lacksEtcdctl();
     if (reason !== undefined) skip(this, reason);
     etcd = await startEtcd(temporaryDirectory());
     gateway = await startGateway({ operators: ['etcd'] });
-    await until(() => etcdctl([etcd!.endpoint], ['get', 'a']).then(() => true, () => false));
+    await until(() =>
+      etcdctl([etcd!.endpoint], ['get', 'a']).then(
+        () => true,
+        () => false,
+      ),
+    );
   });
 
   after(async () => {

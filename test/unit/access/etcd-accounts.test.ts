@@ -34,7 +34,9 @@ function rulesForAnna(permissions: EtcdPermission[]): AccessRules {
 describe('access: the rules of etcd users', () => {
   // `*` and bytes that are not UTF-8 are the keys that a text cannot name exactly.
   const BYTES = ['\0', '*', '+', 'a', 'b', '\xfe', '\xff'];
-  const key = fc.tuple(fc.constantFrom(...BYTES.slice(1)), fc.constantFrom('', ...BYTES)).map((bytes) => bytes.join(''));
+  const key = fc
+    .tuple(fc.constantFrom(...BYTES.slice(1)), fc.constantFrom('', ...BYTES))
+    .map((bytes) => bytes.join(''));
   const range = fc
     .tuple(key, fc.oneof(key, fc.constantFrom('', '\0')))
     .filter(([from, end]) => end === '' || end === '\0' || from < end)

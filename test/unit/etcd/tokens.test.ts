@@ -65,9 +65,16 @@ describe('etcd: a token', () => {
       state.accounts = ACCOUNTS;
       state.machine.revision = 10;
     };
-    const callers = new Callers({ host, barrier } as unknown as EtcdContext, ALL_RIGHTS, new RejectionLog(clock, silentLogger));
+    const callers = new Callers(
+      { host, barrier } as unknown as EtcdContext,
+      ALL_RIGHTS,
+      new RejectionLog(clock, silentLogger),
+    );
     const identity = { role: 'client', id: 'etcd' as never, notAfterMs: 0, fingerprint: '' } as const;
-    const caller = callers.ofRequest(callers.ofConnection(identity, { host: '', port: 0 }), new Map([['token', token]]));
+    const caller = callers.ofRequest(
+      callers.ofConnection(identity, { host: '', port: 0 }),
+      new Map([['token', token]]),
+    );
     await callers.admit(caller, '/etcdserverpb.KV/Put');
     expect(caller.id).to.equal('etcd:anna');
   });
@@ -80,7 +87,10 @@ describe('etcd: password checks', () => {
       passwords.matches('a', '', { name: 'flood', signal: AbortSignal.abort() }).catch(({ message }) => message),
     );
     const hash = passwords.hash('a', { name: 'other', signal: new AbortController().signal });
-    expect([...new Set(await Promise.all(flood))]).to.deep.equal(['the client has given up the call', 'etcdserver: too many requests']);
+    expect([...new Set(await Promise.all(flood))]).to.deep.equal([
+      'the client has given up the call',
+      'etcdserver: too many requests',
+    ]);
     expect(await hash).to.match(/^\$scrypt\$/);
   });
 });
