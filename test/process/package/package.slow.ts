@@ -164,7 +164,7 @@ describe('the npm package', () => {
       const cluster = await Cluster.local({ workers: 1, services: [implement(S, { hi: () => 1n })] });
       const gateway = createGateway(await cluster.client(), { services: [S] });
       const fetch = (url, init) => gateway(new Request(url, init));
-      console.log(typeof (await createClient(S, { url: 'http://localhost', fetch }).hi({})));
+      console.log(typeof (await createClient({ url: 'http://localhost', fetch }).service(S).hi({})));
       await cluster.close();`,
     );
     expect(await installed.node('gateway.mjs')).to.equal('bigint\n');
