@@ -41,6 +41,7 @@ export {
   type WorkerResult,
   type WorkerStats,
 } from './client/index.js';
+export type { EtcdTlsOptions } from './etcd/index.js';
 export { type HttpOption, VERSION } from './node/index.js';
 // Metrics of nodes and clients for Prometheus.
 export { formatMetrics, type MeasuredNode, type Metric, type Sample as MetricSample } from './observability/index.js';

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { build, transform } from 'esbuild';
+import { PRINT_LOADED_ETCD } from '../etcd/loaded-code.js';
 import { ROOT } from '../examples/program.js';
 import { deprecatedNames } from './deprecated-names.js';
 import { type Command, Project } from './project.js';
@@ -187,6 +188,17 @@ describe('the npm package', () => {
     const [before, reply, after] = (await installed.node('msgpackr.mjs')).split('\n');
     expect(reply).to.equal('hello');
     expect(after).to.equal(before);
+  });
+
+  it('loads the code for etcd clients only in a director that serves them, also in its CommonJS copy', async () => {
+    for (const [index, certs] of [
+      ['flotilla-rpc', 'flotilla-rpc/certs'],
+      ['./node_modules/flotilla-rpc/lib/index.cjs', './node_modules/flotilla-rpc/lib/certs.cjs'],
+    ]) {
+      const names = `const { Cluster, Director } = require('${index}'); const { initCertificates } = require('${certs}');`;
+      installed.write('etcd.cjs', `${names}(async () => {${PRINT_LOADED_ETCD}})();`);
+      expect(await installed.node('etcd.cjs'), index).to.equal('false\ntrue\n');
+    }
   });
 
   it('serves the dashboard', async () => {
