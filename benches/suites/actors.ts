@@ -6,10 +6,13 @@ import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import type { Member } from '../systems/actors/node-process.js';
 
-/** Measures actors with their default options. `plain` is an ordinary method on the same worker; `saving` saves in each call. */
+/**
+ * Measures actors with their default lease. `plain` is an ordinary method on the same worker that gets the same message, a key and
+ * a number; `bare` gets only the number. `saving` is an actor's method that saves in each call.
+ */
 export const actorsSuite: Suite = {
   cases: ['calls', 'idle', 'kill'],
-  systems: ['flotilla', 'plain', 'saving'],
+  systems: ['flotilla', 'plain', 'bare', 'saving'],
   goals: [
     { case: 'calls', system: 'flotilla', metric: 'rps', against: { system: 'plain' }, atLeast: 0.7 },
     { case: 'idle', system: 'flotilla', metric: 'bytesPerActor', atMost: 1_000 },

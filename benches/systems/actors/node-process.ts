@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
-import { defineActor, implementActor } from '../../../src/actors/index.js';
+import { defineActor, implementActor, type KeyedInput } from '../../../src/actors/index.js';
 import { forEachConcurrently } from '../../../src/base/index.js';
 import { ClusterClient, Director, defineService, formatAddress, implement, unary, Worker } from '../../../src/index.js';
 import { grantToWorkers } from '../../../src/worker/index.js';
@@ -17,7 +17,7 @@ export interface Member {
   readonly director: string;
 }
 
-const Plain = defineService('plain', { add: unary<number, number>() });
+const Plain = defineService('plain', { add: unary<KeyedInput<number>, number>(), bare: unary<number, number>() });
 const Counter = defineActor('counter', {
   add: unary<number, number>(),
   save: unary<number, number>(),
@@ -43,7 +43,7 @@ serveRequests({
     return formatAddress(director.address);
   },
   startWorker: async ({ id, tls, director }: Member) => {
-    const services = [counters, implement(Plain, { add: (amount) => amount })];
+    const services = [counters, implement(Plain, { add: ({ input }) => input, bare: (amount) => amount })];
     await Worker.start({ id, listen: '127.0.0.1:0', join: [director], tls, transport: benchTransport(), services });
   },
   startClient: async ({ tls, director }: Member) => {
@@ -52,10 +52,16 @@ serveRequests({
   },
   load: ({ system, ...options }: LoadOptions & { system: string }, emit) => {
     const plain = client.service(Plain);
-    const actors = Array.from({ length: ACTIVE }, (_, index) => Counter.at(client, `active-${index}`));
+    const keys = Array.from({ length: ACTIVE }, (_, index) => `active-${index}`);
+    const actors = keys.map((key) => Counter.at(client, key));
     let next = 0;
     const actor = () => actors[next++ % ACTIVE] as (typeof actors)[number];
-    const calls = { plain: () => plain.add(1), flotilla: () => actor().add(1), saving: () => actor().save(1) };
+    const calls = {
+      plain: () => plain.add({ key: keys[next++ % ACTIVE] as string, input: 1 }),
+      bare: () => plain.bare(1),
+      flotilla: () => actor().add(1),
+      saving: () => actor().save(1),
+    };
     return closedLoop(calls[system as keyof typeof calls], { ...options, onMeasuring: () => emit('measuring') });
   },
   activate: async ({ prefix, count }: { prefix: string; count: number }) => {
