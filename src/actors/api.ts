@@ -42,7 +42,7 @@ export interface ActorOptions<M extends ActorMethods, State> {
   /** Returns the state of an actor that has saved none. */
   readonly state: (key: string) => State;
   readonly handlers: ActorHandlers<M, NoInfer<State>>;
-  /** Where the state is saved. Default: the metadata, which holds at most 1 MiB for each actor. */
+  /** Where the state is saved. Default: the metadata, as one value for each actor. */
   readonly store?: ActorStore | undefined;
   /**
    * How long the actors of a dead worker are unavailable, 500 ms to 10 minutes. With less, shorter pauses of a worker or of the

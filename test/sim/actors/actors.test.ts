@@ -188,7 +188,7 @@ describe('actors', () => {
     await run(at().add(1));
     const scripts: Record<string, typeof script> = {
       HANDLER_FAILED: () => expect.fail('a mistake'),
-      KV_TOO_LARGE: (cell) => cell.save(new Uint8Array(1_100_000)),
+      KV_TOO_LARGE: (cell) => cell.save(new Uint8Array(2_200_000)),
       OUTPUT_INVALID: (cell) => cell.save(() => 1),
       INPUT_INVALID: () => at('').get(),
     };
