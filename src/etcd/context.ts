@@ -17,6 +17,7 @@ import {
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
 import type { Call } from './grpc/method.js';
 import { CANCELLED, type GrpcError } from './grpc/status.js';
+import { LeaseIds } from './import/lease-ids.js';
 import { Alarms } from './kv/alarms.js';
 import { type EtcdMember, idOf, type MemberChange } from './members.js';
 import type { ClientMemory } from './memory.js';
@@ -60,6 +61,7 @@ export class EtcdContext {
   readonly memory: ClientMemory;
   readonly audit: CallAudit;
   readonly alarms: Alarms;
+  readonly leaseIds: LeaseIds;
   readonly longReads = new OneByOne();
   private readonly queueWrites = new OneByOne(QUEUE_WRITES_MAX);
   private readonly clusterId: number;
@@ -71,6 +73,7 @@ export class EtcdContext {
     this.host = host;
     this.memory = memory;
     this.audit = audit;
+    this.leaseIds = new LeaseIds(host.store.machine);
     this.clusterId = idOf(host.clusterId);
     this.memberId = idOf(host.node);
     this.alarms = new Alarms(host.store, this.memberId);

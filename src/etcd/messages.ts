@@ -64,7 +64,7 @@ export const RangeResponse = {
 export const PutRequest = {
   key: key(1),
   value: bytes(2),
-  lease: integer(3),
+  lease: int64(3),
   prev_kv: flag(4),
   ignore_value: flag(5),
   ignore_lease: flag(6),
@@ -95,7 +95,7 @@ export const Compare = {
   create_revision: integer(5),
   mod_revision: integer(6),
   value: bytes(7),
-  lease: integer(8),
+  lease: int64(8),
   range_end: key(64),
 } as const satisfies Schema;
 
@@ -207,24 +207,24 @@ export type WatchCreateMessage = Message<typeof WatchCreateRequest>;
 
 // The service Lease.
 
-export const LeaseGrantRequest = { TTL: integer(1), ID: integer(2) } as const satisfies Schema;
-export const LeaseGrantResponse = { header, ID: integer(2), TTL: integer(3), error: text(4) } as const satisfies Schema;
-export const LeaseRevokeRequest = { ID: integer(1) } as const satisfies Schema;
+export const LeaseGrantRequest = { TTL: integer(1), ID: int64(2) } as const satisfies Schema;
+export const LeaseGrantResponse = { header, ID: int64(2), TTL: integer(3), error: text(4) } as const satisfies Schema;
+export const LeaseRevokeRequest = { ID: int64(1) } as const satisfies Schema;
 export const LeaseRevokeResponse = { header } as const satisfies Schema;
-export const LeaseKeepAliveRequest = { ID: integer(1) } as const satisfies Schema;
-export const LeaseKeepAliveResponse = { header, ID: integer(2), TTL: integer(3) } as const satisfies Schema;
-export const LeaseTimeToLiveRequest = { ID: integer(1), keys: flag(2) } as const satisfies Schema;
+export const LeaseKeepAliveRequest = { ID: int64(1) } as const satisfies Schema;
+export const LeaseKeepAliveResponse = { header, ID: int64(2), TTL: integer(3) } as const satisfies Schema;
+export const LeaseTimeToLiveRequest = { ID: int64(1), keys: flag(2) } as const satisfies Schema;
 
 export const LeaseTimeToLiveResponse = {
   header,
-  ID: integer(2),
+  ID: int64(2),
   TTL: integer(3),
   grantedTTL: integer(4),
   keys: repeated(key(5)),
 } as const satisfies Schema;
 
 export const LeaseLeasesRequest = {} as const satisfies Schema;
-export const LeaseStatus = { ID: integer(1) } as const satisfies Schema;
+export const LeaseStatus = { ID: int64(1) } as const satisfies Schema;
 export const LeaseLeasesResponse = {
   header,
   leases: repeated(message(2, () => LeaseStatus)),
@@ -381,15 +381,15 @@ export const AuthEnableResponse = { header } as const satisfies Schema;
 // The services Lock and Election.
 
 /** From `v3lock.proto`. */
-export const LockRequest = { name: key(1), lease: integer(2) } as const satisfies Schema;
+export const LockRequest = { name: key(1), lease: int64(2) } as const satisfies Schema;
 export const LockResponse = { header, key: key(2) } as const satisfies Schema;
 export const UnlockRequest = { key: key(1) } as const satisfies Schema;
 export const UnlockResponse = { header } as const satisfies Schema;
 
 /** From `v3election.proto`. */
-export const LeaderKey = { name: key(1), key: key(2), rev: integer(3), lease: integer(4) } as const satisfies Schema;
+export const LeaderKey = { name: key(1), key: key(2), rev: integer(3), lease: int64(4) } as const satisfies Schema;
 const leader = message(1, () => LeaderKey);
-export const CampaignRequest = { name: key(1), lease: integer(2), value: bytes(3) } as const satisfies Schema;
+export const CampaignRequest = { name: key(1), lease: int64(2), value: bytes(3) } as const satisfies Schema;
 export const CampaignResponse = { header, leader: message(2, () => LeaderKey) } as const satisfies Schema;
 export const LeaderRequest = { name: key(1) } as const satisfies Schema;
 export const LeaderResponse = { header, kv: message(2, () => KeyValue) } as const satisfies Schema;

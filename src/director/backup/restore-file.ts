@@ -37,7 +37,7 @@ export async function readRestorable(file: FileBytes, onProgress: RestoreProgres
     throw new FlotillaError('BACKUP_CORRUPT', `the file cannot be restored: ${whyForeign(head)}`);
   }
   const { importSnapshot } = await import('../../etcd/index.js');
-  const { state, ...etcd } = importSnapshot(file, onProgress);
+  const { state, ...etcd } = importSnapshot(file, VERSION, onProgress);
   const header = { clusterId: 'etcd', revision: state.revision, release: VERSION };
   function* chunks(): Generator<Uint8Array> {
     let doneBytes = 0;

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { FlotillaError, LIMITS, MalformedBytes } from '../../base/index.js';
-import { RESERVED_PREFIX, StateBuilder } from '../../metadata/index.js';
+import { COMMAND_LEVEL, levelPut, RESERVED_PREFIX, StateBuilder } from '../../metadata/index.js';
 import { importedAuthRecords } from '../auth/imported.js';
 import type { Entry } from '../maintenance/bolt-file.js';
 import { LEASE } from '../maintenance/snapshot.js';
@@ -27,9 +27,14 @@ export type ImportProgress = (step: 'verifying' | 'reading', doneBytes: number, 
  * Reads what `etcdctl snapshot save` has written, or a member's `member/snap/db`, into the first state of a cluster. Equal files
  * give equal states. It needs the memory of that state, and keeps no part of the file.
  *
+ * @param release this version of Flotilla
  * @throws FlotillaError `BACKUP_CORRUPT`, `IMPORT_UNSUPPORTED`
  */
-export function importSnapshot(file: FileBytes, onProgress: ImportProgress = () => undefined): ImportedSnapshot {
+export function importSnapshot(
+  file: FileBytes,
+  release: string,
+  onProgress: ImportProgress = () => undefined,
+): ImportedSnapshot {
   try {
     const database = new BoltReader(file);
     const hasChecksum = verifyChecksum(file, onProgress);
@@ -38,7 +43,7 @@ export function importSnapshot(file: FileBytes, onProgress: ImportProgress = () 
     }
     const run = new Import(database);
     run.readHistory(() => onProgress('reading', database.readBytes, database.sizeBytes));
-    return run.finish(hasChecksum ? [] : [COPIED_NOTE]);
+    return run.finish(release, hasChecksum ? [] : [COPIED_NOTE]);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     const message = `the etcd snapshot cannot be used: ${error.message}; save another with \`etcdctl snapshot save\``;
@@ -96,11 +101,13 @@ class Import {
     this.markFirstRevision(Number.POSITIVE_INFINITY);
   }
 
-  finish(notes: readonly string[]): ImportedSnapshot {
+  finish(release: string, notes: readonly string[]): ImportedSnapshot {
     const { state, compactRevision } = this;
     const leases = this.readLeases();
     const accounts = importedAuthRecords(readAccounts(this.database));
-    const records = [...this.leaseIds.records(), ...accounts.records];
+    // Lower levels have smaller values, and their first command would drop the events of the compacted revision.
+    const level = levelPut({ level: COMMAND_LEVEL, version: release });
+    const records = [level, ...this.leaseIds.records(), ...accounts.records];
     for (const { key, value } of records) this.addRecord(key, state.revision, value);
     state.finish(compactRevision);
     this.checkSize();

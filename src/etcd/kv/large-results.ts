@@ -69,7 +69,9 @@ export class LargeResults {
     return this.read(async () => {
       await readPages(context, { range: op.range, revision: this.before }, call, (items) => {
         const own = items.filter(({ key }) => !earlier.some((range) => contains(range, key)));
-        const part = encodeMessage(pb.DeleteRangeResponse, { prev_kvs: own.map(keyValueOf) });
+        const part = encodeMessage(pb.DeleteRangeResponse, {
+          prev_kvs: own.map((item) => keyValueOf(item, this.context.leaseIds)),
+        });
         this.count(part.length);
         parts.push(part);
       });

@@ -99,7 +99,9 @@ export class LongRange {
   }
 
   private encode(items: readonly KeyValue[]): void {
-    const kvs = items.slice(0, this.itemsMax - this.encoded).map((item) => itemOf(this.request, item));
+    const kvs = items
+      .slice(0, this.itemsMax - this.encoded)
+      .map((item) => itemOf(this.request, item, this.context.leaseIds));
     this.encoded += kvs.length;
     this.parts.push(encodeMessage(RangeResponse, { kvs }));
   }

@@ -1,15 +1,21 @@
 import type { KeyValue } from '../../metadata/index.js';
+import type { LeaseIds } from '../import/lease-ids.js';
 import type { KeyValue as KeyValueSchema, RangeRequestMessage } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
-export function keyValueOf(item: KeyValue): Draft<typeof KeyValueSchema> {
-  const { key, createRevision, modRevision, version, value, lease } = item;
+export function keyValueOf(item: KeyValue, ids: LeaseIds): Draft<typeof KeyValueSchema> {
+  const { key, createRevision, modRevision, version, value } = item;
+  const lease = ids.outward(item.lease);
   return { key, create_revision: createRevision, mod_revision: modRevision, version, value, lease };
 }
 
 /** The item as the request wants it. */
-export function itemOf({ keys_only: keysOnly }: RangeRequestMessage, item: KeyValue): Draft<typeof KeyValueSchema> {
-  return keysOnly ? { ...keyValueOf(item), value: undefined } : keyValueOf(item);
+export function itemOf(
+  { keys_only: keysOnly }: RangeRequestMessage,
+  item: KeyValue,
+  ids: LeaseIds,
+): Draft<typeof KeyValueSchema> {
+  return keysOnly ? { ...keyValueOf(item, ids), value: undefined } : keyValueOf(item, ids);
 }
 
 export function bytesOf(items: readonly KeyValue[]): number {

@@ -2,6 +2,7 @@ import { type KeyRange, type MetadataUser, type RangeOp, type RangeReply, single
 import type { EtcdContext } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
 import type { Call, LongResponse } from '../grpc/method.js';
+import type { LeaseIds } from '../import/lease-ids.js';
 import { type RangeRequestMessage, RangeResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { LongRange } from './long-range.js';
@@ -53,7 +54,10 @@ async function read(
     }));
     const bytes = bytesOf(first.items);
     if (!first.more) {
-      return await replyOf(context, call, bytes, RangeResponse, { header, ...rangeResultOf(request, first) });
+      return await replyOf(context, call, bytes, RangeResponse, {
+        header,
+        ...rangeResultOf(request, first, context.leaseIds),
+      });
     }
     checkRoom(context, bytes);
     if (!mayBeLong()) return undefined;
@@ -86,7 +90,11 @@ export function rangeOpOf(request: RangeRequestMessage): RangeOp {
 }
 
 /** The reply to what {@link rangeOpOf} has made, with the filters, the order and the limit of the request. */
-export function rangeResultOf(request: RangeRequestMessage, reply: RangeReply): Draft<typeof RangeResponse> {
+export function rangeResultOf(
+  request: RangeRequestMessage,
+  reply: RangeReply,
+  ids: LeaseIds,
+): Draft<typeof RangeResponse> {
   if (request.count_only) return { count: reply.count };
   const { limit } = request;
   const [isWanted, order] = [filterOf(request), orderOf(request)];
@@ -94,7 +102,7 @@ export function rangeResultOf(request: RangeRequestMessage, reply: RangeReply): 
   if (order !== undefined) items = [...items].sort(order);
   const more = limit > 0 && items.length > limit;
   if (more) items = items.slice(0, limit);
-  return { kvs: items.map((item) => itemOf(request, item)), more, count: reply.count };
+  return { kvs: items.map((item) => itemOf(request, item, ids)), more, count: reply.count };
 }
 
 /** As in etcd, an order without a direction counts as the order of the keys here, and is applied after the limit. */

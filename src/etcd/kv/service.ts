@@ -15,10 +15,10 @@ export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
       range(context, request, call),
     ),
     '/etcdserverpb.KV/Put': unary(pb.PutRequest, pb.PutResponse, async (request, call) => {
-      const put = putOpOf(request);
+      const put = putOpOf(request, context.leaseIds);
       checkSize(context, encodedBytes(pb.PutRequest, request));
       const { answer, revision } = await context.execute(put, call);
-      return { header: context.header(revision), ...putResultOf(answer) };
+      return { header: context.header(revision), ...putResultOf(answer, context.leaseIds) };
     }),
     '/etcdserverpb.KV/DeleteRange': unary(pb.DeleteRangeRequest, pb.DeleteRangeResponse, async (request, call) => {
       const deletion = deleteOpOf(request);
@@ -28,7 +28,7 @@ export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
         const results = new LargeResults(context, call, [deletion], { before: revision - 1, after: revision });
         return await results.deletion(deletion, answer.deleted, context.header(revision));
       }
-      return { header: context.header(revision), ...deleteResultOf(answer) };
+      return { header: context.header(revision), ...deleteResultOf(answer, context.leaseIds) };
     }),
     '/etcdserverpb.KV/Txn': unary(pb.TxnRequest, pb.TxnResponse, (request, call) => txn(context, request, call)),
     '/etcdserverpb.KV/Compact': unary(pb.CompactionRequest, pb.CompactionResponse, async ({ revision }, call) => {

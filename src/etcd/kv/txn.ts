@@ -14,6 +14,7 @@ import {
 import type { EtcdContext } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
 import type { Call, LongResponse } from '../grpc/method.js';
+import type { LeaseIds } from '../import/lease-ids.js';
 import * as pb from '../messages.js';
 import { encodedBytes } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
@@ -28,7 +29,7 @@ export async function txn(
   request: pb.TxnRequestMessage,
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof pb.TxnResponse> | LongResponse> {
-  const command = txnOf(request, context.host.settings.txnOpsMax);
+  const command = txnOf(request, context.host.settings.txnOpsMax, context.leaseIds);
   const isRead = onlyReads(command);
   if (!isRead) checkSize(context, encodedBytes(pb.TxnRequest, request));
   const { answer, revision } = await (isRead
@@ -36,7 +37,10 @@ export async function txn(
     : context.execute(command, call, 'duplicateKey'));
   const revisions = { before: isChange(answer) ? revision - 1 : revision, after: revision };
   const progress: Progress = { revision: revisions.before, after: revision, missing: [] };
-  const reply = { header: context.header(revision), ...txnResultOf(request, command, answer, progress) };
+  const reply = {
+    header: context.header(revision),
+    ...txnResultOf(request, command, answer, progress, context.leaseIds),
+  };
   if (progress.missing.length > 0) {
     const results = new LargeResults(context, call, executedOps(command, answer), revisions);
     for (const complete of progress.missing) await complete(results);
@@ -87,8 +91,9 @@ export function checkSize(context: EtcdContext, requestBytes: number): void {
 }
 
 /** @throws GrpcError */
-export function putOpOf(request: pb.PutRequestMessage): PutOp {
-  const { key, value, lease, prev_kv: returnPrevious, ignore_value: keepsValue, ignore_lease: keepsLease } = request;
+export function putOpOf(request: pb.PutRequestMessage, ids: LeaseIds): PutOp {
+  const { key, value, prev_kv: returnPrevious, ignore_value: keepsValue, ignore_lease: keepsLease } = request;
+  const lease = ids.inward(request.lease);
   if (key === '') throw etcdError('emptyKey');
   if (keepsValue && value.length > 0) throw etcdError('valueProvided');
   if (keepsLease && lease !== 0) throw etcdError('leaseProvided');
@@ -101,33 +106,37 @@ export function deleteOpOf(request: pb.DeleteRangeRequestMessage): DeleteOp {
   return { type: 'delete', range: keyRangeOf(request), returnPrevious: request.prev_kv };
 }
 
-export function putResultOf({ previous }: TxnOpReply & { type: 'put' }): Draft<typeof pb.PutResponse> {
-  return previous === undefined ? {} : { prev_kv: keyValueOf(previous) };
+export function putResultOf({ previous }: TxnOpReply & { type: 'put' }, ids: LeaseIds): Draft<typeof pb.PutResponse> {
+  return previous === undefined ? {} : { prev_kv: keyValueOf(previous, ids) };
 }
 
-export function deleteResultOf(reply: TxnOpReply & { type: 'delete' }): Draft<typeof pb.DeleteRangeResponse> {
-  return { deleted: reply.deleted, prev_kvs: reply.previous.map(keyValueOf) };
+export function deleteResultOf(
+  reply: TxnOpReply & { type: 'delete' },
+  ids: LeaseIds,
+): Draft<typeof pb.DeleteRangeResponse> {
+  return { deleted: reply.deleted, prev_kvs: reply.previous.map((item) => keyValueOf(item, ids)) };
 }
 
 /** @param opsMax most operations in each list; one within another transaction may only have what that one leaves */
-function txnOf({ compare, success, failure }: pb.TxnRequestMessage, opsMax: number): TxnCommand {
+function txnOf({ compare, success, failure }: pb.TxnRequestMessage, opsMax: number, ids: LeaseIds): TxnCommand {
   const ops = Math.max(compare.length, success.length, failure.length);
   if (ops > opsMax) throw etcdError('tooManyOps');
   const steps = (requests: readonly pb.RequestOpMessage[]): TxnStep[] =>
-    requests.map((request) => stepOf(request, opsMax - ops));
-  return { type: 'txn', compare: compare.map(comparisonOf), thenOps: steps(success), elseOps: steps(failure) };
+    requests.map((request) => stepOf(request, opsMax - ops, ids));
+  const comparisons = compare.map((one) => comparisonOf(one, ids));
+  return { type: 'txn', compare: comparisons, thenOps: steps(success), elseOps: steps(failure) };
 }
 
-function stepOf(request: pb.RequestOpMessage, opsMax: number): TxnStep {
+function stepOf(request: pb.RequestOpMessage, opsMax: number, ids: LeaseIds): TxnStep {
   const { request_range: range, request_put: put, request_delete_range: deletion, request_txn: inner } = request;
   if (range !== undefined) return rangeOpOf(range);
-  if (put !== undefined) return putOpOf(put);
+  if (put !== undefined) return putOpOf(put, ids);
   if (deletion !== undefined) return deleteOpOf(deletion);
-  if (inner !== undefined) return txnOf(inner, opsMax);
+  if (inner !== undefined) return txnOf(inner, opsMax, ids);
   throw etcdError('keyNotFound');
 }
 
-function comparisonOf(compare: pb.CompareMessage): Comparison {
+function comparisonOf(compare: pb.CompareMessage, ids: LeaseIds): Comparison {
   const { key, result, range_end: end } = compare;
   if (key === '') throw etcdError('emptyKey');
   const operator = OPERATORS[result];
@@ -136,7 +145,7 @@ function comparisonOf(compare: pb.CompareMessage): Comparison {
   const more = end === '' ? {} : { range: keyRangeOf(compare) };
   if (target === 'value') return { target, key, operator, operand: compare.value, ...more };
   // A number below 0, which no key has, compares like every key that has at least 0.
-  const operand = compare[FIELDS[target]];
+  const operand = target === 'lease' ? ids.inward(compare.lease) : compare[FIELDS[target]];
   if (operand >= 0) return { target, key, operator, operand: Math.min(operand, Number.MAX_SAFE_INTEGER), ...more };
   const isTrue = operator === '>' || operator === '!=';
   return { target: 'version', key, operator: isTrue ? '!=' : '=', operand: Number.MAX_SAFE_INTEGER, ...more };
@@ -156,17 +165,18 @@ function txnResultOf(
   command: TxnCommand,
   { succeeded, replies }: TxnReply,
   progress: Progress,
+  ids: LeaseIds,
 ): Draft<typeof pb.TxnResponse> {
   const [requests, steps] = succeeded ? [request.success, command.thenOps] : [request.failure, command.elseOps];
   const responses = replies.map((reply, at): Draft<typeof pb.ResponseOp> => {
     const [asked, step] = [requests[at] as pb.RequestOpMessage, steps[at] as TxnStep];
     if (reply.type === 'txn') {
-      const inner = txnResultOf(asked.request_txn as pb.TxnRequestMessage, step as TxnCommand, reply, progress);
+      const inner = txnResultOf(asked.request_txn as pb.TxnRequestMessage, step as TxnCommand, reply, progress, ids);
       return { response_txn: { header: {}, ...inner } };
     }
     if (isChange(reply)) progress.revision = progress.after;
     const header = { revision: progress.revision };
-    if (reply.type === 'put') return { response_put: { header, ...putResultOf(reply) } };
+    if (reply.type === 'put') return { response_put: { header, ...putResultOf(reply, ids) } };
     const later = (field: string, read: (results: LargeResults) => Promise<LongResponse>): object => {
       const response: Record<string, Buffer> = {};
       progress.missing.push(async (results) => {
@@ -176,13 +186,13 @@ function txnResultOf(
     };
     if (reply.type === 'delete') {
       const op = step as DeleteOp;
-      if (!lacksPrevious(op, reply)) return { response_delete_range: { header, ...deleteResultOf(reply) } };
+      if (!lacksPrevious(op, reply)) return { response_delete_range: { header, ...deleteResultOf(reply, ids) } };
       return later('response_delete_range', (results) => results.deletion(op, reply.deleted, header));
     }
     const range = asked.request_range as pb.RangeRequestMessage;
     const op = step as RangeOp;
     const isComplete = !reply.more || (op.limit > 0 && reply.items.length === op.limit);
-    if (isComplete) return { response_range: { header, ...rangeResultOf(range, reply) } };
+    if (isComplete) return { response_range: { header, ...rangeResultOf(range, reply, ids) } };
     return later('response_range', (results) => results.range(op, range, header));
   });
   return { succeeded, responses };
@@ -201,5 +211,4 @@ const FIELDS = {
   version: 'version',
   createRevision: 'create_revision',
   modRevision: 'mod_revision',
-  lease: 'lease',
 } as const;

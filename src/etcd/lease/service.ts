@@ -1,3 +1,4 @@
+import { setImmediate } from 'node:timers/promises';
 import type { MetadataUser } from '../../metadata/index.js';
 import type { Caller, EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
@@ -6,7 +7,7 @@ import { GrpcError, STATUS } from '../grpc/status.js';
 import { checkWaiting, replyOf } from '../kv/long-reply.js';
 import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
-import type { Draft, Message } from '../protobuf/schema.js';
+import type { Draft, Int64, Message } from '../protobuf/schema.js';
 import { LeaseClock } from './lease-clock.js';
 
 /**
@@ -19,11 +20,13 @@ export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
     '/etcdserverpb.Lease/LeaseGrant': unary(pb.LeaseGrantRequest, pb.LeaseGrantResponse, async ({ ID, TTL }, call) => {
       const seconds = Math.max(TTL, TTL_MIN);
       if (seconds > TTL_MAX) throw etcdError('leaseTtlTooLarge');
-      const lease = await grantLease(context, ID, seconds * 1_000, call);
-      return { header: context.header(), ID: lease, TTL: seconds };
+      const lease = await grantLease(context, context.leaseIds.inward(ID), seconds * 1_000, call);
+      return { header: context.header(), ID: context.leaseIds.outward(lease), TTL: seconds };
     }),
     '/etcdserverpb.Lease/LeaseRevoke': unary(pb.LeaseRevokeRequest, pb.LeaseRevokeResponse, async ({ ID }, call) => {
-      const { revision } = await context.execute({ type: 'revokeLease', lease: checkedLease(ID) }, call);
+      // A renewal that arrived just before is still in its stream. It goes first, as in etcd.
+      await setImmediate();
+      const { revision } = await context.execute({ type: 'revokeLease', lease: checkedLease(context, ID) }, call);
       return { header: context.header(revision) };
     }),
     '/etcdserverpb.Lease/LeaseKeepAlive': streaming(pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse, (stream) =>
@@ -49,7 +52,11 @@ async function listLeases(context: EtcdContext, call: Caller): Promise<LongRespo
     const from = fromId;
     fromId = await context.inTurn(call, () => {
       const leases = context.host.store.machine.leases(from, LEASES_PER_TURN);
-      parts.push(encodeMessage(pb.LeaseLeasesResponse, { leases: leases.map(({ id }) => ({ ID: id })) }));
+      parts.push(
+        encodeMessage(pb.LeaseLeasesResponse, {
+          leases: leases.map(({ id }) => ({ ID: context.leaseIds.outward(id) })),
+        }),
+      );
       return leases.length < LEASES_PER_TURN ? undefined : (leases.at(-1)?.id ?? 0) + 1;
     });
   }
@@ -81,7 +88,7 @@ async function timeToLive(
 ): Promise<Draft<typeof pb.LeaseTimeToLiveResponse> | LongResponse> {
   checkWaiting(call);
   try {
-    const command = { type: 'timeToLive', lease: checkedLease(ID), withKeys } as const;
+    const command = { type: 'timeToLive', lease: checkedLease(context, ID), withKeys } as const;
     await context.barrier(call.timeoutMs);
     const { ttlMs, keys } = (await context.answer(command, call)).answer;
     const nowMs = await clock.nowMs();
@@ -104,9 +111,9 @@ async function keepAlive(
 ): Promise<void> {
   const running = new Set<Promise<void>>();
   const call = { user: stream.user, timeoutMs: TIMEOUT_MS };
-  const renew = async (ID: number): Promise<void> => {
+  const renew = async (ID: Int64): Promise<void> => {
     try {
-      const { answer } = await context.execute({ type: 'keepAlive', lease: checkedLease(ID), nowMs: 0 }, call);
+      const { answer } = await context.execute({ type: 'keepAlive', lease: checkedLease(context, ID), nowMs: 0 }, call);
       stream.send({ header: context.header(), ID, TTL: Math.round(answer.ttlMs / 1_000) });
     } catch (error) {
       // Others may have put keys under one of the leases. That must not end the renewals of the rest.
@@ -129,8 +136,9 @@ async function keepAlive(
 }
 
 /** @throws GrpcError for a number that no lease can have */
-function checkedLease(ID: number): number {
-  if (Number.isSafeInteger(ID) && ID > 0) return ID;
+export function checkedLease(context: EtcdContext, ID: Int64): number {
+  const lease = context.leaseIds.inward(ID);
+  if (Number.isSafeInteger(lease) && lease > 0) return lease;
   throw etcdError('leaseNotFound');
 }
 

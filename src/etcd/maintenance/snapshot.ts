@@ -10,7 +10,7 @@ import { keyValueOf } from '../kv/range-items.js';
 import { readPages } from '../kv/read-pages.js';
 import { KeyValue as KeyValueSchema, type SnapshotRequest, type SnapshotResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
-import { int64, integer } from '../protobuf/schema.js';
+import { type Int64, int64, integer } from '../protobuf/schema.js';
 import { BoltFile, type Entry } from './bolt-file.js';
 
 /** Sends the present keys and leases as a database file of etcd, followed by its SHA-256, as etcd does. */
@@ -68,10 +68,12 @@ async function databaseOf(context: EtcdContext, caller: Caller): Promise<readonl
   await file.add('key', items);
   await file.add(
     'lease',
-    leases.map(({ id, ttlMs }) => ({
-      key: bigEndian(id),
-      value: encodeMessage(LEASE, { ID: id, TTL: Math.ceil(ttlMs / 1_000) }),
-    })),
+    leases
+      .map(({ id, ttlMs }) => {
+        const ID = context.leaseIds.outward(id);
+        return { key: bigEndian(ID), value: encodeMessage(LEASE, { ID, TTL: Math.ceil(ttlMs / 1_000) }) };
+      })
+      .sort((a, b) => a.key.compare(b.key)),
   );
   for (const name of ['members', 'members_removed']) await file.add(name, []);
   await file.add('meta', [
@@ -89,7 +91,7 @@ async function entriesAt(context: EtcdContext, revision: number, caller: Caller)
   await readPages(context, { range: ALL_KEYS, revision }, caller, (items) => {
     const changes = items.map((item) => ({
       revision: item.modRevision,
-      value: encodeMessage(KeyValueSchema, keyValueOf(item)),
+      value: encodeMessage(KeyValueSchema, keyValueOf(item, context.leaseIds)),
     }));
     pages.push(changes.sort(byRevision));
   });
@@ -121,9 +123,9 @@ function revisionKey(revision: number, number: number): Buffer {
   return Buffer.concat([bigEndian(revision), Buffer.from('_'), bigEndian(number)]);
 }
 
-function bigEndian(value: number): Buffer {
+function bigEndian(value: Int64): Buffer {
   const bytes = Buffer.alloc(8);
-  bytes.writeBigUInt64BE(BigInt(value));
+  bytes.writeBigInt64BE(BigInt(value));
   return bytes;
 }
 

@@ -13,7 +13,8 @@ import { etcdError, isEtcdError } from '../errors.js';
 import type { Call } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { readPages } from '../kv/read-pages.js';
-import { grantLease } from '../lease/service.js';
+import { checkedLease, grantLease } from '../lease/service.js';
+import type { Int64 } from '../protobuf/schema.js';
 
 /** A key in the queue of a lock or an election. The one with the lowest create revision is the holder. */
 export interface Place {
@@ -34,7 +35,7 @@ export function takePlace(context: EtcdContext, name: string, entrant: Entrant, 
 }
 
 interface Entrant {
-  readonly lease: number;
+  readonly lease: Int64;
   readonly value: Uint8Array;
 }
 
@@ -46,8 +47,8 @@ async function enter(
 ): Promise<Place> {
   if (call.signal?.aborted === true) throw GIVEN_UP;
   if (name === '') throw etcdError('emptyKey');
-  const lease = given === 0 ? await grantLease(context, 0, NEW_LEASE_MS, call) : given;
-  const key = `${name}/${lease.toString(16)}`;
+  const lease = given === 0 ? await grantLease(context, 0, NEW_LEASE_MS, call) : checkedLease(context, given);
+  const key = `${name}/${context.leaseIds.outward(lease).toString(16)}`;
   const put: PutOp = { type: 'put', key, value, lease, returnPrevious: false };
   const { answer, revision } = await context.execute(
     { type: 'txn', compare: [createdAt(key, 0)], thenOps: [put], elseOps: [rangeOf(singleKey(key))] },

@@ -4,6 +4,7 @@ import { etcdErrorOf } from '../errors.js';
 import { type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
 import { keyValueOf } from '../kv/range-items.js';
+import { checkedLease } from '../lease/service.js';
 import * as pb from '../messages.js';
 import { changeAfter, createdAt, holderOf, leave, takePlace, waitForTurn } from './queue.js';
 
@@ -28,7 +29,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       async ({ name, lease, value }, call) => {
         const place = await takePlace(context, name, { lease, value: Buffer.from(value) }, call);
         await waitForTurn(context, name, place, call);
-        const leader = { name, key: place.key, rev: place.revision, lease: place.lease };
+        const leader = { name, key: place.key, rev: place.revision, lease: context.leaseIds.outward(place.lease) };
         return { header: context.header(), leader };
       },
     ),
@@ -36,7 +37,8 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       pb.ProclaimRequest,
       pb.ProclaimResponse,
       async ({ leader, value }, call) => {
-        const { key, rev, lease } = checked(leader);
+        const { key, rev, lease: id } = checked(leader);
+        const lease = id === 0 ? 0 : checkedLease(context, id);
         const put = { type: 'put', key, value, lease, returnPrevious: false } as const;
         const command = { type: 'txn', compare: [createdAt(key, rev)], thenOps: [put], elseOps: [] } as const;
         const { answer, revision } = await context.execute(command, call);
@@ -53,7 +55,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       await context.barrier(call.timeoutMs);
       const { holder } = await holderOf(context, name, call);
       if (holder === undefined) throw new GrpcError(STATUS.unknown, 'election: no leader');
-      return { header: context.header(), kv: keyValueOf(holder) };
+      return { header: context.header(), kv: keyValueOf(holder, context.leaseIds) };
     }),
     '/v3electionpb.Election/Observe': streaming(pb.LeaderRequest, pb.LeaderResponse, async (stream) => {
       stream.begin();
@@ -80,7 +82,7 @@ async function observe(
     const { holder, revision } = await holderOf(context, name, caller);
     if (holder !== undefined && holder.modRevision !== told) {
       told = holder.modRevision;
-      stream.send({ header: context.header(), kv: keyValueOf(holder) });
+      stream.send({ header: context.header(), kv: keyValueOf(holder, context.leaseIds) });
       await stream.room();
     }
     await changeAfter(context, revision, [range], stream.signal);

@@ -6,6 +6,7 @@ import {
   singleKey,
   type WatchEvent,
 } from '../../metadata/index.js';
+import type { LeaseIds } from '../import/lease-ids.js';
 import { keyValueOf } from '../kv/range-items.js';
 import { Event, type WatchCreateMessage, type WatchResponse } from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
@@ -179,14 +180,19 @@ export function watchedRange({ key, range_end: end }: { readonly key: string; re
 /** Encodes events once, however many watches want them. */
 export class EventEncoder {
   private readonly known = new Map<string, Buffer>();
+  private readonly ids: LeaseIds;
   private bytes = 0;
+
+  constructor(ids: LeaseIds) {
+    this.ids = ids;
+  }
 
   encode(event: WatchEvent): Buffer {
     const { key, revision, previous } = event;
     const name = `${revision}${previous === undefined ? ' ' : '+'}${key}`;
     const known = this.known.get(name);
     if (known !== undefined) return known;
-    const encoded = encodeEvent(event);
+    const encoded = encodeEvent(event, this.ids);
     this.bytes += encoded.length;
     // Watches get an event at almost the same time, so a few recent ones are enough.
     if (this.known.size >= ENCODED_EVENTS_MAX || this.bytes > ENCODED_BYTES_MAX) {
@@ -198,9 +204,9 @@ export class EventEncoder {
   }
 }
 
-function encodeEvent({ type, key, revision, item, previous }: WatchEvent): Buffer {
-  const before = previous === undefined ? {} : { prev_kv: keyValueOf(previous) };
-  if (item !== undefined) return encodeMessage(Event, { kv: keyValueOf(item), ...before });
+function encodeEvent({ type, key, revision, item, previous }: WatchEvent, ids: LeaseIds): Buffer {
+  const before = previous === undefined ? {} : { prev_kv: keyValueOf(previous, ids) };
+  if (item !== undefined) return encodeMessage(Event, { kv: keyValueOf(item, ids), ...before });
   return encodeMessage(Event, { type: type === 'delete' ? 1 : 0, kv: { key, mod_revision: revision }, ...before });
 }
 

@@ -11,7 +11,11 @@ import { EventEncoder, KeyWatch, watchedRange } from './key-watch.js';
 
 /** etcd's service Watch. */
 export function watchMethods(context: EtcdContext): Methods<MetadataUser> {
-  const shared = { encoder: new EventEncoder(), keys: new Quota(KEYS_MAX), ranges: new Quota(RANGES_MAX) };
+  const shared = {
+    encoder: new EventEncoder(context.leaseIds),
+    keys: new Quota(KEYS_MAX),
+    ranges: new Quota(RANGES_MAX),
+  };
   return {
     '/etcdserverpb.Watch/Watch': streaming(WatchRequest, WatchResponse, (stream) =>
       new WatchStream(context, stream, shared).run(),

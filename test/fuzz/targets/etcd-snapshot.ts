@@ -37,7 +37,7 @@ export async function fuzz(data: Buffer): Promise<void> {
   for (let at = 16; at < Math.min(bytes.length, 2 * PAGE_BYTES); at += PAGE_BYTES) {
     bytes.writeBigUInt64LE(fnv1a(bytes.subarray(at, at + 56)), at + 56);
   }
-  const imported = decoded(['BACKUP_CORRUPT', 'IMPORT_UNSUPPORTED'], () => importSnapshot(fileOf(bytes)));
+  const imported = decoded(['BACKUP_CORRUPT', 'IMPORT_UNSUPPORTED'], () => importSnapshot(fileOf(bytes), '0.3.0'));
   if (imported === undefined) return;
   const { state } = imported;
   const machine = new KvMachine(systemCrc32);

@@ -1,4 +1,5 @@
 import { expect } from 'chai';
+import { LeaseIds } from '../../../src/etcd/import/lease-ids.js';
 import { WatchRequest } from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
@@ -14,7 +15,7 @@ describe('etcd: a watch of a delete that removes 40 MB', () => {
     const store = { machine, watch: machine.watch.bind(machine) } as MetadataStore;
     const bytes = encodeMessage(WatchRequest, { create_request: { key: 'a', range_end: 'b', prev_kv: withPrevious } });
     const request = decodeMessage(WatchRequest, bytes).create_request!;
-    const watch = new KeyWatch({ store, encoder: new EventEncoder() }, 1, request, () => undefined);
+    const watch = new KeyWatch({ store, encoder: new EventEncoder(new LeaseIds()) }, 1, request, () => undefined);
     kv.apply(del(prefixRange('a')));
     return watch.next().responses[0];
   }
