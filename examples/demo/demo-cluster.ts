@@ -71,6 +71,12 @@ export class DemoCluster {
     return this.workers.map((worker) => worker.id);
   }
 
+  /** What the client's connections use. */
+  get protocol(): 'QUIC' | 'TCP' {
+    const metric = this.client.metrics().find(({ name }) => name === 'tcp_connections');
+    return metric?.samples.some(({ value }) => value > 0) === true ? 'TCP' : 'QUIC';
+  }
+
   /** The id of the director that leads. */
   async leader(): Promise<string> {
     const { groups } = await this.client.status({ timeoutMs: PATIENCE_MS });

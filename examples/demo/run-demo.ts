@@ -61,7 +61,7 @@ async function steps(options: DemoOptions, screen: Screen): Promise<void> {
   );
   for (const { id, address, pid } of cluster.nodes) screen.print(`${id} at ${address} (pid ${pid})`);
   screen.print(
-    `ready after ${duration(performance.now() - startMs)}; the client is connected to all, over QUIC with mutual TLS`,
+    `ready after ${duration(performance.now() - startMs)}; the client is connected to all, over ${cluster.protocol} with mutual TLS`,
   );
 
   await Promise.race([useCluster(cluster, options, screen), rejectedBy(failed.signal)]);

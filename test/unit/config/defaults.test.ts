@@ -62,7 +62,7 @@ describe('the documented default of an option is what reaches the part that it i
         'read.defaultConsistency',
         'read.allowClientOverride',
       ],
-      ...['history.ageMs', 'history.revisionsMax', 'history.bytesMax'],
+      ...['history.autoCompact', 'history.ageMs', 'history.revisionsMax', 'history.bytesMax'],
       ...['members.voters', 'members.replaceAfterMs'],
     ]);
     expect(group).to.deep.include({
