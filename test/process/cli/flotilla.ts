@@ -31,6 +31,8 @@ export class Sandbox {
   readonly dir = temporaryDirectory();
   /** The command that is run. Another build can take its place. */
   main = MAIN;
+  /** Words before the command, such as those that enter a network namespace. */
+  prefix: readonly string[] = [];
   private readonly running = new Set<Started>();
 
   /** Runs a command to its end. */
@@ -43,7 +45,8 @@ export class Sandbox {
   /** Starts a command that goes on. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Started {
     const { FLOTILLA_CONNECT: _address, FLOTILLA_LOG: _level, ...inherited } = process.env;
-    const child = spawn(process.execPath, [this.main, ...args], {
+    const [program = '', ...words] = [...this.prefix, process.execPath, this.main, ...args];
+    const child = spawn(program, words, {
       cwd: this.dir,
       // What a killed process leaves behind goes with the sandbox.
       env: { ...inherited, TMPDIR: this.dir, ...env },
