@@ -161,7 +161,7 @@ function silentDirectors(
         return {
           state: 'degraded',
           what,
-          todo: 'let UDP pass between that address and this machine in both directions',
+          todo: 'let UDP or TCP pass between that address and this machine; a tunnel reaches only one director',
         };
       }
       return {

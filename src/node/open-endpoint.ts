@@ -49,7 +49,7 @@ async function openOnce(options: OpenEndpointOptions, mayRetry: boolean): Promis
       return { quic, endpoint: new FallbackEndpoint({ quic, tcp, clock, logger }) };
     }
     const endpoint = new FallbackEndpoint({ whyNoQuic: quic, udp, tcp: await tcpWith(accepts), clock, logger });
-    if (transport.protocol === 'auto') logger.warn({}, `no QUIC engine loads, so calls use TLS over TCP: ${quic}`);
+    if (transport.protocol === 'auto') logger.warn({}, `calls use TLS over TCP, because ${quic}`);
     return { quic: undefined, endpoint };
   } catch (error) {
     const isPortProblem = hasCode(error, 'ADDRESS_IN_USE') || hasCode(error, 'ADDRESS_UNREACHABLE');
