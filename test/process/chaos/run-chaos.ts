@@ -122,7 +122,8 @@ class ChaosRun {
     const faults = new Faults(cluster, health, kinds, random.fork('faults'));
     const looking = setInterval(() => this.lookForLostWrites(), LOOK_MS);
     const progress = setInterval(() => options.onProgress(this.progress(faults)), PROGRESS_MS);
-    const endMs = this.startedMs + minutes * 60_000;
+    // On a busy machine the start may take longer than a short run.
+    const endMs = performance.now() + minutes * 60_000;
     try {
       while (this.violation === undefined && performance.now() < endMs) {
         this.rounds += 1;
