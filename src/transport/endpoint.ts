@@ -37,7 +37,7 @@ export interface TransportStatus {
   readonly whyNoQuic?: string | undefined;
   /** Why the node could not open its TCP port. */
   readonly whyNoTcp?: string | undefined;
-  /** Open connections that use TLS over TCP, accepted ones and made ones. */
+  /** Open connections that use TLS over TCP in place of QUIC, accepted ones and made ones. */
   readonly tcpConnections: number;
   /** The ids in the certificates of their peers; at most 64. */
   readonly tcpPeers: readonly string[];

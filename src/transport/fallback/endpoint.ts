@@ -1,4 +1,11 @@
-import type { Clock, Logger, PeerIdentity, SocketAddress } from '../../base/index.js';
+import {
+  type Clock,
+  formatAddress,
+  type Logger,
+  type PeerIdentity,
+  type SocketAddress,
+  unmappedAddress,
+} from '../../base/index.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
 import type { ConnectTarget, Endpoint, NodeEndpoint, TransportStatus } from '../endpoint.js';
 import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
@@ -82,9 +89,7 @@ export class FallbackEndpoint implements NodeEndpoint {
 
   transportStatus(): TransportStatus {
     const { given, engine } = this;
-    const tcp = this.parts.find((part) => part !== given.quic);
-    const isInUse = (connection: Connection): boolean => connection.initiator || this.used.has(connection);
-    const open = [...(tcp?.connections() ?? [])].filter((each) => each.state === 'open' && isInUse(each));
+    const open = this.connectionsInPlaceOfQuic();
     return {
       ...(engine === undefined ? {} : { engine }),
       ...(given.quic === undefined ? { whyNoQuic: given.whyNoQuic } : {}),
@@ -137,6 +142,16 @@ export class FallbackEndpoint implements NodeEndpoint {
     return this.closing;
   }
 
+  /** A long stream keeps its TCP connection after the return to QUIC, so those to a peer with a QUIC connection are left out. */
+  private connectionsInPlaceOfQuic(): Connection[] {
+    const { quic } = this.given;
+    const tcp = this.parts.find((part) => part !== quic);
+    const inUse = openOf(tcp).filter((connection) => connection.initiator || this.used.has(connection));
+    if (inUse.length === 0) return inUse;
+    const withQuic = new Set(openOf(quic).map(placeOf));
+    return inUse.filter((connection) => !withQuic.has(placeOf(connection)));
+  }
+
   private async openTcp(open: () => Promise<Part>): Promise<Part> {
     try {
       const tcp = await open();
@@ -162,6 +177,14 @@ export class FallbackEndpoint implements NodeEndpoint {
       ),
     ]);
   }
+}
+
+function openOf(part: Part | undefined): Connection[] {
+  return [...(part?.connections() ?? [])].filter(({ state }) => state === 'open');
+}
+
+function placeOf({ remote }: Connection): string {
+  return formatAddress(unmappedAddress(remote));
 }
 
 /** Counters that add up those of `sources` whenever they are read. */

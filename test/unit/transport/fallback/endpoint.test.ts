@@ -128,9 +128,10 @@ describe('the endpoint that falls back to TCP', () => {
     await pair.clock.advance(60_000);
     pair.udp.heal(CLIENT.address, SERVER.address);
     await pair.clock.advance(20_000);
-    expect([channel.counters.connects, pair.tcpConnections]).to.deep.equal([2, 1]);
+    const openCount = (): number => [...pair.client.connections()].length;
+    expect([channel.counters.connects, openCount(), pair.tcpConnections]).to.deep.equal([2, 2, 0]);
     await pair.clock.advance(11_000);
-    expect([await slow, pair.tcpConnections]).to.deep.equal(['done', 0]);
+    expect([await slow, openCount()]).to.deep.equal(['done', 1]);
     expect(pair.lines.slice(1)).to.deep.equal(['info: QUIC works again, so calls leave TCP']);
   });
 
