@@ -42,7 +42,10 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
   if (options.profileDir !== undefined) await profileChildren(options.profileDir);
   const progress = new Progress();
   const rows = await suite.run(options, progress).finally(() => progress.clear());
-  process.stdout.write(`${renderTable(rows, 'flotilla')}\n`);
+  // In a run that names the engines, the preferred one stands for Flotilla.
+  const subject =
+    ['flotilla', 'addon', 'matrixai'].find((name) => rows.some(({ system }) => system === name)) ?? 'flotilla';
+  process.stdout.write(`${renderTable(rows, subject)}\n`);
   if (options.profileDir !== undefined) process.stdout.write(`\n${await profileReport(options.profileDir)}\n`);
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, `${JSON.stringify(rows, null, 2)}\n`);
   if (options.plotFile !== undefined) {
@@ -50,7 +53,8 @@ async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
     await writeFile(options.plotFile, drawPlot(rows, suite.plotted));
   }
   if (options.smoke) return 0;
-  const outcomes = checkGoals(suite.goals, rows);
+  const goals = suite.goals.map((goal) => (goal.system === 'flotilla' ? { ...goal, system: subject } : goal));
+  const outcomes = checkGoals(goals, rows);
   if (outcomes.length > 0) process.stdout.write(`\n${outcomes.map(({ text }) => text).join('\n')}\n`);
   return options.check && outcomes.some(({ reached }) => !reached) ? 1 : 0;
 }

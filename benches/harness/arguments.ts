@@ -48,6 +48,8 @@ export class UsageError extends Error {
 export interface SuiteNames {
   readonly cases: readonly string[];
   readonly systems: readonly string[];
+  /** Further systems, which run only if `--system` names them. */
+  readonly onRequest?: readonly string[];
   /** Other names by which `--system` knows some of the systems. */
   readonly aliases?: Readonly<Record<string, string>>;
 }
@@ -70,7 +72,7 @@ export function parseBenchArguments(
   if (names === undefined) throw new UsageError(`unknown suite ${JSON.stringify(suite)}; the suites are: ${known}`);
   if (extra !== undefined) throw new UsageError(`only one suite runs at a time; remove ${JSON.stringify(extra)}`);
 
-  const { aliases = {} } = names;
+  const { aliases = {}, onRequest = [] } = names;
   const smoke = values.smoke === true;
   const seconds = numberFlag('seconds', values.seconds, smoke ? 0.2 : 2, 0.05, 3_600);
   return {
@@ -88,7 +90,7 @@ export function parseBenchArguments(
     datagramBytes:
       values.datagram === undefined ? undefined : integerFlag('datagram', values.datagram, 1_350, 1_200, 65_507),
     cases: listFlag('case', values.case, names.cases),
-    systems: listFlag('system', values.system, [...names.systems, ...Object.keys(aliases)]).map(
+    systems: listFlag('system', values.system, [...names.systems, ...onRequest, ...Object.keys(aliases)]).map(
       (name) => aliases[name] ?? name,
     ),
     ratePerSecond: values.rate === undefined ? undefined : numberFlag('rate', values.rate, 0, 1, 10_000_000),
@@ -100,7 +102,9 @@ export function parseBenchArguments(
 
 export function usage(suites: Readonly<Record<string, SuiteNames>>): string {
   const lines = Object.entries(suites).map(
-    ([name, { cases, systems }]) => `  ${name.padEnd(12)}cases ${cases.join(', ')}; systems ${systems.join(', ')}`,
+    ([name, { cases, systems, onRequest }]) =>
+      `  ${name.padEnd(12)}cases ${cases.join(', ')}; systems ${systems.join(', ')}` +
+      (onRequest === undefined ? '' : `; on request ${onRequest.join(', ')}`),
   );
   return `usage: npm run bench -- SUITE [options]
 

@@ -5,10 +5,12 @@ import { Child, type Launcher } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
 import { useTransport } from '../systems/flotilla/transport.js';
 import type { IsolationJob } from '../systems/isolation/client-process.js';
 import { type DirectorJob, measureDirectors } from '../systems/isolation/mixed-directors.js';
 import { ISOLATION_SYSTEMS } from '../systems/isolation/registry.js';
+import { WIRINGS } from '../systems/isolation/wiring.js';
 import { startLossyLink } from '../systems/lossy-link/lossy-link.js';
 import type { BenchServer } from '../systems/types.js';
 
@@ -46,7 +48,8 @@ const LOOPBACK: Network = { launcher: [] };
 /** Measures how small calls fare beside a transfer between the same two processes, and how fast the transfer is. */
 export const isolationSuite: Suite = {
   cases: [CASES, LOSSY_CASES, DIRECTOR_CASES, LOSSY_DIRECTOR_CASES].flatMap(Object.keys),
-  systems: Object.keys(ISOLATION_SYSTEMS),
+  systems: Object.keys(ISOLATION_SYSTEMS).filter((name) => name !== 'flotilla'),
+  onRequest: ['flotilla'],
   aliases: { sockets: 'flotilla' },
   plotted: ['dataP99Ms', 'controlP99Ms', 'callP99Ms', 'bulkMBs'],
   goals: [
@@ -68,7 +71,7 @@ export const isolationSuite: Suite = {
     `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds; small calls of ` +
     '64 bytes one after the other, beside a transfer in messages of 256 KiB (upload-alone and download-alone: no calls) or beside echoes of 3 MiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
     'writes (data) of the leader and small calls (call) of a client to it, beside a transfer of that client, beside log entries of 1 MB of another group, or while a new ' +
-    "director gets a snapshot; every system carries Flotilla's Raft and calls there. lossy: 20 ms round trip, 1 % loss in each direction",
+    "director gets a snapshot; every system but http2 carries Flotilla's Raft and calls there. lossy: 20 ms round trip, 1 % loss in each direction",
   datagrams: ({ datagramBytes }) =>
     datagramBytes === undefined
       ? `those of loopback; ${LIMITS.datagramBytesWan} bytes in the lossy cases`
@@ -76,7 +79,8 @@ export const isolationSuite: Suite = {
   run: runIsolation,
 };
 
-async function runIsolation(options: BenchOptions, progress: Progress): Promise<Row[]> {
+async function runIsolation(given: BenchOptions, progress: Progress): Promise<Row[]> {
+  const options = { ...given, systems: await runnableSystems(isolationSuite, given) };
   const names = selected(isolationSuite.cases, options.cases);
   const among = (cases: object): string[] => names.filter((name) => Object.hasOwn(cases, name));
   return [
@@ -130,7 +134,7 @@ async function runDirectors(
   const times = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
   const rows: Row[] = [];
   for (const cases of clusters.filter(({ length }) => length > 0)) {
-    const rounds = new Map(selected(isolationSuite.systems, options.systems).map((name) => [name, [] as Figure[][][]]));
+    const rounds = new Map(options.systems.filter((name) => name in WIRINGS).map((name) => [name, [] as Figure[][][]]));
     for (let round = 1; round <= options.rounds; round += 1) {
       for (const [system, figures] of rounds) {
         progress.show(`${system} round ${round}/${options.rounds}: ${cases.join(', ')}`);
@@ -160,9 +164,9 @@ async function runClients(
   const pairs: { readonly system: string; readonly server: Child; readonly client: Child }[] = [];
   const rows: Row[] = [];
   try {
-    for (const system of selected(isolationSuite.systems, options.systems)) {
+    for (const system of options.systems) {
       const serverName = ISOLATION_SYSTEMS[system]?.server ?? '';
-      if (proxy !== undefined && serverName !== 'flotilla') continue;
+      if (proxy !== undefined && !['flotilla', 'addon', 'matrixai'].includes(serverName)) continue;
       const server = new Child(
         `${system} server`,
         '../systems/server-process.js',

@@ -1,89 +1,88 @@
-import { LIMITS, silentLogger } from '../../src/base/index.js';
-import { ClassScheduler, createQuicEndpoint } from '../../src/node/index.js';
-import { systemClock, systemRandom } from '../../src/system/index.js';
-import { UdpProxy } from '../../src/testing/index.js';
-import { type Connection, type ConnectionHandler, SILENT_STREAM_HANDLER } from '../../src/transport/index.js';
+import { LIMITS } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
-import { BenchCertificates } from '../harness/certificates.js';
+import { Child } from '../harness/child.js';
 import type { Progress } from '../harness/progress.js';
 import { median, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
+import type { TransferJob } from '../systems/flotilla/transfer-process.js';
+import { useTransport } from '../systems/flotilla/transport.js';
+import { startLossyLink } from '../systems/lossy-link/lossy-link.js';
+
+const ALGORITHMS = ['cubic', 'reno', 'bbr'] as const;
 
 /**
- * Measures one transfer over a path with a round-trip time of 50 ms that loses datagrams at random, with each algorithm for
- * congestion control. The cases are named after the percentage that is lost.
+ * Measures one transfer over a path with a round-trip time of 50 ms that loses packets at random: with each QUIC engine and each
+ * algorithm for congestion control, and with TCP and the kernel's Cubic. The cases are named after the percentage that is lost. A system
+ * that names only an algorithm has the default engine.
  */
 export const lossSuite: Suite = {
   cases: ['0', '1', '3'],
-  systems: ['cubic', 'reno', 'bbr'],
+  systems: [...['addon', 'matrixai'].flatMap((engine) => ALGORITHMS.map((name) => `${engine}-${name}`)), 'tcp'],
+  onRequest: ALGORITHMS,
   goals: [],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s per case and algorithm in turn, median of rounds; round trip ${2 * ONE_WAY_MS} ms, ` +
-    'through a UDP proxy in the same process',
+    `${rounds} rounds of ${seconds} s per case and system in turn, median of rounds; round trip ${2 * ONE_WAY_MS} ms, ` +
+    'in a network namespace that loses IP packets',
   datagrams: (options) => `at most ${datagramBytesOf(options)} bytes`,
   run: runLoss,
 };
 
 async function runLoss(options: BenchOptions, progress: Progress): Promise<Row[]> {
-  const certificates = new BenchCertificates();
-  const systems = selected(lossSuite.systems, options.systems) as Algorithm[];
+  useTransport({ datagramBytesMax: datagramBytesOf(options) });
+  const systems = await runnableSystems(lossSuite, options);
   const rows: Row[] = [];
-  for (const name of selected(lossSuite.cases, options.cases)) {
-    const rates = new Map<Algorithm, number[]>(systems.map((system) => [system, []]));
-    for (let round = 1; round <= options.rounds; round += 1) {
-      for (const system of systems) {
-        const rate = await transfer(certificates, system, Number(name) / 100, options, round);
-        rates.get(system)?.push(rate);
-        progress.show(`${name} % lost, round ${round}/${options.rounds}: ${system} ${rate.toFixed(2)} MB/s`);
-      }
-    }
-    for (const [system, values] of rates) {
-      rows.push({ suite: 'loss', case: name, system, metric: 'throughput', value: median(values), unit: 'MB/s' });
-    }
-  }
+  for (const name of selected(lossSuite.cases, options.cases))
+    rows.push(...(await runCase(name, systems, options, progress)));
   return rows;
 }
 
-/** Returns the rate in MB/s at which bytes arrive. */
-async function transfer(
-  certificates: BenchCertificates,
-  congestionControl: Algorithm,
-  lossRate: number,
-  options: BenchOptions,
-  seed: number,
-): Promise<number> {
-  const { seconds } = options;
-  const open = async (role: 'worker' | 'client') =>
-    await createQuicEndpoint({
-      listen: { host: '127.0.0.1', port: 0 },
-      tls: await certificates.issue(role, role),
-      transport: { congestionControl, datagramBytesMax: datagramBytesOf(options), handshakeTimeoutMs: 30_000 },
-      scheduler: () => new ClassScheduler(),
-      clock: systemClock,
-      random: systemRandom,
-      logger: silentLogger,
-    });
-  const [server, client] = await Promise.all([open('worker'), open('client')]);
-  const path = { delayMs: ONE_WAY_MS, lossRate };
-  const proxy = await UdpProxy.start({ target: server.address, path, hasExactDelays: false, seed });
-  let receivedBytes = 0;
-  const onData = (data: Buffer): void => {
-    receivedBytes += data.length;
-  };
-  server.listen(() => ({ ...SILENT, onStream: () => ({ ...SILENT_STREAM_HANDLER, onData }) }));
-  try {
-    const connection = await new Promise<Connection>((resolve, reject) => {
-      const onClosed = (_: Connection, { message }: { readonly message: string }) => reject(new Error(message));
-      client.connect({ address: proxy.address, role: 'worker' }, { ...SILENT, onOpen: resolve, onClosed });
-    });
-    const stream = connection.openStream('data', SILENT_STREAM_HANDLER);
-    stream?.out.append(Buffer.alloc(BYTES_PER_SECOND * seconds));
-    stream?.flush();
-    await new Promise((resolve) => setTimeout(resolve, seconds * 1_000));
-    return receivedBytes / 1e6 / seconds;
-  } finally {
-    await Promise.all([client.close(), server.close(), proxy.close()]);
+/** Where there can be no lossy link, a proxy loses the datagrams of QUIC. */
+async function runCase(
+  name: string,
+  systems: string[],
+  { rounds, seconds }: BenchOptions,
+  progress: Progress,
+): Promise<Row[]> {
+  const path = { delayMs: ONE_WAY_MS, lossRate: Number(name) / 100 };
+  const link = await startLossyLink(path);
+  const hasLink = typeof link !== 'string';
+  if (!hasLink) {
+    progress.clear();
+    process.stdout.write(
+      `skipped: TCP, because there is no network namespace (${link}); QUIC goes through a UDP proxy\n\n`,
+    );
   }
+  const rates = new Map(
+    systems.filter((system) => hasLink || system !== 'tcp').map((system) => [system, [] as number[]]),
+  );
+  const child = new Child(
+    'transfer',
+    '../systems/flotilla/transfer-process.js',
+    import.meta.url,
+    [],
+    hasLink ? link.launcher : [],
+  );
+  try {
+    for (let round = 1; round <= rounds; round += 1) {
+      for (const [system, values] of rates) {
+        const job: TransferJob = {
+          transport: system.split('-')[0] ?? '',
+          congestionControl: ALGORITHMS.find((algorithm) => system.endsWith(algorithm)) ?? 'cubic',
+          seconds,
+          proxied: hasLink ? undefined : { path, seed: round },
+        };
+        const rate = await child.request<number>('transfer', job);
+        values.push(rate);
+        progress.show(`${name} % lost, round ${round}/${rounds}: ${system} ${rate.toFixed(2)} MB/s`);
+      }
+    }
+  } finally {
+    await child.stop();
+    if (hasLink) await link.stop();
+  }
+  const common = { suite: 'loss', case: name, metric: 'throughput', unit: 'MB/s' };
+  return [...rates].map(([system, values]) => ({ ...common, system, value: median(values) }));
 }
 
 /** No such path has the datagrams of loopback, so they are not the default here. */
@@ -91,13 +90,4 @@ function datagramBytesOf({ datagramBytes }: BenchOptions): number {
   return datagramBytes ?? LIMITS.datagramBytesWan;
 }
 
-type Algorithm = 'cubic' | 'reno' | 'bbr';
-
-const SILENT: ConnectionHandler = {
-  onOpen: () => undefined,
-  onStream: () => SILENT_STREAM_HANDLER,
-  onClosed: () => undefined,
-};
 const ONE_WAY_MS = 25;
-/** More than such a path carries, so that there is always something to send. */
-const BYTES_PER_SECOND = 40_000_000;

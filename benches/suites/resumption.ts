@@ -5,7 +5,9 @@ import type { Progress } from '../harness/progress.js';
 import { median, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
 import type { ResumptionCase } from '../systems/flotilla/resumption-client.js';
+import { TRANSPORTS } from '../systems/flotilla/transport.js';
 import type { BenchServer } from '../systems/types.js';
 
 /**
@@ -14,38 +16,61 @@ import type { BenchServer } from '../systems/types.js';
  *
  * - `full`: a full handshake without a session.
  * - `resumed`: a handshake that resumes a session, without early data.
- * - `zeroRtt`: a resumed session whose first packets already contain the call.
+ * - `zeroRtt`: a resumed session whose first packets already contain the call. TCP lacks it.
  */
 export const resumptionSuite: Suite = {
   cases: ['full', 'resumed', 'zeroRtt'],
-  systems: ['flotilla'],
+  systems: Object.keys(TRANSPORTS),
+  onRequest: ['flotilla'],
   goals: [{ case: 'zeroRtt', metric: 'p50Ms', system: 'flotilla', against: { case: 'full' }, atMost: 0.65 }],
   describe: (options) =>
     `${options.rounds} rounds of ${connectionsPerRound(options)} connections per case, cases in turn, median of rounds; ` +
-    `round trip ${2 * ONE_WAY_MS} ms through a UDP proxy, mutual TLS 1.3`,
+    `round trip ${2 * ONE_WAY_MS} ms through a proxy, mutual TLS 1.3`,
   run: runResumption,
 };
 
 async function runResumption(options: BenchOptions, progress: Progress): Promise<Row[]> {
-  const server = new Child('flotilla server', '../systems/server-process.js', import.meta.url, ['flotilla']);
-  const proxy = new Child('UDP proxy', '../systems/proxy-process.js', import.meta.url);
-  const client = new Child('flotilla client', '../systems/flotilla/resumption-client.js', import.meta.url);
+  const names = selected(resumptionSuite.cases, options.cases) as ResumptionCase[];
+  const systems = (await runnableSystems(resumptionSuite, options)).map((system) => {
+    const cases = names.filter((name) => name !== 'zeroRtt' || system !== 'tcp');
+    return {
+      system,
+      cases,
+      server: new Child(`${system} server`, '../systems/server-process.js', import.meta.url, [system]),
+      client: new Child(`${system} client`, '../systems/flotilla/resumption-client.js', import.meta.url, [system]),
+      rounds: new Map<string, number[]>(cases.map((name) => [name, []])),
+    };
+  });
+  const proxy = new Child('proxy', '../systems/proxy-process.js', import.meta.url);
   try {
     const certificates = new BenchCertificates();
-    const cases = selected(resumptionSuite.cases, options.cases) as ResumptionCase[];
-    const target = await server.request<BenchServer>('start', await certificates.issue('worker', 'bench-server'));
-    const port = await proxy.request<number>('start', { port: target.port, delayMs: ONE_WAY_MS });
-    await client.request('prepare', { port, cases, tls: await certificates.issue('client', 'bench-client') });
-    const rounds = new Map<string, number[]>(cases.map((name) => [name, []]));
+    const serverTls = await certificates.issue('worker', 'bench-server');
+    const tls = await certificates.issue('client', 'bench-client');
+    await Promise.all(
+      systems.map(async ({ system, cases, server, client }) => {
+        const path = { port: (await server.request<BenchServer>('start', serverTls)).port, delayMs: ONE_WAY_MS };
+        const port = await proxy.request<number>(system === 'tcp' ? 'startTcp' : 'start', path);
+        await client.request('prepare', { port, cases, tls });
+      }),
+    );
     for (let round = 1; round <= options.rounds; round++) {
-      const timesMs = await measureRound(client, cases, connectionsPerRound(options));
-      for (const name of cases) rounds.get(name)?.push(median(timesMs.get(name) ?? []));
-      const shown = cases.map((name) => `${name} ${formatValue(rounds.get(name)?.at(-1))} ms`);
-      progress.show(`round ${round}/${options.rounds}: ${shown.join(', ')}`);
+      for (const { system, cases, client, rounds } of systems) {
+        const timesMs = await measureRound(client, cases, connectionsPerRound(options));
+        for (const name of cases) rounds.get(name)?.push(median(timesMs.get(name) ?? []));
+        const shown = cases.map((name) => `${name} ${formatValue(rounds.get(name)?.at(-1))} ms`);
+        progress.show(`${system} round ${round}/${options.rounds}: ${shown.join(', ')}`);
+      }
     }
-    return rowsOf(cases.map((name) => [name, median(rounds.get(name) ?? [])]));
+    return systems.flatMap(({ system, rounds }) =>
+      rowsOf(
+        system,
+        [...rounds].map(([name, times]) => [name, median(times)]),
+      ),
+    );
   } finally {
-    await Promise.all([client.stop(), proxy.stop(), server.stop()]);
+    await Promise.all(
+      [proxy, ...systems.flatMap(({ server, client }) => [client, server])].map((child) => child.stop()),
+    );
   }
 }
 
@@ -58,10 +83,10 @@ async function measureRound(client: Child, cases: readonly ResumptionCase[], con
 }
 
 /** The time of each case, and its ratio to the case `full`. */
-function rowsOf(times: readonly (readonly [string, number])[]): Row[] {
+function rowsOf(system: string, times: readonly (readonly [string, number])[]): Row[] {
   const full = times.find(([name]) => name === 'full')?.[1];
   return times.flatMap(([name, p50Ms]) => {
-    const common = { suite: 'resumption', case: name, system: 'flotilla' };
+    const common = { suite: 'resumption', case: name, system };
     const row: Row = { ...common, metric: 'p50Ms', value: p50Ms, unit: 'ms' };
     if (full === undefined) return [row];
     return [row, { ...common, metric: 'ratioToFull', value: p50Ms / full, unit: 'x' }];

@@ -6,18 +6,20 @@ import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
 import type { LoadJob } from '../systems/load-process.js';
 import { SYSTEMS } from '../systems/registry.js';
 import type { BenchServer } from '../systems/types.js';
 
 /**
- * Measures calls of one client process to one server process over one connection, for Flotilla, grpc-js, node:http2 and
+ * Measures calls of one client process to one server process over one connection, for Flotilla on each transport, grpc-js, node:http2 and
  * plain UDP datagrams. All systems stay connected, and every round measures each in turn, so that changes in the load
  * of the machine affect all of them.
  */
 export const rpcSuite: Suite = {
   cases: ['unary-64B-c1', 'unary-64B-c64', 'unary-64B-c512', 'unary-10KB-c64', 'stream-1KB'],
-  systems: Object.keys(SYSTEMS),
+  systems: Object.keys(SYSTEMS).filter((name) => name !== 'flotilla'),
+  onRequest: ['flotilla'],
   goals: [
     { case: 'unary-64B-c64', metric: 'rps', system: 'flotilla', against: { system: 'grpc-js' }, atLeast: 12 },
     { case: 'unary-64B-c512', metric: 'rps', system: 'flotilla', against: { system: 'grpc-js' }, atLeast: 20 },
@@ -32,16 +34,16 @@ export const rpcSuite: Suite = {
 };
 
 interface RpcCase extends Pick<LoadJob, 'kind' | 'payloadBytes' | 'concurrency'> {
-  /** Systems that can run the case; missing when all can. */
-  readonly systems?: readonly string[];
+  /** The system that cannot run the case. */
+  readonly except?: string;
 }
 
 const CASES: Readonly<Record<string, RpcCase>> = {
   'unary-64B-c1': { kind: 'unary', payloadBytes: 64, concurrency: 1 },
   'unary-64B-c64': { kind: 'unary', payloadBytes: 64, concurrency: 64 },
-  'unary-64B-c512': { kind: 'unary', payloadBytes: 64, concurrency: 512, systems: ['flotilla', 'grpc-js', 'http2'] },
-  'unary-10KB-c64': { kind: 'unary', payloadBytes: 10_240, concurrency: 64, systems: ['flotilla', 'grpc-js', 'http2'] },
-  'stream-1KB': { kind: 'stream', payloadBytes: 1_024, concurrency: 1, systems: ['flotilla', 'grpc-js', 'http2'] },
+  'unary-64B-c512': { kind: 'unary', payloadBytes: 64, concurrency: 512, except: 'udp-echo' },
+  'unary-10KB-c64': { kind: 'unary', payloadBytes: 10_240, concurrency: 64, except: 'udp-echo' },
+  'stream-1KB': { kind: 'stream', payloadBytes: 1_024, concurrency: 1, except: 'udp-echo' },
 };
 
 const SETTLING = { kind: 'unary', payloadBytes: 64, concurrency: 64 } as const;
@@ -56,7 +58,7 @@ async function runRpc(options: BenchOptions, progress: Progress): Promise<Row[]>
   const pairs: Pair[] = [];
   const rows: Row[] = [];
   try {
-    const systems = selected(rpcSuite.systems, options.systems);
+    const systems = await runnableSystems(rpcSuite, options);
     for (const system of systems) pairs.push(startPair(system));
     await connectAll(pairs);
     for (const pair of pairs) {
@@ -66,7 +68,7 @@ async function runRpc(options: BenchOptions, progress: Progress): Promise<Row[]>
     for (const name of selected(rpcSuite.cases, options.cases)) {
       const spec = CASES[name];
       if (spec === undefined) continue;
-      const able = pairs.filter(({ system }) => spec.systems?.includes(system) ?? true);
+      const able = pairs.filter(({ system }) => system !== spec.except);
       rows.push(...(await runCase(name, spec, able, options, progress)));
     }
   } finally {

@@ -1,6 +1,8 @@
 /** Entry point of the client process of the rpc suite. The argument is the name of the system. */
+
 import { serveRequests } from '../harness/child.js';
 import { closedLoop, type LoadOptions, type LoadResult, MeasureWindow, openLoop } from '../harness/load.js';
+import { useTransportOf } from './flotilla/transport.js';
 import { systemOf } from './registry.js';
 import { messageAgeMs } from './stream-message.js';
 import type { BenchClient, TlsMaterial } from './types.js';
@@ -13,6 +15,8 @@ export interface LoadJob extends Omit<LoadOptions, 'onMeasuring'> {
 }
 
 let client: BenchClient | undefined;
+
+useTransportOf(process.argv[2] ?? '');
 
 serveRequests({
   connect: async ({ port, tls }: { port: number; tls: TlsMaterial }) => {

@@ -1,8 +1,14 @@
+import { TRANSPORTS } from './flotilla/transport.js';
 import type { BenchSystem } from './types.js';
+
+const FLOTILLA: BenchSystem = {
+  server: () => import('./flotilla/server.js'),
+  client: () => import('./flotilla/client.js'),
+};
 
 /** The systems of the rpc suite. Their modules are loaded on demand, so that a process loads only what it needs. */
 export const SYSTEMS: Readonly<Record<string, BenchSystem>> = {
-  flotilla: { server: () => import('./flotilla/server.js'), client: () => import('./flotilla/client.js') },
+  ...Object.fromEntries(['flotilla', ...Object.keys(TRANSPORTS)].map((name) => [name, FLOTILLA])),
   'grpc-js': { server: () => import('./grpc-js/server.js'), client: () => import('./grpc-js/client.js') },
   http2: { server: () => import('./http2/server.js'), client: () => import('./http2/client.js') },
   'udp-echo': { server: () => import('./udp-echo/server.js'), client: () => import('./udp-echo/client.js') },

@@ -1,9 +1,9 @@
 import { nodeId, silentLogger } from '../../../src/base/index.js';
-import { endpointSettings, parseOptions } from '../../../src/config/index.js';
+import { bufferBytesMax, endpointSettings, parseOptions } from '../../../src/config/index.js';
 import { ClassScheduler, createQuicEndpoint } from '../../../src/node/index.js';
-import { systemClock, systemRandom } from '../../../src/system/index.js';
-import type { SessionStore, StreamEndpoint } from '../../../src/transport/index.js';
-import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
+import { systemClock, systemMemoryBytes, systemRandom } from '../../../src/system/index.js';
+import type { NodeEndpoint, SessionStore, StreamEndpoint } from '../../../src/transport/index.js';
+import { BufferBudget } from '../../../src/transport/quic/index.js';
 import type { TlsMaterial } from '../types.js';
 import { benchTransport } from './transport.js';
 
@@ -13,26 +13,35 @@ export const PARTS = { clock: systemClock, random: systemRandom, logger: silentL
 export const SERVER_IDENTITY = { id: nodeId('bench-server'), role: 'worker' } as const;
 export const CLIENT_IDENTITY = { id: nodeId('bench-client'), role: 'client' } as const;
 
-/** Creates a QUIC endpoint on a free port of loopback, with the default options that directors and workers use. */
-export function benchEndpoint(
+/** Creates an endpoint on a free port of loopback, with the transport of the run and the default options of directors and workers. */
+export async function benchEndpoint(
   tls: TlsMaterial,
   sessions?: SessionStore,
   socket: 'main' | 'bulk' = 'main',
-): Promise<QuicEndpoint> {
-  return createQuicEndpoint({
+): Promise<NodeEndpoint> {
+  const settings = parseOptions({ transport: benchTransport() });
+  const options = {
     ...PARTS,
     listen: { host: '127.0.0.1', port: 0 },
     tls,
     sessions,
     trafficClass: socket === 'bulk' ? 'bulk' : 'data',
-    transport: endpointSettings(parseOptions({ transport: benchTransport() }))[socket],
-    scheduler: () => new ClassScheduler(),
+    transport: endpointSettings(settings)[socket],
+  } as const;
+  if (settings.transport.protocol !== 'tcp') {
+    return await createQuicEndpoint({ ...options, scheduler: () => new ClassScheduler() });
+  }
+  const { createTcpEndpoint } = await import('../../../src/transport/tcp/index.js');
+  return await createTcpEndpoint({
+    ...options,
+    buffers: new BufferBudget(bufferBytesMax(settings, systemMemoryBytes())),
   });
 }
 
-/** Creates the endpoint for bulk traffic, as directors and workers do with this `network.isolation`. */
+/** Creates the endpoint for bulk traffic, as directors and workers do with this `network.isolation`. TCP needs none. */
 export async function benchBulkEndpoint(tls: TlsMaterial, isolation: Isolation): Promise<StreamEndpoint | undefined> {
-  return isolation === 'streams' ? undefined : await benchEndpoint(tls, undefined, 'bulk');
+  if (isolation === 'streams' || benchTransport().protocol === 'tcp') return undefined;
+  return await benchEndpoint(tls, undefined, 'bulk');
 }
 
 /** The values of `network.isolation`. */

@@ -1,4 +1,5 @@
-/** Entry point of the client process, which connects repeatedly. */
+/** Entry point of the client process, which connects repeatedly. The argument is the name of the system. */
+
 import { performance } from 'node:perf_hooks';
 import { RpcChannel } from '../../../src/node/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
@@ -7,6 +8,7 @@ import { serveRequests } from '../../harness/child.js';
 import type { TlsMaterial } from '../types.js';
 import { Echo } from './echo-service.js';
 import { benchEndpoint, CLIENT_IDENTITY, PARTS } from './endpoint.js';
+import { useTransportOf } from './transport.js';
 
 export type ResumptionCase = 'full' | 'resumed' | 'zeroRtt';
 
@@ -18,16 +20,19 @@ interface Connector {
 
 const connectors = new Map<ResumptionCase, Connector>();
 
+useTransportOf(process.argv[2] ?? '');
+
 serveRequests({
   /** Creates an endpoint for each case, so that they share no sessions, and connects each once to get a session. */
   prepare: async ({ port, tls, cases }: { port: number; tls: TlsMaterial; cases: ResumptionCase[] }) => {
-    for (const kind of cases) {
+    const prepare = async (kind: ResumptionCase): Promise<void> => {
       const sessions = kind === 'full' ? NO_SESSIONS : createMemorySessionStore();
       const endpoint = await benchEndpoint(tls, sessions);
       const connector: Connector = { kind, endpoint, port };
       connectors.set(kind, connector);
       await connectOnce(connector, PRIMING_STAY_MS);
-    }
+    };
+    await Promise.all(cases.map(prepare));
   },
   /** Milliseconds from the start of a connection to the first reply. */
   connect: async (kind: ResumptionCase) => {

@@ -8,7 +8,23 @@ export function benchTransport(): BenchTransport {
   return { datagramBytesMax: 'auto', ...(JSON.parse(process.env[VARIABLE] ?? '{}') as Partial<BenchTransport>) };
 }
 
+/** The systems that are Flotilla on one of its transports. The system `flotilla` has the default options. */
+export const TRANSPORTS: Readonly<Record<string, Partial<BenchTransport>>> = {
+  addon: { protocol: 'quic', engine: 'addon' },
+  matrixai: { protocol: 'quic', engine: 'matrixai' },
+  tcp: { protocol: 'tcp' },
+};
+
+/** Makes the nodes of this process use the transport of a system, if it names one. */
+export function useTransportOf(system: string): void {
+  useTransport(TRANSPORTS[system] ?? {});
+}
+
 interface BenchTransport {
+  readonly protocol?: 'quic' | 'tcp' | undefined;
+  readonly engine?: 'addon' | 'matrixai' | undefined;
+  readonly congestionControl?: 'cubic' | 'reno' | 'bbr';
+  readonly handshakeTimeoutMs?: number;
   readonly datagramBytesMax: 'auto' | number;
   readonly longPackets?: LongPackets;
   readonly socketBufferBytes?: number | undefined;

@@ -1,9 +1,11 @@
 /** Entry point of the client process of the isolation suite. The argument is the name of the system. */
+
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cpuUs, serveRequests } from '../../harness/child.js';
 import { PacedCalls } from '../../harness/paced-calls.js';
 import type { Figure } from '../../harness/row.js';
+import { useTransportOf } from '../flotilla/transport.js';
 import type { MessageStream, TlsMaterial, TransferClient } from '../types.js';
 import { ISOLATION_SYSTEMS, type MixedClients } from './registry.js';
 import { MESSAGE_BYTES } from './sizes.js';
@@ -17,6 +19,8 @@ export interface IsolationJob {
 }
 
 let clients: MixedClients | undefined;
+
+useTransportOf(process.argv[2] ?? '');
 
 serveRequests({
   connect: async ({ port, tls }: { port: number; tls: TlsMaterial }) => {

@@ -14,7 +14,7 @@ import { Echo } from '../flotilla/echo-service.js';
 import { benchTransport } from '../flotilla/transport.js';
 import type { MessageStream, TlsMaterial } from '../types.js';
 import { DIRECTOR_PAUSE_MS, MESSAGE_BYTES } from './sizes.js';
-import { rewire, wiringOf } from './wiring.js';
+import { rewire, useWiring } from './wiring.js';
 
 export interface ClientLoad {
   readonly transfer: 'upload' | 'download' | undefined;
@@ -27,7 +27,7 @@ let end: (() => Promise<Figure[]>) | undefined;
 
 serveRequests({
   start: async ({ system, tls }: { readonly system: string; readonly tls: TlsMaterial }) => {
-    const wiring = wiringOf(system);
+    const wiring = useWiring(system);
     const settings = parseOptions({ network: { isolation: wiring.isolation }, transport: benchTransport() });
     const runtime = await openNode({
       role: 'client',

@@ -15,7 +15,7 @@ import { Echo, echoHandlers } from '../flotilla/echo-service.js';
 import { benchTransport } from '../flotilla/transport.js';
 import type { TlsMaterial } from '../types.js';
 import { DIRECTOR_PAUSE_MS } from './sizes.js';
-import { rewire, wiringOf } from './wiring.js';
+import { rewire, useWiring } from './wiring.js';
 
 export interface MixedDirectorStart {
   readonly id: string;
@@ -40,7 +40,7 @@ serveRequests({
   ready: () => undefined,
   /** Does what `Director.start` does, with the transport of the system. */
   start: async ({ system, ...options }: MixedDirectorStart) => {
-    const wiring = wiringOf(system);
+    const wiring = useWiring(system);
     const checked = checkOptions({
       ...options,
       network: { isolation: wiring.isolation },

@@ -1,9 +1,10 @@
+import { TRANSPORTS } from '../flotilla/transport.js';
 import type { TlsMaterial, TransferClient } from '../types.js';
 
 /** A system of the isolation suite: small calls and a transfer between the same two processes. */
 export interface IsolationSystem {
   /** The system of the rpc suite whose server it uses. */
-  readonly server: 'flotilla' | 'http2' | 'grpc-js';
+  readonly server: string;
   connect(port: number, tls: TlsMaterial): Promise<MixedClients>;
 }
 
@@ -15,11 +16,10 @@ export interface MixedClients {
 }
 
 export const ISOLATION_SYSTEMS: Readonly<Record<string, IsolationSystem>> = {
-  /** Flotilla as it is by default: transfers have their own connection and socket. */
-  flotilla: {
-    server: 'flotilla',
-    connect: async (port, tls) => same(await (await import('../flotilla/client.js')).connect(port, tls), true),
-  },
+  /** Flotilla with the default isolation, in which transfers have their own connection and socket, on each transport. */
+  ...Object.fromEntries(
+    ['flotilla', ...Object.keys(TRANSPORTS)].map((server) => [server, { server, connect: connectFlotilla }]),
+  ),
   /** `network.isolation: 'streams'`: one connection with a stream for each transfer. */
   streams: {
     server: 'flotilla',
@@ -49,6 +49,10 @@ export const ISOLATION_SYSTEMS: Readonly<Record<string, IsolationSystem>> = {
     connect: async (port, tls) => same(await (await import('../grpc-js/client.js')).connect(port, tls), false),
   },
 };
+
+async function connectFlotilla(port: number, tls: TlsMaterial): Promise<MixedClients> {
+  return same(await (await import('../flotilla/client.js')).connect(port, tls), true);
+}
 
 function same(client: TransferClient, hasPriority: boolean): MixedClients {
   return { small: client, transfer: client, hasPriority };

@@ -1,5 +1,6 @@
 import type { NodeRuntime } from '../../../src/node/index.js';
 import type { Isolation } from '../flotilla/endpoint.js';
+import { TRANSPORTS, useTransport, useTransportOf } from '../flotilla/transport.js';
 import type { Carrier } from '../pipes/carrier.js';
 import { PipeEndpoint } from '../pipes/pipe-endpoint.js';
 import type { TlsMaterial } from '../types.js';
@@ -9,21 +10,14 @@ export interface Wiring {
   readonly isolation: Isolation;
   /** Loads the protocol that replaces Flotilla's transport, if the system has one. */
   readonly carrier?: (tls: TlsMaterial, runtime: NodeRuntime) => Promise<Carrier>;
-  /** Whether bulk has a connection of its own in that protocol. */
-  readonly hasBulkConnection?: boolean;
 }
 
 export const WIRINGS: Readonly<Record<string, Wiring>> = {
-  flotilla: { isolation: 'sockets' },
+  ...Object.fromEntries(['flotilla', ...Object.keys(TRANSPORTS)].map((name) => [name, { isolation: 'sockets' }])),
   streams: { isolation: 'streams' },
   'single-stream': {
     isolation: 'streams',
     carrier: async (_tls, { endpoint }) => (await import('../pipes/quic-carrier.js')).quicCarrier(endpoint),
-  },
-  http2: {
-    isolation: 'streams',
-    carrier: async (tls) => (await import('../pipes/http2-carrier.js')).http2Carrier(tls),
-    hasBulkConnection: true,
   },
   'single-tcp': {
     isolation: 'streams',
@@ -35,10 +29,13 @@ export const WIRINGS: Readonly<Record<string, Wiring>> = {
   },
 };
 
-/** @throws Error when there is no such system */
-export function wiringOf(system: string): Wiring {
+/** Returns the wiring of a system, and sets the transport of this process for it. @throws Error when there is no such system */
+export function useWiring(system: string): Wiring {
   const wiring = WIRINGS[system];
   if (wiring === undefined) throw new Error(`unknown system ${system}`);
+  // A carrier needs the TCP port that the fallback would take.
+  if (wiring.carrier === undefined) useTransportOf(system);
+  else useTransport({ protocol: 'quic' });
   return wiring;
 }
 
@@ -55,11 +52,7 @@ export async function rewire(
 ): Promise<NodeRuntime> {
   const carrier = await wiring.carrier?.(tls, runtime);
   if (carrier === undefined) return runtime;
-  const open = async (port: number): Promise<PipeEndpoint> => {
-    const endpoint = new PipeEndpoint(carrier, runtime.endpoint, runtime.identity);
-    if (runtime.identity.role === 'director') await endpoint.bind(port);
-    return endpoint;
-  };
-  const endpoint = await open(mainPort);
-  return { ...runtime, endpoint, bulkEndpoint: wiring.hasBulkConnection === true ? await open(0) : undefined };
+  const endpoint = new PipeEndpoint(carrier, runtime.endpoint, runtime.identity);
+  if (runtime.identity.role === 'director') await endpoint.bind(mainPort);
+  return { ...runtime, endpoint, bulkEndpoint: undefined };
 }

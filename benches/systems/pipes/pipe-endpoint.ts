@@ -7,7 +7,7 @@ import { encodeFrame, FRAME, frameReader } from './frames.js';
 import { PipeConnection } from './pipe-connection.js';
 
 /**
- * A transport that carries Flotilla's streams over another protocol, so that real directors can be measured on TCP, HTTP/2, gRPC
+ * A transport that carries Flotilla's streams over another protocol, so that real directors can be measured on a single TCP connection, gRPC
  * or a single QUIC stream. It is for benches only: it believes what a peer says about its identity, and has no limits.
  *
  * Gossip stays on the UDP socket of the node.

@@ -23,7 +23,7 @@ export class SocketPipe extends Duplex {
   private isYielding = false;
 
   constructor(socket: Socket, context: TcpContext, onBacklog: (changeBytes: number) => void) {
-    super();
+    super({ readableHighWaterMark: READ_AHEAD_BYTES });
     this.socket = socket;
     this.context = context;
     this.onBacklog = onBacklog;
@@ -88,3 +88,5 @@ export class SocketPipe extends Duplex {
 
 /** About what a waiting write takes in addition to its bytes. A peer can cause many small ones. */
 const WRITE_BYTES = 256;
+/** What is read from the socket while the session waits for a write to complete. */
+const READ_AHEAD_BYTES = 64 * 1024;

@@ -2,10 +2,19 @@ import { expect } from 'chai';
 import { smokeRows } from './run-bench.js';
 
 describe('the bench of lossy paths', () => {
-  it('the smoke size yields a throughput for each algorithm', async () => {
-    const { rows, outcome } = await smokeRows('loss', '--case', '1', '--datagram', '1400');
+  it('the smoke size yields a throughput for QUIC with an engine and an algorithm, and for TCP', async () => {
+    const { rows, outcome } = await smokeRows(
+      'loss',
+      '--case',
+      '1',
+      '--datagram',
+      '1400',
+      '--system',
+      'reno,matrixai-bbr,tcp',
+    );
+    const tcp = outcome.stdout.includes('skipped: TCP') ? [] : ['tcp'];
     expect(outcome.stdout).to.contain('datagrams at most 1400 bytes');
-    expect(rows.map(({ system }) => system)).to.deep.equal(['cubic', 'reno', 'bbr']);
+    expect(rows.map(({ system }) => system)).to.deep.equal(['reno', 'matrixai-bbr', ...tcp]);
     for (const { value } of rows) expect(value).to.be.above(0);
   });
 });

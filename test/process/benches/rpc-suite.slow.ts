@@ -8,10 +8,11 @@ const METRICS = ['rps', 'p50Ms', 'p99Ms', 'clientCpuUsPerCall', 'serverCpuUsPerC
 
 describe('npm run bench -- rpc', () => {
   it('the smoke size yields every metric of every case and system, all positive, and a table of them', async () => {
-    const { rows, outcome } = await smokeRows('rpc');
+    const { rows, outcome } = await smokeRows('rpc', '--seconds', '0.1');
     const measured = new Set(rows.map((row) => `${row.case} ${row.system} ${row.metric}`));
     for (const caseName of rpcSuite.cases) {
       for (const system of rpcSuite.systems) {
+        if (outcome.stdout.includes(`skipped: ${system},`)) continue;
         if (system === 'udp-echo' && !['unary-64B-c1', 'unary-64B-c64'].includes(caseName)) continue;
         for (const metric of METRICS) expect(measured).to.include(`${caseName} ${system} ${metric}`);
       }
@@ -32,7 +33,7 @@ describe('npm run bench -- rpc', () => {
       '--datagram',
       '1350',
       '--system',
-      'flotilla,single-stream,http2',
+      'sockets,single-stream,http2',
       '--case',
       'upload,download,calls-3MiB,download-alone,lossy-upload',
     );
@@ -58,7 +59,7 @@ describe('npm run bench -- rpc', () => {
     const names = ['directors-upload', 'directors-entries-1MB', 'directors-snapshot-100MB'];
     const rows = [
       ...(await smokeRows('isolation', '--system', 'single-tcp', '--case', names.slice(0, 2).join())).rows,
-      ...(await smokeRows('isolation', '--system', 'sockets', '--case', 'directors-snapshot-100MB')).rows,
+      ...(await smokeRows('isolation', '--system', 'tcp', '--case', 'directors-snapshot-100MB')).rows,
     ];
     const metrics = (name: string) => rows.filter((row) => row.case === name).map((row) => row.metric);
     for (const name of names)

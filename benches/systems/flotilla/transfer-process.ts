@@ -1,0 +1,62 @@
+/** Entry point of the process of the loss suite, which has both sides of a transfer. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { UdpProxy } from '../../../src/testing/index.js';
+import { SILENT_CONNECTION_HANDLER } from '../../../src/transport/connection.js';
+import { type Connection, SILENT_STREAM_HANDLER } from '../../../src/transport/index.js';
+import { BenchCertificates } from '../../harness/certificates.js';
+import { serveRequests } from '../../harness/child.js';
+import type { LinkPath } from '../lossy-link/link-process.js';
+import { benchEndpoint } from './endpoint.js';
+import { useTransport, useTransportOf } from './transport.js';
+
+export interface TransferJob {
+  /** The name of a transport. Any other name means the default one. */
+  readonly transport: string;
+  readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+  readonly seconds: number;
+  /** The path of a UDP proxy, if the network of this process does not delay and lose packets itself. */
+  readonly proxied?: { readonly path: LinkPath; readonly seed: number } | undefined;
+}
+
+const certificates = new BenchCertificates();
+
+serveRequests({
+  /** Returns the rate in MB/s at which bytes arrive, from the first one on. */
+  transfer: async ({ transport, congestionControl, seconds, proxied }: TransferJob): Promise<number> => {
+    useTransport({ protocol: undefined, engine: undefined, congestionControl, handshakeTimeoutMs: 30_000 });
+    useTransportOf(transport);
+    const server = await benchEndpoint(await certificates.issue('worker', 'worker'));
+    const client = await benchEndpoint(await certificates.issue('client', 'client'));
+    const proxy = proxied && (await UdpProxy.start({ ...proxied, target: server.address, hasExactDelays: false }));
+    let receivedBytes = 0;
+    const onData = (data: Buffer): void => {
+      receivedBytes += data.length;
+    };
+    const onOpen = (connection: Connection): void => {
+      const stream = connection.openStream('data', SILENT_STREAM_HANDLER);
+      stream?.out.append(Buffer.alloc(BYTES_PER_SECOND * seconds));
+      stream?.flush();
+    };
+    try {
+      await new Promise<void>((resolve, reject) => {
+        const onStream = () => {
+          resolve();
+          return { ...SILENT_STREAM_HANDLER, onData };
+        };
+        const onClosed = (_: Connection, { message }: { readonly message: string }) => reject(new Error(message));
+        server.listen(() => ({ ...SILENT_CONNECTION_HANDLER, onStream }));
+        client.connect(
+          { address: (proxy ?? server).address, role: 'worker' },
+          { ...SILENT_CONNECTION_HANDLER, onOpen, onClosed },
+        );
+      });
+      await sleep(seconds * 1_000);
+      return receivedBytes / 1e6 / seconds;
+    } finally {
+      await Promise.all([client.close(), server.close(), proxy?.close()]);
+    }
+  },
+});
+
+/** More than such a path carries, so that there is always something to send. */
+const BYTES_PER_SECOND = 40_000_000;
