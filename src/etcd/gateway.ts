@@ -1,6 +1,7 @@
 import type { Server as HttpServer } from 'node:http';
 import type { Server, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { TLSSocket } from 'node:tls';
 import {
   type Clock,
   formatAddress,
@@ -72,6 +73,7 @@ export class EtcdGateway {
   private readonly quota = new Quota(CONNECTIONS_MAX);
   /** By the socket, or by the one that the server for HTTP/1.1 has got. */
   private readonly users = new WeakMap<Duplex, EtcdCaller>();
+  private readonly encrypted = new WeakSet<EtcdCaller>();
   private readonly callers: Callers;
   private readonly rejections: RejectionLog;
   private readonly longChunks: LongChunks;
@@ -107,8 +109,9 @@ export class EtcdGateway {
       methods,
       callers,
       allowsWrites: options.httpWrites,
-      // Beyond loopback, clients without a certificate are the operator's choice, and the names of the machine are not known.
-      allowsHost: (name) => !isLoopback(listen.host) || isOwnHost(name, listen.host),
+      // Plaintext beyond loopback is the operator's choice, and the names of the machine are not known.
+      allowsHost: (connection, name) =>
+        this.encrypted.has(connection) || !isLoopback(listen.host) || isOwnHost(name, listen.host),
     });
     this.http = httpApi.createServer(({ socket }) => this.users.get(socket));
     this.leaders = new LeaderWatch(host.store.group, host.clock);
@@ -246,7 +249,8 @@ export class EtcdGateway {
   }
 
   private serve(socket: Socket, protocol: 'http2' | 'http1', client: PeerIdentity): void {
-    const name = `${client.role}:${client.id}`;
+    // One stranger must not use up the connections of all who log in with a password.
+    const name = client === ANONYMOUS ? `${socket.remoteAddress}` : `${client.role}:${client.id}`;
     const isDenied = this.options.isDenied(client.fingerprint);
     if (isDenied || !this.quota.take(name)) {
       this.reject(socket, isDenied ? denied(client) : `${name} has too many connections`);
@@ -254,6 +258,7 @@ export class EtcdGateway {
     }
     const user = this.callers.ofConnection(client, remoteOf(socket));
     this.users.set(socket, user);
+    if (socket instanceof TLSSocket) this.encrypted.add(user);
     socket.on('close', () => {
       this.connections.delete(socket);
       this.quota.give(name);

@@ -211,7 +211,7 @@ const PROTOCOLS = { ALPNProtocols: ['h2', 'http/1.1'], handshakeTimeout: 10_000 
 /** TLS 1.2 only with the ciphers that HTTP/2 allows. No session is resumed, because it would come without its chain. */
 const SECURITY = {
   minVersion: 'TLSv1.2',
-  ciphers: 'ECDHE+AESGCM:ECDHE+CHACHA20',
+  ciphers: 'TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256:TLS_AES_128_GCM_SHA256:ECDHE+AESGCM:ECDHE+CHACHA20',
   secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
 } as const;
 const NO_CERTIFICATE = 'it has sent no certificate; --etcd-anonymous-tls allows that';

@@ -36,9 +36,16 @@ async function runUnary(request: ApiRequest, method: UnaryMethod<MetadataUser>):
   const input = fromJson(method.request, parse(await readBody(exchange.body(), limits)));
   // The same call lists alarms, and activates or deactivates one.
   if (route.call === ALARM && input.action !== 0 && !request.mayWrite()) return;
-  const call = { user, signal: exchange.signal, timeoutMs: TIMEOUT_MS, waitingBytes: exchange.waitingBytes };
+  const call = {
+    user,
+    signal: exchange.signal,
+    timeoutMs: TIMEOUT_MS,
+    get waitingBytes() {
+      return exchange.waitingBytes;
+    },
+  };
   const reply = await method.runDecoded(input, call);
-  if (reply instanceof LongResponse) await sendInParts(method.response, reply, exchange);
+  if (reply instanceof LongResponse) await sendInParts(method.response, reply, request);
   else send(exchange, 200, toJson(method.response, reply));
 }
 
@@ -68,15 +75,21 @@ async function runStream({ user, exchange, limits }: ApiRequest, method: StreamM
   }
 }
 
-async function sendInParts(schema: Schema, reply: LongResponse, exchange: HttpExchange): Promise<void> {
+async function sendInParts(schema: Schema, reply: LongResponse, { context, exchange }: ApiRequest): Promise<void> {
   exchange.begin(200, JSON_HEADERS);
-  for (const text of jsonTexts(schema, reply.parts)) {
-    exchange.write(text);
-    await exchange.room();
-    if (exchange.signal.aborted) return;
-    await setImmediate(); // Others may go on in between.
+  // The parts that have not been sent take memory too, and one HTTP/2 connection can have thousands of replies.
+  context.memory.prepare(reply.bytes);
+  try {
+    for (const text of jsonTexts(schema, reply.parts)) {
+      exchange.write(text);
+      await exchange.room();
+      if (exchange.signal.aborted) return;
+      await setImmediate(); // Others may go on in between.
+    }
+    exchange.end();
+  } finally {
+    context.memory.prepare(-reply.bytes);
   }
-  exchange.end();
 }
 
 /** A call whose requests are JSON objects, one after the other, and whose responses are lines of `{"result":...}`. */

@@ -20,8 +20,8 @@ export interface HttpApiOptions {
   readonly callers: Callers;
   /** Whether clients without credentials may change something, as far as their permissions allow. */
   readonly allowsWrites: boolean;
-  /** Whether a client without a certificate may call the server by the name in its header `host`. */
-  readonly allowsHost: (host: string | undefined) => boolean;
+  /** Whether a client may call the server by the name in its header `host`. */
+  readonly allowsHost: (connection: EtcdCaller, host: string | undefined) => boolean;
 }
 
 /** Serves the requests that are not gRPC: the JSON gateway, single keys and probes. */
@@ -96,7 +96,7 @@ export class HttpApi {
     if (headers.get('origin') !== undefined) return reject(403, 'requests of web pages are refused');
     if (answerProbe(context, route, exchange)) return;
     // A web page must not use the rights that this machine has. For a name of its own, its browser sends no origin.
-    if (!connection.hasCredentials && !allowsHost(headers.get('host'))) {
+    if (!allowsHost(connection, headers.get('host'))) {
       return reject(421, 'the header host names another server; use the IP address');
     }
     const user = callers.ofRequest(connection, headers);

@@ -75,6 +75,15 @@ describe('etcd: the client port', () => {
     expect(await director.metadata.get('a')).to.equal(undefined);
   });
 
+  it('limits the values that wait for an HTTP/2 client that does not read', async () => {
+    await director.metadata.put('large', Buffer.alloc(1_000_000));
+    const stalled = connect(url).on('error', () => undefined);
+    const responses = Array.from({ length: 600 }, () => once(stalled.request({ ':path': '/kv/large' }), 'response'));
+    const statuses = (await Promise.all(responses)).map(([headers]) => headers[':status']);
+    stalled.destroy();
+    expect([...new Set(statuses)]).to.have.members([200, 429]);
+  });
+
   for (const version of ['HTTP/1.1', 'HTTP/2']) {
     it(`answers each request of a JSON stream as it arrives, over ${version}`, async () => {
       const http2 = version === 'HTTP/2' ? session.request({ ':method': 'POST', ':path': '/v3/watch' }) : undefined;
@@ -219,7 +228,11 @@ describe('etcd: the certificates of existing clients', () => {
     const socket = connectTls({ ...director.etcdAddress!, ...trust, ALPNProtocols: ['http/1.1', 'h2'] });
     await once(socket, 'secureConnect');
     expect([socket.alpnProtocol, socket.getPeerCertificate().subject.CN]).to.deep.equal(['h2', 'server']);
+    expect(socket.getProtocol()).to.equal('TLSv1.3');
     socket.destroy();
+    const session = connect(`https://${formatAddress(director.etcdAddress!)}`, trust);
+    expect(await post(session, '/v3/kv/range', '{"key":"YQ=="}', { ':authority': 'etcd.example' })).to.match(/^200 /);
+    session.destroy();
   });
 
   it('fail the start when their files cannot work', async () => {

@@ -39,12 +39,14 @@ describe('etcd: the rights of a client', () => {
     watch.write({ create_request: { key: key('other/'), range_end: key('other0') } });
     await created;
 
+    const canceled = next();
     await operator.admin.setAccess('client:etcd', ['read:mine/*', 'write:mine/*', 'watch:mine/*']);
     while ((await client.failure('KV.Range', { key: key('other/a') })) === 'no failure');
-    const canceled = next();
-    await director.metadata.put('other/b', 'secret');
     await canceled;
-    expect(answers.at(-1)).to.include({ canceled: true, cancel_reason: 'etcdserver: permission denied' });
+    expect(answers.at(-1)).to.include({
+      canceled: true,
+      cancel_reason: 'rpc error: code = PermissionDenied desc = etcdserver: permission denied',
+    });
     watch.cancel();
 
     await client.call('KV.Put', { key: key('mine/a'), lease: own!.ID });
