@@ -50,18 +50,6 @@ describe('etcd: the rights of a client', () => {
     watch.cancel();
 
     await client.call('KV.Put', { key: key('mine/a'), lease: own!.ID });
-    for (const [path, request] of [
-      ['KV.Range', { key: key('mine/'), range_end: key('other0') }],
-      ['KV.DeleteRange', { key: key('other/a') }],
-      ['KV.Txn', { compare: [{ key: key('other/a') }], success: [{ request_put: { key: key('mine/b') } }] }],
-      ['KV.Compact', { revision: 3 }],
-      ['Lease.LeaseRevoke', { ID: others!.ID }],
-      ['Lease.LeaseTimeToLive', { ID: others!.ID, keys: true }],
-      ['Maintenance.HashKV', {}],
-      ['Election.Leader', { name: key('other') }],
-    ] as const) {
-      expect(await client.failure(path, request), path).to.equal(denied);
-    }
     const renewals = client.stream<{ ID: number }, { ID: number; TTL: number }>('Lease.LeaseKeepAlive');
     const times: Record<number, number> = {};
     const renewed = new Promise<void>((resolve, reject) => {
@@ -79,6 +67,18 @@ describe('etcd: the rights of a client', () => {
     });
     expect(audit.at(-1)).to.include({ what: 'etcdserverpb.Lease/LeaseKeepAlive', result: 'denied' });
 
+    for (const [path, request] of [
+      ['KV.Range', { key: key('mine/'), range_end: key('other0') }],
+      ['KV.DeleteRange', { key: key('other/a') }],
+      ['KV.Txn', { compare: [{ key: key('other/a') }], success: [{ request_put: { key: key('mine/b') } }] }],
+      ['KV.Compact', { revision: 3 }],
+      ['Lease.LeaseRevoke', { ID: others!.ID }],
+      ['Lease.LeaseTimeToLive', { ID: others!.ID, keys: true }],
+      ['Maintenance.HashKV', {}],
+      ['Election.Leader', { name: key('other') }],
+    ] as const) {
+      expect(await client.failure(path, request), path).to.equal(denied);
+    }
     const deletion = audit.find(({ what }) => what === 'etcdserverpb.KV/DeleteRange');
     expect(deletion).to.include({ who: 'client:etcd', result: 'denied', right: 'write:other/a' });
     expect(await client.failure('Lease.LeaseRevoke', { ID: own!.ID })).to.equal('no failure');
