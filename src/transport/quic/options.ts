@@ -8,7 +8,7 @@
 export interface TransportOptions {
   /** The implementation of QUIC. `auto`, the default, prefers Flotilla's own addon to `@matrixai/quic`. */
   readonly engine?: 'auto' | 'addon' | 'matrixai';
-  /** The algorithm that limits how much is in flight. It protects the network and the socket buffer of the peer. */
+  /** The algorithm that limits how much is in flight. It protects the network and the socket buffer of the peer. `bbr` is BBRv2 with the addon. */
   readonly congestionControl: 'cubic' | 'reno' | 'bbr';
   /** Silence in milliseconds after which a connection is closed. The smaller value of the two sides applies. */
   readonly idleTimeoutMs: number;

@@ -68,7 +68,7 @@ describe('directors with the datagrams of a network', () => {
       };
       return await directors.start(id, { listen: `127.0.0.1:${port}`, advertise, peers, transport });
     };
-    const transport = { datagramBytesMax: 1_350 };
+    const transport = { datagramBytesMax: 1_350, longPackets: 'directors' } as const;
     const [one, other] = await Promise.all([
       start('d1', transport),
       start('d2', ofSecond === undefined ? transport : { ...transport, longPackets: ofSecond }),

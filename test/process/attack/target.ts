@@ -47,7 +47,10 @@ export class Target {
   /** Where the director serves its dashboard and its metrics. */
   http: SocketAddress = { host: '', port: 0 };
   readonly nodes = new Map<string, Victim>();
-  private readonly config = this.sandbox.file('attacked.toml', `[network]\nbufferMemoryShare = ${SHARE}\n`);
+  private readonly config = this.sandbox.file(
+    'attacked.toml',
+    `[network]\nbufferMemoryShare = ${SHARE}\n[transport]\nlongPackets = "directors"\n`,
+  );
   private readonly services = this.sandbox.file('services.mjs', SERVICES);
   private readonly endpoints: QuicEndpoint[] = [];
 

@@ -45,10 +45,12 @@ describe('flotilla up', () => {
     const status = JSON.parse((await sandbox.run(['status', '--json'], { env })).stdout);
     expect(status).to.include({ id: 'd1', address: env.FLOTILLA_CONNECT });
     expect(status.workers).to.deep.equal({ active: 3, draining: 0 });
-    expect(status.longPackets.connections).to.equal(status.segmentation === 'on' ? 'directors' : 'off');
+    const hasLongPackets = status.segmentation === 'on' && status.transport.engine === 'matrixai';
+    expect(status.longPackets.connections).to.equal(hasLongPackets ? 'directors' : 'off');
     const { stdout } = await sandbox.run(['status'], { env });
     expect(stdout).to.match(/^workers +3 active, 0 draining$/m);
-    expect(stdout).to.match(/^datagrams .*\nlong packets +(on for bulk and director connections|off \(they need)/m);
+    const longPackets = hasLongPackets ? 'on for bulk and director connections' : 'off \\((they need|.*with the addon)';
+    expect(stdout).to.match(new RegExp(`^datagrams .*\nlong packets +${longPackets}`, 'm'));
   });
 
   it('says which error a call had', async () => {

@@ -10,8 +10,12 @@ import { cryptoFrame, FrameForger, newConnectionId, newConnectionIds, pathChalle
 import { RawClient } from './raw-peer.js';
 import { ca, closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, until, type Watched } from './support.js';
 
+const CONNECTION_ID_LIMIT_ERROR = 9;
+const CRYPTO_BUFFER_EXCEEDED = 13;
+
 /**
- * The published denial-of-service advisories of quiche 0.18, each with the test of what Flotilla does about it:
+ * The published denial-of-service advisories of quiche 0.18, each with the test of what Flotilla does about it. The quiche of the addon
+ * rejects these frames itself, with an error of QUIC.
  *
  * - CVE-2024-1410 (retired connection ids are kept in a list without limit, and searched): below.
  * - CVE-2023-6193 (path challenges are queued without limit): below.
@@ -60,6 +64,11 @@ describe('a peer that uses a fault of the QUIC library', () => {
     await closeEndpoints();
   });
 
+  function closeFor(quicError: number): { by: string; code: number } {
+    if (server.engine === 'addon') return { by: 'transport', code: quicError };
+    return { by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD };
+  }
+
   /** Sends datagrams with forged frames, each when the last one has been handled. */
   async function flood(count: number, frames: (index: number) => Buffer): Promise<void> {
     for (let i = 0; i < count && accepted[0]?.closed === undefined; i += 1) {
@@ -69,17 +78,19 @@ describe('a peer that uses a fault of the QUIC library', () => {
     }
   }
 
-  it('is refused for a minute when its connection ids cost seconds (CVE-2024-1410), and others are served', async () => {
+  it('is stopped when its connection ids would cost seconds (CVE-2024-1410), and others are served', async () => {
     const honest = await connect(await endpoint('client', 'honest'), server).open();
     const perDatagram = 1_100;
     await flood(1_000, (i) =>
       // The first one retires all that follow.
       i === 0 ? newConnectionId(9_000_000, 9_000_000) : newConnectionIds(1 + i * perDatagram, perDatagram),
     );
-    expect(accepted[0]?.closed).to.include({ by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD });
+    expect(accepted[0]?.closed).to.include(closeFor(CONNECTION_ID_LIMIT_ERROR));
     expect(await echo(honest, 'still serving')).to.equal('still serving');
     const again = connect(await endpoint('client', 'attacker', { tls }), server);
-    expect((await again.end()).code).to.equal(CLOSE_CODES.EXCESSIVE_LOAD);
+    // Only a certificate that has cost that time is refused for a minute.
+    if (server.engine === 'addon') expect(await echo(await again.open(), 'again')).to.equal('again');
+    else expect((await again.end()).code).to.equal(CLOSE_CODES.EXCESSIVE_LOAD);
   });
 
   it('cannot take more than the memory for all peers by CRYPTO frames (CVE-2024-1765)', async () => {
@@ -87,7 +98,7 @@ describe('a peer that uses a fault of the QUIC library', () => {
     const offset = (i: number, at: number): number => 100_000 + (40 * i + at) * 1_001;
     await flood(2_000, (i) => Buffer.concat(Array.from({ length: 40 }, (_, at) => cryptoFrame(offset(i, at), 1_000))));
     await until('the connection to be closed', () => accepted[0]?.closed !== undefined);
-    expect(accepted[0]?.closed).to.include({ by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD });
+    expect(accepted[0]?.closed).to.include(closeFor(CRYPTO_BUFFER_EXCEEDED));
     expect(buffers.usedBytes).to.equal(0);
   });
 
