@@ -26,7 +26,9 @@ describe('etcd: watches', () => {
   let wake: () => void = () => undefined;
 
   before(async () => {
-    ({ director, client, close } = await startGateway({ metadata: { etcd: { requestBytesMax: '2MiB' } } }));
+    ({ director, client, close } = await startGateway({
+      metadata: { etcd: { requestBytesMax: '2MiB', progressIntervalMs: 100 } },
+    }));
   });
 
   after(() => close());
@@ -124,6 +126,21 @@ describe('etcd: watches', () => {
     });
     create({ key: key('a'.repeat(5_000)) });
     expect((await next())[0]).to.include({ canceled: true, cancel_reason: 'etcdserver: request is too large' });
+  });
+
+  it('are notified of the progress while they are idle, if they ask for that and their start revision exists', async () => {
+    create({ key: key('idle') });
+    create({ key: key('idle'), progress_notify: true, start_revision: 1_000_000 });
+    create({ key: key('idle'), progress_notify: true });
+    const { header } = (await put('other', '1')) as { header: Header };
+    const notified = new Set<number>();
+    for (let count = 0; count < 2; ) {
+      const [response] = await next();
+      if (response!.created) continue;
+      notified.add(response!.watch_id);
+      if (response!.header.revision >= header.revision) count += 1;
+    }
+    expect([...notified]).to.deep.equal([2]);
   });
 
   it('get long events in fragments, if they ask for that', async () => {

@@ -6,7 +6,7 @@ export interface Operation {
   readonly request: Readonly<Record<string, unknown>>;
 }
 
-/** Marks a revision in a request: that after the given write, the newest one being 0. */
+/** Marks a revision in a request: so many before the latest one. A negative number is a future revision. */
 export class RevisionOf {
   readonly back: number;
 
@@ -30,10 +30,41 @@ export class Operations {
     if (kind < 60) return { path: 'KV.Range', request: this.range() };
     if (kind < 70) return { path: 'KV.DeleteRange', request: this.deletion() };
     if (kind < 88) return { path: 'KV.Txn', request: this.txn(2) };
-    if (kind < 90) return { path: 'KV.Compact', request: { revision: new RevisionOf(random.int(40)) } };
-    if (kind < 94) return { path: 'Lease.LeaseGrant', request: { ID: this.lease(), TTL: 1_000 + random.int(5) } };
-    if (kind < 96) return { path: 'Lease.LeaseRevoke', request: { ID: this.lease() } };
+    if (kind < 90) return this.compaction(random.int(42) - 2);
+    if (kind < 93) return { path: 'Lease.LeaseGrant', request: { ID: this.lease(), TTL: 1_000 + random.int(5) } };
+    if (kind < 95) return { path: 'Lease.LeaseRevoke', request: { ID: this.lease() } };
+    if (kind < 96) return { path: 'Lease.LeaseKeepAlive', request: { ID: this.lease() } };
+    if (kind < 97) return { path: 'Lease.LeaseLeases', request: {} };
     return { path: 'Lease.LeaseTimeToLive', request: { ID: this.lease(), keys: random.chance(0.5) } };
+  }
+
+  compaction(back: number): Operation {
+    return { path: 'KV.Compact', request: { revision: new RevisionOf(back), physical: this.random.chance(0.1) } };
+  }
+
+  /** A watch from now on, from the future, or from about `back` revisions ago. */
+  watch(back: number): Record<string, unknown> {
+    const { random } = this;
+    const { key, range_end: end } = this.keys();
+    // An empty range is what `WatchTranscript` uses as a fence.
+    const isEmpty = end !== undefined && end.length > 0 && Buffer.compare(end, key) <= 0;
+    const past = (by: number): RevisionOf => new RevisionOf(back + by);
+    return {
+      key,
+      range_end: isEmpty ? Buffer.from([0]) : end,
+      start_revision: this.pick<unknown>(
+        0,
+        -1,
+        new RevisionOf(-1 - random.int(6)),
+        past(0),
+        past(0),
+        past(1),
+        past(-1),
+      ),
+      prev_kv: random.chance(0.5),
+      filters: this.pick<readonly string[]>([], [], ['NOPUT'], ['NODELETE']),
+      watch_id: this.pick(0, 7),
+    };
   }
 
   /** A read of all keys `long/...`, of which there are `count`. */
@@ -95,7 +126,7 @@ export class Operations {
     const { random } = this;
     const some = (chance: number, name: string, value: () => unknown) =>
       random.chance(chance) ? { [name]: value() } : {};
-    const revision = () => new RevisionOf(random.int(30));
+    const revision = () => new RevisionOf(random.int(32) - 2);
     return {
       ...this.keys(),
       ...some(0.3, 'limit', () => random.int(4)),

@@ -4,6 +4,7 @@ import {
   type KeyRange,
   type KvCommand,
   KvMachine,
+  levelPut,
   type PutOp,
   prefixRange,
   type RangeOp,
@@ -49,6 +50,12 @@ export class KvHarness {
   machine = new KvMachine(crc32);
   private index = 0;
 
+  /** Raises the feature level, which takes a revision. */
+  atLevel(level: number): this {
+    this.apply({ command: levelTxn(level), origin: 'cluster', session: undefined });
+    return this;
+  }
+
   /** Applies the commands as one entry. */
   apply(...commands: (KvCommand | KvRequest)[]): KvReply[] {
     this.index += 1;
@@ -86,6 +93,10 @@ export class KvHarness {
     await other.machine.restore(this.machine.snapshot());
     return other;
   }
+}
+
+export function levelTxn(level: number): KvCommand {
+  return { type: 'txn', compare: [], thenOps: [levelPut({ level, version: '' })], elseOps: [] };
 }
 
 export function asRequest(command: KvCommand | KvRequest): KvRequest {

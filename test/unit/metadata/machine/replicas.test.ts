@@ -13,29 +13,36 @@ const LEASES = [1_000, 500, 2_000].map((ttlMs) => ({ type: 'grantLease', ttlMs, 
 describe('metadata/machine: replicas', () => {
   it('have equal replies, hashes and snapshots, also when one began with a snapshot midway', async () => {
     const entries = fc.array(fc.array(request, { minLength: 1, maxLength: 4 }), { maxLength: 30 });
+    const level = fc.constantFrom(1, 4, 5);
     await fc.assert(
-      fc.asyncProperty(entries, fc.nat(30), fc.integer({ min: 1, max: 500 }), async (log, midway, piece) => {
-        const first = new KvHarness();
-        let second = new KvHarness();
-        for (const [at, batch] of [LEASES, ...log].entries()) {
-          if (at === midway + 1) {
-            const bytes = await collect(first.machine.snapshot());
-            second = new KvHarness();
-            await second.machine.restore(inPieces(bytes, piece));
-            expect((await collect(second.machine.snapshot())).equals(bytes)).to.equal(true);
+      fc.asyncProperty(
+        entries,
+        fc.nat(30),
+        fc.integer({ min: 1, max: 500 }),
+        level,
+        async (log, midway, piece, known) => {
+          const first = new KvHarness().atLevel(known);
+          let second = new KvHarness().atLevel(known);
+          for (const [at, batch] of [LEASES, ...log].entries()) {
+            if (at === midway + 1) {
+              const bytes = await collect(first.machine.snapshot());
+              second = new KvHarness();
+              await second.machine.restore(inPieces(bytes, piece));
+              expect((await collect(second.machine.snapshot())).equals(bytes)).to.equal(true);
+            }
+            expect(second.apply(...batch)).to.deep.equal(first.apply(...batch));
           }
-          expect(second.apply(...batch)).to.deep.equal(first.apply(...batch));
-        }
-        expect(second.machine.stateHash()).to.equal(first.machine.stateHash());
-        expect(second.machine.bytes).to.equal(first.machine.bytes);
-        const told = [first, second].map(({ machine }) => {
-          const fromRevision = machine.compactRevision + 1;
-          return machine
-            .watch({ range: prefixRange(''), fromRevision, withPrevious: true }, () => undefined)
-            .poll(10_000);
-        });
-        expect(told[1]).to.deep.equal(told[0]);
-      }),
+          expect(second.machine.stateHash()).to.equal(first.machine.stateHash());
+          expect(second.machine.bytes).to.equal(first.machine.bytes);
+          const told = [first, second].map(({ machine }) => {
+            const fromRevision = machine.compactRevision + 1;
+            return machine
+              .watch({ range: prefixRange(''), fromRevision, withPrevious: true }, () => undefined)
+              .poll(10_000);
+          });
+          expect(told[1]).to.deep.equal(told[0]);
+        },
+      ),
       { numRuns: 200 },
     );
   });

@@ -48,4 +48,23 @@ describe('metadata: the memory of a director', () => {
     expect(await outcomeOf(put(0))).to.equal('done');
     store.close();
   });
+
+  it('is the only reason for a compaction when automatic compaction is off', async () => {
+    const budget = { bytesMax: 8 * MiB, heapBytesMax: 8 * MiB };
+    const cluster = await GroupCluster.start({ size: 1, machine: () => new KvMachine(crc32, budget) });
+    const { group, machine } = await cluster.leader();
+    const { clock } = cluster;
+    const options = testMetadataOptions({ autoCompact: false, ageMs: 1_000, revisionsMax: 100, bytesMax: MiB });
+    const store = new MetadataStore({ group, machine, clock, logger: silentLogger, ...options });
+    const fillTo = async (share: number): Promise<void> => {
+      while (machine.fullness < share)
+        await cluster.run(Promise.all([0, 1, 2, 3].map((key) => store.execute(put(key)))));
+    };
+    await fillTo(0.8);
+    await clock.advance(120_000);
+    expect(machine.compactRevision).to.equal(0);
+    await fillTo(0.96);
+    await cluster.until(() => machine.fullness < 0.9, 'memory that is free again');
+    store.close();
+  });
 });
