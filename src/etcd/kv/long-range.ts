@@ -7,6 +7,7 @@ import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft } from '../protobuf/schema.js';
 import { mergeSorted } from './merge-sorted.js';
 import { bytesOf, filterOf, itemOf, orderOf } from './range-items.js';
+import { nextKeyOf } from './read-pages.js';
 
 /**
  * Reads a range that has more keys than fit into one turn. All parts are read at the same revision, and each is encoded as
@@ -70,9 +71,9 @@ export class LongRange {
   private next(page: RangeReply): RangeReply | undefined {
     this.count += page.count;
     if (!this.isCounting) this.add(page.items);
-    const last = page.items.at(-1);
-    if (!page.more || last === undefined) return undefined;
-    const range = { from: `${last.key}\u0000`, to: this.op.range.to };
+    const from = nextKeyOf(page);
+    if (from === undefined) return undefined;
+    const range = { from, to: this.op.range.to };
     return this.context.read({ ...this.op, range, limit: 0, countOnly: this.isCounting }, this.call.user);
   }
 

@@ -1,4 +1,11 @@
-import { type KeyRange, type MetadataUser, type RangeOp, type RangeReply, singleKey } from '../../metadata/index.js';
+import {
+  type KeyRange,
+  type MetadataUser,
+  type RangeOp,
+  type RangeReply,
+  SKIPPED_PER_STEP,
+  singleKey,
+} from '../../metadata/index.js';
 import type { EtcdContext } from '../context.js';
 import { etcdError, isEtcdError } from '../errors.js';
 import type { Call, LongResponse } from '../grpc/method.js';
@@ -16,7 +23,7 @@ export async function range(
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof RangeResponse> | LongResponse> {
   const { longReads, host } = context;
-  const op = rangeOpOf(request);
+  const op = Object.assign(rangeOpOf(request), { skippedMax: SKIPPED_PER_STEP });
   const user = context.nameOf(call.user);
   const endMs = host.clock.nowMs() + call.timeoutMs;
   let hasTurn = false;

@@ -1,4 +1,4 @@
-import type { KeyValue, RangeOp } from '../../metadata/index.js';
+import { type KeyValue, type RangeOp, type RangeReply, SKIPPED_PER_STEP } from '../../metadata/index.js';
 import type { Caller, EtcdContext } from '../context.js';
 
 /**
@@ -15,11 +15,16 @@ export async function readPages(
 ): Promise<void> {
   let from: string | undefined = range.from;
   const readNext = (): void => {
-    const op = { type: 'range', limit: 0, revision, keysOnly, countOnly: false } as const;
-    const { items, more } = context.read({ ...op, range: { from: from ?? '', to: range.to } }, call.user);
-    use(items);
-    const last = items.at(-1);
-    from = more && last !== undefined ? `${last.key}\u0000` : undefined;
+    const op = { type: 'range', limit: 0, revision, keysOnly, countOnly: false, skippedMax: SKIPPED_PER_STEP } as const;
+    const page = context.read({ ...op, range: { from: from ?? '', to: range.to } }, call.user);
+    use(page.items);
+    from = nextKeyOf(page);
   };
   while (from !== undefined) await context.inTurn(call, readNext);
+}
+
+/** The key at which the next page begins; `undefined` after the last one. */
+export function nextKeyOf({ items, more, next }: RangeReply): string | undefined {
+  const last = items.at(-1);
+  return next ?? (more && last !== undefined ? `${last.key}\u0000` : undefined);
 }

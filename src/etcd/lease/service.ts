@@ -4,7 +4,7 @@ import type { Caller, EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
 import { type Call, LongResponse, type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { checkWaiting, replyOf } from '../kv/long-reply.js';
+import { checkRoom, checkWaiting, replyOf } from '../kv/long-reply.js';
 import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Int64, Message } from '../protobuf/schema.js';
@@ -97,10 +97,32 @@ async function timeToLive(
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);
     const reply = { header: context.header(), ID, TTL, grantedTTL, keys };
+    if (keys.length > KEYS_PER_TURN) return await inParts(context, call, reply, bytes);
     return await replyOf(context, call, bytes, pb.LeaseTimeToLiveResponse, reply);
   } catch (error) {
     if (!isEtcdError(error, 'leaseNotFound')) throw error;
     return { header: context.header(), ID, TTL: -1 };
+  }
+}
+
+/** Encodes the keys of a large lease in several turns. @throws GrpcError */
+async function inParts(
+  context: EtcdContext,
+  call: Caller,
+  { keys = [], ...rest }: Draft<typeof pb.LeaseTimeToLiveResponse>,
+  bytes: number,
+): Promise<LongResponse> {
+  checkRoom(context, bytes);
+  context.memory.prepare(bytes);
+  try {
+    const parts = [encodeMessage(pb.LeaseTimeToLiveResponse, rest)];
+    for (let at = 0; at < keys.length; at += KEYS_PER_TURN) {
+      const part = { keys: keys.slice(at, at + KEYS_PER_TURN) };
+      parts.push(await context.inTurn(call, () => encodeMessage(pb.LeaseTimeToLiveResponse, part)));
+    }
+    return new LongResponse(parts);
+  } finally {
+    context.memory.prepare(-bytes);
   }
 }
 
@@ -150,5 +172,6 @@ const LEASES = 2 ** 52 - 1;
 /** Ids that are not chosen by the client are below this one, which is the limit of the system's generator. */
 const DRAWN_LEASES = 2 ** 48 - 1;
 const LEASES_PER_TURN = 1_000;
+const KEYS_PER_TURN = 10_000;
 const RENEWALS_MAX = 256;
 const TIMEOUT_MS = 5_000;

@@ -27,7 +27,7 @@ import type {
 import type { Lease } from './lease-table.js';
 import type { KvState } from './state.js';
 import type { VersionStore } from './versions/version-store.js';
-import { BUDGET_LEVEL, VisitBudget } from './versions/visit-budget.js';
+import { BUDGET_LEVEL, SKIPPED_PER_STEP, VisitBudget } from './versions/visit-budget.js';
 
 /**
  * Executes a checked command and leaves it to the caller to commit the revision. All or nothing: everything that can be
@@ -51,16 +51,20 @@ export function execute(state: KvState, { command, origin }: KvRequest, level: n
       return runPut(state, command);
     case 'delete':
     case 'range':
-      if (hasBudget && command.type === 'range') new VisitBudget(state.store).spendOn([command]);
+      if (hasBudget && (command.type === 'range' || level >= LARGE_LEVEL)) budgetAt(state, level).spendOn([command]);
       checkOps(state, [command], isUser, leaseKeysMax);
       return runOp(state, command, isUser);
     case 'txn':
-      return runTxn(state, command, isUser, leaseKeysMax, hasBudget ? new VisitBudget(state.store) : undefined);
+      return runTxn(state, command, isUser, leaseKeysMax, hasBudget ? budgetAt(state, level) : undefined);
     case 'compact':
       return compact(state, command.revision);
     default:
       return runLeaseCommand(state, command, isUser);
   }
+}
+
+function budgetAt({ store }: KvState, level: number): VisitBudget {
+  return new VisitBudget(store, level < LARGE_LEVEL ? undefined : SKIPPED_PER_STEP);
 }
 
 /** Reads a range without a log entry. @throws Refusal `KV_COMPACTED`, `KV_REVISION_FUTURE` */
@@ -290,9 +294,9 @@ export function markCompacted(store: VersionStore, revision: number): void {
   store.compact(revision);
 }
 
-function describe(state: KvState, { id, ttlMs, expiresAtMs }: Lease, withKeys: boolean): LeaseReply {
-  const remainingMs = Math.max(0, expiresAtMs - state.leases.clockMs);
-  return { type: 'lease', lease: id, ttlMs, remainingMs, keys: withKeys ? state.keysOf(id) : [] };
+function describe({ leases }: KvState, { id, ttlMs, expiresAtMs }: Lease, withKeys: boolean): LeaseReply {
+  const remainingMs = Math.max(0, expiresAtMs - leases.clockMs);
+  return { type: 'lease', lease: id, ttlMs, remainingMs, keys: withKeys ? leases.committedKeysOf(id) : [] };
 }
 
 export function visible(range: KeyRange, isUser: boolean): KeyRange {

@@ -211,9 +211,14 @@ export class KvMachine implements StateMachine {
     });
   }
 
-  /** Counts up to `max + 1` keys in a user's range at a revision (0: the latest), and the deleted keys and other versions on the way. */
-  countKeys(range: KeyRange, max: number, revision: number): { readonly found: number; readonly skipped: number } {
-    return this.state.store.count(withoutReserved(range), max + 1, revision);
+  /** Counts up to `max + 1` keys in a user's range at a revision (0: the latest), and up to `skippedMax` deleted keys and other versions on the way. */
+  countKeys(
+    range: KeyRange,
+    max: number,
+    revision: number,
+    skippedMax?: number,
+  ): { readonly found: number; readonly skipped: number } {
+    return this.state.store.count(withoutReserved(range), max + 1, revision, skippedMax);
   }
 
   leaseKeyCount(lease: number): number {
@@ -403,9 +408,10 @@ export class KvMachine implements StateMachine {
   }
 
   private *runInSteps(request: KvRequest): Steps<StoredReply> {
-    const { store } = this.state;
+    const { store, leases } = this.state;
     // A watch that is polled during a pause has to know of the earlier commands of this entry.
     this.hub.wakeWatches();
+    leases.isInSteps = true;
     const steps = executeInSteps(this.state, request);
     for (;;) {
       let step: IteratorResult<void, KvAnswer>;
@@ -414,7 +420,10 @@ export class KvMachine implements StateMachine {
       } catch (error) {
         step = { done: true, value: refusalOf(error) };
       }
-      if (step.done === true) return this.finish(request, step.value);
+      if (step.done === true) {
+        leases.isInSteps = false;
+        return this.finish(request, step.value);
+      }
       store.isPaused = true;
       yield;
       store.isPaused = false;

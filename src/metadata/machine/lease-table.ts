@@ -33,7 +33,9 @@ export class LeaseTable {
   private readonly cache = new IdCache<Lease>();
   private deadlines = new SortedMap<Lease, true>(compareDeadlines);
   /** The keys of each lease. Copies leave this out, because it follows from the leases that the keys name. */
-  private readonly attached = new Map<number, Set<string>>();
+  private readonly attached = new Map<number, SortedMap<string, true>>();
+  /** While a command takes steps: the keys that leases had before it, as far as it has changed them. */
+  private attachedBefore: Map<number, SortedMap<string, true>> | undefined;
   /** How many leases each user has. Those that name no owner count together. Copies leave this out. */
   private readonly byOwner = new Map<LeaseOwner | undefined, number>();
 
@@ -144,29 +146,35 @@ export class LeaseTable {
 
   attach(id: number, key: string): void {
     if (id === 0) return;
-    const keys = this.attached.get(id) ?? new Set();
-    keys.add(key);
+    const keys = this.attached.get(id) ?? new SortedMap(compareKeys);
+    this.keepBefore(id, keys);
+    keys.set(key, true);
     this.attached.set(id, keys);
   }
 
   detach(id: number, key: string): void {
-    if (id !== 0) this.attached.get(id)?.delete(key);
+    const keys = id === 0 ? undefined : this.attached.get(id);
+    if (keys === undefined) return;
+    this.keepBefore(id, keys);
+    keys.delete(key);
   }
 
   keyCount(id: number): number {
     return this.attached.get(id)?.size ?? 0;
   }
 
-  /** In no particular order. Keys may be detached during the iteration. */
-  unsortedKeysOf(id: number): Iterable<string> {
-    return this.attached.get(id) ?? [];
+  /** In key order. */
+  keysOf(id: number): string[] {
+    return this.attached.get(id)?.keys() ?? [];
   }
 
-  /**
-   * In key order. The set has the order of insertion, which a member that was restored from a snapshot does not know.
-   */
-  keysOf(id: number): string[] {
-    return [...(this.attached.get(id) ?? [])].sort(compareKeys);
+  /** Set it while a command takes steps. {@link committedKeysOf} does not see that command then. */
+  set isInSteps(isInSteps: boolean) {
+    this.attachedBefore = isInSteps ? new Map() : undefined;
+  }
+
+  committedKeysOf(id: number): string[] {
+    return this.attachedBefore?.get(id)?.keys() ?? this.keysOf(id);
   }
 
   /** A copy without the keys, which later changes do not reach. */
@@ -177,6 +185,10 @@ export class LeaseTable {
     copy.leases = this.leases.copy();
     copy.deadlines = this.deadlines.copy();
     return copy;
+  }
+
+  private keepBefore(id: number, keys: SortedMap<string, true>): void {
+    if (this.attachedBefore?.has(id) === false) this.attachedBefore.set(id, keys.copy());
   }
 
   private count({ id, isReserved }: Lease, by: 1 | -1): void {

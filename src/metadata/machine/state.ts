@@ -45,7 +45,7 @@ export class KvState {
   /** Like {@link endLease}, for very many keys. The lease exists until the last step, after which the revision has to be committed. */
   *endLeaseInSteps(id: number): Steps<number> {
     let count = 0;
-    for (const key of this.leases.unsortedKeysOf(id)) {
+    for (const key of this.leases.keysOf(id)) {
       this.remove(key);
       count += 1;
       if (count % KEYS_PER_STEP === 0) yield;
@@ -53,14 +53,6 @@ export class KvState {
     yield* this.store.sortChanges();
     this.endLease(id);
     return count;
-  }
-
-  /** The keys of a lease in key order. Between the steps of a large command, those that it had before. */
-  keysOf(id: number): string[] {
-    const { store, leases } = this;
-    if (!store.isPaused) return leases.keysOf(id);
-    const candidates = new Set([...leases.unsortedKeysOf(id), ...store.uncommittedNames()]);
-    return [...candidates].filter((key) => store.leaseOf(key) === id).sort();
   }
 
   /**

@@ -35,6 +35,8 @@ export interface RangeOp {
   readonly countOnly: boolean;
   /** `count` in the reply is the number of all keys in the range, however many items there are. */
   readonly countsAll?: boolean;
+  /** Ends the reply with `next` after skipping so many deleted keys and old versions. For a director's own reads: it is not encoded. */
+  readonly skippedMax?: number;
 }
 
 export type TxnOp = PutOp | DeleteOp | RangeOp;

@@ -20,6 +20,8 @@ export interface RangeReply {
   readonly count: number;
   /** The range has keys beyond the last item. */
   readonly more: boolean;
+  /** The key at which the rest of the range begins, if `skippedMax` has ended the reply. It is not encoded. */
+  readonly next?: string;
 }
 
 export type TxnOpReply = PutReply | DeleteReply | RangeReply;

@@ -22,10 +22,11 @@ export function lookedUpKeys(
   if (command.type === 'revokeLease') return machine.leaseKeyCount(command.lease);
   if (command.type === 'timeToLive') return command.withKeys ? machine.leaseKeyCount(command.lease) : 0;
   let [visited, least] = [0, 0];
+  const skippedMax = machine.level >= BUDGET_LEVEL ? MANY_KEYS : undefined;
   const count = (range: KeyRange, max: number, revision = 0): number => {
     if (visited >= MANY_KEYS && machine.level >= BUDGET_LEVEL) return 0;
     if (visited > LIMITS.kvVisitedKeysMax) throw tooLarge(`visits more than ${LIMITS.kvVisitedKeysMax}`);
-    const { found, skipped } = machine.countKeys(range, max, revision);
+    const { found, skipped } = machine.countKeys(range, max, revision, skippedMax);
     visited += found + skipped;
     if (!isSingleKey(range) || revision !== 0) least += RANGE_KEYS_MIN;
     return found;
@@ -38,11 +39,16 @@ export function lookedUpKeys(
     const found = count(range, Math.min(wanted, left), revision);
     // A single read ends when the reply is full.
     if (isCount || reads.length > 1) left -= Math.min(found, wanted);
-    if (left < 0 && mayReadMany) return Math.max(visited, MANY_KEYS);
-    if (left < 0) throw tooLarge(`reads or counts more than ${LIMITS.kvCountedKeysMax}`);
+    if (left < 0) return costOfMany(mayReadMany);
   }
   for (const range of rangesIn(command)) if (!isSingleKey(range)) count(range, LIMITS.kvDeletedKeysMax);
   return Math.max(visited, Math.min(least, LIMITS.kvCountedKeysMax));
+}
+
+/** @throws RpcError `KV_TOO_LARGE` unless the command may read more than `kvCountedKeysMax` keys */
+function costOfMany(mayReadMany: boolean): number {
+  if (mayReadMany) return MANY_KEYS;
+  throw tooLarge(`reads or counts more than ${LIMITS.kvCountedKeysMax}`);
 }
 
 function tooLarge(what: string): RpcError {

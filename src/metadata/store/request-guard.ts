@@ -19,7 +19,6 @@ import {
   type TxnStep,
 } from '../protocol/command.js';
 import { decodeRequest, encodeRequest } from '../protocol/command-codec.js';
-import { singleKey } from '../protocol/key-value.js';
 import { drawLeaseId, isOwnedLease, type LeaseOwner, leaseOwner, mayUseLease } from '../protocol/lease-id.js';
 import { Refusal } from '../protocol/refusal.js';
 import { asBuffer, countPuts, sessionOfPut } from '../protocol/request-bytes.js';
@@ -327,9 +326,11 @@ function keysOf(machine: Pick<KvMachine, 'read'>, lease: number): readonly strin
 function mayUseKeys(kind: 'read' | 'write', keys: readonly string[], user: MetadataUser): boolean {
   const [first, last] = [keys[0], keys.at(-1)];
   if (first === undefined || last === undefined) return true;
-  // Most leases have keys of one prefix, which takes one question.
-  if (user.may(rangeRight(kind, { from: first, to: `${last}\0` }))) return true;
-  return keys.every((key) => user.may(rangeRight(kind, singleKey(key))) || user.may(exactRight(kind, singleKey(key))));
+  // Most leases have keys of one prefix, which takes one question. A few prefixes take a few more.
+  const range = { from: first, to: `${last}\0` };
+  if (user.may(rangeRight(kind, range)) || user.may(exactRight(kind, range))) return true;
+  const half = keys.length >>> 1;
+  return half > 0 && mayUseKeys(kind, keys.slice(0, half), user) && mayUseKeys(kind, keys.slice(half), user);
 }
 
 /** The error names no key, because the user may not be allowed to know it. */

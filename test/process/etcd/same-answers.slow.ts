@@ -113,6 +113,7 @@ async function compareLargeCommands(both: Comparison): Promise<void> {
   const compare = [{ ...all, target: 'VERSION', result: 'EQUAL', version: 1 }];
   const count = { request_range: { ...all, count_only: true } };
   await both.call('KV.Txn', { compare, success: [{ request_range: all }, count] });
+  await both.call('Lease.LeaseTimeToLive', { ID: 99, keys: true });
   await both.watch(all, () => both.call('Lease.LeaseRevoke', { ID: 99 }));
   await fill(0);
   const deletion = { request_delete_range: { ...all, prev_kv: true } };

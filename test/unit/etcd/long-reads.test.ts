@@ -5,14 +5,14 @@ import type { Call } from '../../../src/etcd/grpc/method.js';
 import { LongResponse } from '../../../src/etcd/grpc/method.js';
 import { range } from '../../../src/etcd/kv/range.js';
 import { ClientMemory } from '../../../src/etcd/memory.js';
-import { RangeRequest } from '../../../src/etcd/messages.js';
+import { RangeRequest, RangeResponse } from '../../../src/etcd/messages.js';
 import { decodeMessage } from '../../../src/etcd/protobuf/decode.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
-import type { MetadataUser } from '../../../src/metadata/index.js';
+import { type MetadataUser, prefixRange } from '../../../src/metadata/index.js';
 import { ReadTurns } from '../../../src/metadata/store/read-turns.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import { settle } from '../../support/settle.js';
-import { KvHarness, put } from '../metadata/machine/kv-harness.js';
+import { del, KvHarness, put } from '../metadata/machine/kv-harness.js';
 
 describe('etcd: ranges that take several turns to read', () => {
   const clock = new SimulatedClock();
@@ -66,6 +66,19 @@ describe('etcd: ranges that take several turns to read', () => {
     });
     await settle(clock, Promise.all(calls));
     expect(order.indexOf('b')).to.be.lessThan(2);
+  });
+
+  it('continue after more deleted keys than one turn may skip', async () => {
+    for (let at = 0; at < 36_000; at += 1_000) {
+      kv.apply(...Array.from({ length: 1_000 }, (_, more) => put(`m${at + more}`, '')), del(prefixRange('m')));
+    }
+    kv.apply(put('m', 'first'), put('mz', 'last'));
+    for (const countOnly of [false, true]) {
+      const bytes = encodeMessage(RangeRequest, { key: 'm', range_end: 'n', count_only: countOnly });
+      const reply = await settle(clock, range(context, decodeMessage(RangeRequest, bytes), callOf('a')));
+      const { kvs, count, more } = decodeMessage(RangeResponse, Buffer.concat((reply as LongResponse).parts));
+      expect([kvs.map(({ key }) => key), count, more]).to.deep.equal([countOnly ? [] : ['m', 'mz'], 2, false]);
+    }
   });
 
   it('are given up when the client has cancelled them while they waited', async () => {

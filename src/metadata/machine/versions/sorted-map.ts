@@ -48,6 +48,11 @@ export class SortedMap<K, V> {
     this.tree.forRange(from, end, to === undefined, (_key, value) => (visit(value) ? undefined : STOP));
   }
 
+  /** All keys in order. */
+  keys(): K[] {
+    return this.tree.keysArray();
+  }
+
   first(): Pair<K, V> | undefined {
     const key = this.tree.minKey();
     return key === undefined ? undefined : [key, this.tree.get(key) as V];

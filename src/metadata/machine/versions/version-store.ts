@@ -123,12 +123,6 @@ export class VersionStore {
     this.allChanges = this.sortedChanges;
   }
 
-  /** The keys that the revision which has begun has changed so far. */
-  uncommittedNames(): string[] {
-    const changes = this.allChanges ?? (this.firstChange === NO_ROW ? [] : [this.firstChange]);
-    return changes.map((version) => this.nameOf(version));
-  }
-
   private readonly byName = (a: number, b: number): number => compareKeys(this.nameOf(a), this.nameOf(b));
 
   /** The name of the key that a version belongs to. */
@@ -233,35 +227,39 @@ export class VersionStore {
 
   /** Reads a range, whose revision was checked. Beyond `countedMax` keys, a count replies with the last counted one. */
   range(op: RangeOp, countedMax = Number.POSITIVE_INFINITY): RangeReply {
-    const { range, revision } = op;
+    const { range, revision, skippedMax } = op;
     const items: KeyValue[] = [];
     if (op.countOnly) {
-      const { found, last } = this.count(range, countedMax, revision);
+      const { found, last, next } = this.count(range, countedMax, revision, skippedMax);
+      if (next !== undefined) return { type: 'range', items, count: found, more: true, next };
       if (found === countedMax) items.push(this.item(this.nameOf(last), last, NO_VALUE));
       return { type: 'range', items, count: found, more: found === countedMax };
     }
     let bytes = 0;
     let more = false;
-    this.visit(range, revision, (version) => {
+    const add = (version: number): boolean => {
       const name = this.nameOf(version);
       bytes += ITEM_BYTES + name.length * 3 + (op.keysOnly ? 0 : this.versions.sizeOf(version));
       more = items.length > 0 && (bytes > LIMITS.kvReplyBytesMax || items.length === op.limit);
       if (!more) items.push(this.item(name, version, op.keysOnly ? NO_VALUE : undefined));
       return !more;
-    });
+    };
+    const { next } = this.visit(range, revision, add, skippedMax);
+    if (next !== undefined) return { type: 'range', items, count: items.length, more: true, next };
     const all = more && op.countsAll === true ? this.count(range, Number.POSITIVE_INFINITY, revision) : undefined;
     return { type: 'range', items, count: all?.found ?? items.length, more };
   }
 
   /** Counts up to `max` keys of a range, and what is skipped on the way. `last` is the version of the last one found. */
-  count(range: KeyRange, max: number, revision: number): { found: number; skipped: number; last: number } {
+  count(range: KeyRange, max: number, revision: number, skippedMax?: number): Search & { found: number; last: number } {
     let [found, last] = [0, NO_ROW];
-    const skipped = this.visit(range, revision, (version) => {
+    const add = (version: number): boolean => {
       found += 1;
       last = version;
       return found < max;
-    });
-    return { found, skipped, last };
+    };
+    const { skipped, next } = this.visit(range, revision, add, skippedMax);
+    return { found, skipped, last, next };
   }
 
   /** The keys of a range. Stops after `max + 1` of them, by which the caller sees that there are too many. */
@@ -454,18 +452,27 @@ export class VersionStore {
 
   /**
    * Calls `visit` for the values in a range while it returns true: in key order, as they were after a revision (0 for the latest
-   * state). Returns how many keys without a value and other versions were skipped.
+   * state). Stops after it has skipped `skippedMax` keys without a value and other versions.
    */
-  private visit(range: KeyRange, revision: number, visit: (version: number) => boolean): number {
+  private visit(
+    range: KeyRange,
+    revision: number,
+    visit: (version: number) => boolean,
+    skippedMax = Number.POSITIVE_INFINITY,
+  ): Search {
     const { keys, versions } = this;
-    const search = { skipped: 0 };
+    const search: Search = { skipped: 0, next: undefined };
     keys.visit(range, (key) => {
+      if (search.skipped >= skippedMax) {
+        search.next = keys.nameOf(key);
+        return false;
+      }
       const version = revision === 0 ? this.liveOf(key) : versionAt(keys, versions, key, revision, search);
       if (version !== NO_ROW) return visit(version);
       search.skipped += 1;
       return true;
     });
-    return search.skipped;
+    return search;
   }
 
   private item(key: string, version: number, value = this.versions.valueOf(version)): KeyValue {
@@ -479,6 +486,14 @@ export class VersionStore {
       lease: versions.leaseOf(version),
     };
   }
+}
+
+/** How a search of a range has ended. */
+interface Search {
+  /** The number of keys without a value, and of other versions, that were skipped. */
+  skipped: number;
+  /** The key at which the search has stopped because it had skipped too many. */
+  next?: string | undefined;
 }
 
 /**

@@ -13,17 +13,21 @@ import { REPLY_ITEMS_MAX, type VersionStore } from './version-store.js';
  */
 export class VisitBudget {
   private readonly store: Pick<VersionStore, 'count'>;
+  private readonly skippedMax: number;
   private visited = 0;
   private mostSkipped = 0;
   private secondMostSkipped = 0;
 
-  constructor(store: Pick<VersionStore, 'count'>) {
+  /** @param skippedMax the limit for each range, where a command that exceeds it is executed in steps. Default: none */
+  constructor(store: Pick<VersionStore, 'count'>, skippedMax = Number.POSITIVE_INFINITY) {
     this.store = store;
+    this.skippedMax = skippedMax;
   }
 
   /** Pays for the way to the first `keysMax` keys of a range, and returns how many there are. @throws Refusal `KV_TOO_LARGE` */
   spend(range: KeyRange, keysMax: number, revision = 0): number {
-    const { found, skipped } = this.store.count(withoutReserved(range), keysMax, revision);
+    const { found, skipped } = this.store.count(withoutReserved(range), keysMax, revision, this.skippedMax);
+    if (skipped >= this.skippedMax) throw tooManyVisits();
     this.visited += found + skipped;
     this.secondMostSkipped = Math.max(this.secondMostSkipped, Math.min(this.mostSkipped, skipped));
     this.mostSkipped = Math.max(this.mostSkipped, skipped);
@@ -56,6 +60,9 @@ function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {
   if (countOnly || countsAll === true) return LIMITS.kvVisitedKeysMax;
   return limit === 0 ? REPLY_ITEMS_MAX : Math.min(limit, REPLY_ITEMS_MAX);
 }
+
+/** Deleted keys and old versions that one range may skip in an event-loop iteration. */
+export const SKIPPED_PER_STEP = 35_000;
 
 /** Before this feature level, some directors would execute what the others refuse as too costly. */
 export const BUDGET_LEVEL = 4;

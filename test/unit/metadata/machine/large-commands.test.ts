@@ -127,6 +127,16 @@ describe('metadata/machine: commands with very many keys', () => {
     expect([kv.machine.isReclaiming, kv.machine.historyBytes]).to.deep.equal([false, 0]);
   });
 
+  it('leave deleted keys that later commands skip in steps, and reads in pages', () => {
+    const { kv } = filled();
+    kv.apply(txn(Array.from({ length: 15_000 }, (_, at) => put(`k/more${at}`, ''))), del(ALL), put('k/z', 'last'));
+    const first = kv.machine.range(range(ALL, { skippedMax: 30_000 }));
+    expect(first).to.deep.include({ items: [], more: true });
+    const rest = range({ from: first.next!, to: ALL.to }, { skippedMax: 30_000, countOnly: true });
+    expect(kv.machine.range(rest)).to.include({ count: 1, more: false });
+    expect(inSteps(kv, [del(ALL)], () => undefined)[0]).to.include({ deleted: 1 });
+  });
+
   it('have the same effect and answer in steps as at once', () => {
     fc.assert(
       fc.property(fc.array(command, { maxLength: 40 }), (commands) => {
