@@ -1,44 +1,47 @@
 import { type Clock, RpcError } from '../../base/index.js';
 import type { MetadataStore } from '../../metadata/index.js';
 
+interface LeaseClockContext {
+  readonly host: { readonly store: MetadataStore; readonly clock: Clock };
+}
+
 /**
  * Tells any director the present cluster time, by which leases expire. Only the leader has it: the replicated state has the time of the
  * last command about a lease, which may be long ago.
  */
 export class LeaseClock {
-  private readonly store: MetadataStore;
-  private readonly clock: Clock;
+  private readonly context: LeaseClockContext;
   /** Cluster time, and this director's clock at about the same moment. */
   private sample = { clusterMs: 0, ownMs: Number.NEGATIVE_INFINITY };
   private sampling: Promise<void> | undefined;
 
-  constructor(store: MetadataStore, clock: Clock) {
-    this.store = store;
-    this.clock = clock;
+  constructor(context: LeaseClockContext) {
+    this.context = context;
   }
 
   /** At a follower this takes one log entry per second at most. @throws RpcError as `MetadataStore.execute` */
   async nowMs(): Promise<number> {
-    const { leaderTimeMs } = this.store;
+    const { store, clock } = this.context.host;
+    const { leaderTimeMs } = store;
     if (leaderTimeMs !== undefined) return leaderTimeMs;
-    if (this.clock.nowMs() - this.sample.ownMs > SAMPLE_MS) {
+    if (clock.nowMs() - this.sample.ownMs > SAMPLE_MS) {
       this.sampling ??= this.takeSample().finally(() => {
         this.sampling = undefined;
       });
       await this.sampling;
     }
-    return this.sample.clusterMs + this.clock.nowMs() - this.sample.ownMs;
+    return this.sample.clusterMs + clock.nowMs() - this.sample.ownMs;
   }
 
   private async takeSample(): Promise<void> {
-    const { store } = this;
+    const { store, clock } = this.context.host;
     try {
       // No lease has the id 0, so this command only brings the leader's time into the state.
       await store.execute({ type: 'keepAlive', lease: 0, nowMs: 0 });
     } catch (error) {
       if (RpcError.from(error).reason !== 'KV_LEASE_UNKNOWN') throw error;
     }
-    const ownMs = this.clock.nowMs();
+    const ownMs = clock.nowMs();
     await store.group.readBarrier('linearizable');
     this.sample = { clusterMs: store.machine.clockMs, ownMs };
   }

@@ -15,7 +15,7 @@ import { LeaseClock } from './lease-clock.js';
  * end it, or use it for his own keys.
  */
 export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
-  const clock = new LeaseClock(context.host.store, context.host.clock);
+  const clock = new LeaseClock(context);
   return {
     '/etcdserverpb.Lease/LeaseGrant': unary(pb.LeaseGrantRequest, pb.LeaseGrantResponse, async ({ ID, TTL }, call) => {
       const seconds = Math.max(TTL, TTL_MIN);

@@ -47,6 +47,8 @@ class ObservedCluster {
     // `Director.start` gives it to the log on the disk.
     expect(ofDirector.raft.persistence.segmentBytes).to.be.above(0);
     expect(ofDirector.raft.persistence.journal).to.equal(false);
+    // Only the etcd gateway reads them, which needs a real socket; see test/integration/etcd/settings.test.ts.
+    expect(Object.values(ofDirector.metadata.etcd)).to.have.length(3);
     const atDirector = this.runtime('director', 7401, ofDirector);
     const parts = await directorDependencies({ ...forDirector, settings: ofDirector }, atDirector, storage);
     await this.run(Director.assemble(parts).begin());

@@ -8,7 +8,8 @@ describe('etcd: the time by which leases expire', () => {
     const [leader, follower] = [cluster.leader.store, cluster.follower.store];
     await cluster.run(leader.execute({ type: 'grantLease', ttlMs: 60_000, nowMs: 0 }));
     const grantedMs = leader.machine.clockMs;
-    const [atLeader, atFollower] = [new LeaseClock(leader, cluster.clock), new LeaseClock(follower, cluster.clock)];
+    const clockAt = (store: typeof leader): LeaseClock => new LeaseClock({ host: { store, clock: cluster.clock } });
+    const [atLeader, atFollower] = [clockAt(leader), clockAt(follower)];
     await cluster.clock.advance(19_000);
     const { appliedIndex } = leader.group;
     const times = await cluster.run(Promise.all([atLeader, atFollower, atFollower].map((clock) => clock.nowMs())));
