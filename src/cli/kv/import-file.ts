@@ -63,7 +63,7 @@ function pairOf(line: unknown, where: string): Pair {
   if (key === '') throw new UsageError(`${where}: the key is empty`);
   const bytes = typeof value === 'string' ? Buffer.from(value) : bytesOfBase64(text, `${where}: the value`);
   checkSize(`${where}: the key`, Buffer.byteLength(key), LIMITS.kvKeyBytesMax);
-  checkSize(`${where}: the value`, bytes.length, LIMITS.kvValueBytesMax);
+  checkSize(`${where}: the value`, bytes.length, LIMITS.kvLargeValueBytesMax);
   return { key, value: bytes };
 }
 

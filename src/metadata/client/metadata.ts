@@ -56,7 +56,7 @@ export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
  *
  * Values and options are read when the call is made. An invalid or misspelt option fails with `KV_INVALID`.
  *
- * Keys have at most 4 KiB, values 1 MiB. Keys that begin with U+0000 are reserved for the cluster. The store is meant
+ * Keys have at most 4 KiB, values 2,000 KiB. Keys that begin with U+0000 are reserved for the cluster. The store is meant
  * for configuration, coordination and small records, because every director keeps all of it in memory.
  *
  * @throws RpcError from its calls: `NO_LEADER`, `NOT_CONNECTED`, `CONNECT_FAILED`, `PROPOSAL_LOST` (not executed),

@@ -38,7 +38,7 @@ describe('etcd: a watch', () => {
     const store = { machine, watch: machine.watch.bind(machine) } as MetadataStore;
     const bytes = encodeMessage(WatchRequest, { create_request: { key: 'a', range_end: 'b' } });
     const request = decodeMessage(WatchRequest, bytes).create_request!;
-    return new KeyWatch({ store, encoder: new EventEncoder() }, 1, request, () => undefined);
+    return new KeyWatch({ store, encoder: new EventEncoder(new LeaseIds()) }, 1, request, () => undefined);
   }
 
   it('has more to send when a key changes while earlier events wait for their turn', () => {

@@ -50,7 +50,7 @@ describe('the file of kv import', () => {
       ['{"key":"k","value":"a', /is not JSON/],
       ['[{"key":"k","value":"a"}]', /one whole JSON object/],
       [JSON.stringify({ key: 'k'.repeat(LIMITS.kvKeyBytesMax + 1), value: '' }), /key has \d+ bytes/],
-      [JSON.stringify({ key: 'k', value: '\n'.repeat(LIMITS.kvValueBytesMax + 1) }), /value has 1048577 bytes/],
+      [JSON.stringify({ key: 'k', value: '\n'.repeat(LIMITS.kvLargeValueBytesMax + 1) }), /value has 2048001 bytes/],
     ];
     for (const [line, cause] of cases) {
       const message = await failureOf(read(Buffer.from(`{"key":"a","value":"b"}\n\n${line}\n`, 'latin1')));
