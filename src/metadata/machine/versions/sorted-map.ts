@@ -1,5 +1,8 @@
 import sortedBtree from 'sorted-btree';
 
+// The package is CommonJS. Node.js imports its `exports` object, but Bun and some bundlers import `exports.default`.
+const BTree = sortedBtree.default ?? sortedBtree;
+
 /** A key with its value. */
 export type Pair<K, V> = readonly [K, V];
 
@@ -11,7 +14,7 @@ export class SortedMap<K, V> {
   private readonly tree: Tree<K, V>;
 
   /** @param compare a total order; ignored when `tree` is given, because that has its own */
-  constructor(compare: (a: K, b: K) => number, tree: Tree<K, V> = new sortedBtree.default<K, V>([], compare)) {
+  constructor(compare: (a: K, b: K) => number, tree: Tree<K, V> = new BTree<K, V>([], compare)) {
     this.tree = tree;
   }
 
@@ -66,7 +69,7 @@ export class SortedMap<K, V> {
 
 const STOP = { break: true };
 
-type Tree<K, V> = InstanceType<typeof sortedBtree.default<K, V>>;
+type Tree<K, V> = InstanceType<typeof BTree<K, V>>;
 
 function compareNothing(): number {
   return 0;
