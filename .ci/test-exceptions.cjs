@@ -23,6 +23,7 @@ exports.skips = [
     { file: 'test/process/cli/data-dir-lock.slow.ts' },
     { file: 'test/process/cli/watchdog.slow.ts', title: 'process 1' },
     { file: 'test/process/network/address-matrix.slow.ts' },
+    { file: 'test/process/network/fallback.slow.ts' },
     { file: 'test/process/network/paths.slow.ts' },
   ].map((test) => ({ ...test, when: !isLinuxRoot, reason: 'Only root can create namespaces.' })),
   {

@@ -108,7 +108,7 @@ export const LIMITS = {
   sharedCertificateBytesMax: 16 * MiB,
   /** Longest key of the metadata store in bytes. */
   kvKeyBytesMax: 4 * KiB,
-  /** Longest value of the metadata store. */
+  /** Maximum size of a value below feature level 5. */
   kvValueBytesMax: 1 * MiB,
   /** Maximum size of a value from feature level 5 on. Below that level `kvValueBytesMax` applies. */
   kvLargeValueBytesMax: 2_000 * KiB,

@@ -34,11 +34,12 @@ const CHECKS = [
   'npm run build:engine',
   'cargo clippy --manifest-path src/engine/Cargo.toml --release --locked -- -D warnings',
   ...['matrixai', 'tcp', 'addon', 'mixed'].map(
-    (transport) => `node dist/test/process/chaos/main.js --seed 1 --minutes 0.4 --transport ${transport}`,
+    (transport) => `node dist/test/process/chaos/main.js --seed ci --minutes 0.25 --transport ${transport}`,
   ),
   'npm run test:versions',
   'npm run fuzz -- --seed 1',
   'npm run demo',
+  'node dist/examples/demo/main.js',
 ];
 
 describe('.ci/run', () => {
@@ -82,8 +83,8 @@ describe('.ci/run', () => {
   }
 
   it('runs only the named steps, once each and in the order of the whole run', () => {
-    const { end, commands } = run(['demo', 'lint', 'demo']);
-    expect(commands).to.deep.equal(['npm run lint', 'npm run demo']);
+    const { end, commands } = run(['fuzz', 'lint', 'fuzz']);
+    expect(commands).to.deep.equal(['npm run lint', 'npm run fuzz -- --seed 1']);
     expect(end).to.deep.equal([0, '2 passed, 0 failed, 0 skipped']);
   });
 
