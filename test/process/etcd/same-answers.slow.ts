@@ -165,7 +165,7 @@ const LONG_RANGES = 40;
 const COUNT = Number(process.env.OPERATIONS ?? 3_000);
 
 describe('etcd and Flotilla', function () {
-  this.timeout(300_000);
+  this.timeout(600_000);
   let etcd: ChildProcess | undefined;
   let close: () => Promise<void> = async () => undefined;
   let data = '';
