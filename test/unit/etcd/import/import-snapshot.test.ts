@@ -1,11 +1,11 @@
 import { gzipSync } from 'node:zlib';
 import { expect } from 'chai';
 import { type FlotillaError, LIMITS } from '../../../../src/base/index.js';
-import { bufferSource, openBackup } from '../../../../src/director/backup/backup.js';
+import { Backup, bufferSource, openBackup } from '../../../../src/director/backup/backup.js';
 import { readRestorable } from '../../../../src/director/index.js';
 import { LeaseIds } from '../../../../src/etcd/import/lease-ids.js';
-import { ALL_KEYS, KvMachine } from '../../../../src/metadata/index.js';
-import { systemCrc32 } from '../../../../src/system/index.js';
+import { ALL_KEYS, KvMachine, type MetadataStore } from '../../../../src/metadata/index.js';
+import { systemClock, systemCrc32 } from '../../../../src/system/index.js';
 import { compacted, database, deletion, fileOf, lease, put, revisionKey, snapshot } from './snapshots.js';
 
 async function restore(bytes: Buffer) {
@@ -105,6 +105,15 @@ describe('etcd: importing a snapshot', () => {
     expect(ids.outward(itemsAt(machine, 2)[0]!.lease)).to.equal(ended);
     // Neither another ID of 63 bits nor the alias itself reaches the lease.
     for (const other of [WIDE + 2n, ids.inward(WIDE)]) expect(Number.isSafeInteger(ids.inward(other))).to.equal(false);
+  });
+
+  it('keeps imported lease IDs in later backups', async () => {
+    const { machine } = await restore(await snapshot({ lease: [lease(WIDE, 60)] }));
+    const store = { machine, group: { readBarrier: async () => undefined } } as unknown as MetadataStore;
+    const parts: Uint8Array[] = [];
+    for await (const part of new Backup(store, 'cluster', systemClock).chunks()) parts.push(part);
+    const restored = (await restore(Buffer.concat(parts))).machine;
+    expect(restored.leases().map(({ id }) => new LeaseIds(restored).outward(id))).to.deep.equal([WIDE]);
   });
 
   it('reads trees of several levels and large values, reports progress, and gives every director the same bytes', async () => {
