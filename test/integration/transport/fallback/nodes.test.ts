@@ -93,6 +93,13 @@ describe('nodes with the TCP fallback', () => {
     expect((await admin.status(listen, PATIENT)).transport?.whyNoTcp).to.contain(listen);
   });
 
+  it('leave the TCP port to the HTTP endpoint when both have one number', async () => {
+    const [port] = await freePorts('127.0.0.1', 1);
+    await startDirector('auto', { listen: `127.0.0.1:${port}`, http: `127.0.0.1:${port}` });
+    expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).to.equal(200);
+    expect(warnings.join()).to.contain('cannot listen on TCP');
+  });
+
   it('open no TCP port when the protocol is quic', async () => {
     const [port = 0] = await freePorts('127.0.0.1', 1);
     await startDirector('quic', { listen: `127.0.0.1:${port}` });
