@@ -27,7 +27,7 @@ export const transportSchema = v.strictObject({
   ),
   congestionControl: v.optional(
     choice(['cubic', 'reno', 'bbr'], {
-      what: 'Congestion control algorithm. Use `bbr` for long paths on which packets are lost at random.',
+      what: 'Congestion control algorithm. Use `bbr` for long paths on which packets are lost at random. It is BBRv2 with the addon, and BBRv1 with `@matrixai/quic`.',
     }),
     'cubic',
   ),

@@ -143,5 +143,5 @@ const DIRECTOR: Options = {
   raft: { persistence: { segmentBytes: 2 ** 20 }, snapshot: { logEntries: 2_000, keepEntries: 500 } },
 };
 
-/** The datagrams of a network, with which directors and transfers use long packets. */
+/** The datagrams of a network, with which directors and transfers use long packets on `@matrixai/quic`. */
 const TRANSPORT = { datagramBytesMax: 1_350 };
