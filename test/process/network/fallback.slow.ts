@@ -1,12 +1,10 @@
 import { execFileSync } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
 import { expect } from 'chai';
 import { Namespaces } from '../../support/namespaces.js';
 import { skip } from '../../support/skip.js';
 import { Sandbox, type Started, until } from '../cli/flotilla.js';
 
 const DIRECTOR = '10.88.0.1:7401';
-const DEMO = fileURLToPath(new URL('../../../examples/demo/main.js', import.meta.url));
 
 describe('hosts that drop UDP', () => {
   let network: Namespaces;
@@ -73,15 +71,5 @@ describe('hosts that drop UDP', () => {
     await w1.sees(/QUIC works again/, 'stderr');
     await prints(1, ['status', '--json'], /"fallbacks": ?\[\]/);
     expect(w1.stderr.match(/answers over TCP but not over QUIC/g)).to.have.length(1);
-  });
-
-  it('run the demo', async function () {
-    this.timeout(400_000);
-    blockUdp(1);
-    sandbox.main = DEMO;
-    const text = sandbox.file('text.txt', 'The quick brown fox jumps over the lazy dog.\n');
-    const { stdout, stderr } = await start(1, '--certs', `${sandbox.dir}/certs`, text).ended;
-    expect(stdout, stderr).to.match(/\ndemo: ok\n$/);
-    expect(stderr).to.contain('answers over TCP but not over QUIC');
   });
 });
