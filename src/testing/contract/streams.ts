@@ -90,6 +90,24 @@ export function streamFacts(current: () => ContractHarness): void {
     assert.equal(near.text, 'answer, more');
   });
 
+  it('delivers a whole stream to a receiver that pauses until both directions have ended', async () => {
+    const harness = current();
+    harness.serve = (far) => {
+      far.stream?.pause();
+      far.stream?.end();
+    };
+    const { connection, server } = await harness.open();
+    const near = opened(connection);
+    write(near.stream, 'all at once');
+    near.stream.end();
+    await harness.until('the receiver has ended', () => near.fins === 1);
+    await harness.linger();
+    server.streams[0]?.stream?.resume();
+    await harness.until('it has ended', () => server.streams[0]?.fins === 1 || server.closes.length > 0);
+    await harness.linger();
+    assert.deepEqual([server.streams[0]?.text, server.closes], ['all at once', []]);
+  });
+
   it('accepts streams that the server opens', async () => {
     const harness = current();
     const { handler, serverConnection } = await harness.open();

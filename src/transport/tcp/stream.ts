@@ -131,10 +131,13 @@ export class TcpStream implements Stream {
   attach(link: Link, wire: Http2Stream): void {
     this.link = link;
     this.wire = wire;
+    // Data that came with the request is buffered already.
+    if (wire.readableLength > 0) this.countArrival(wire.readableLength);
     // A paused readable has no event for new data, which has to be counted all the same.
     const push = wire.push.bind(wire);
     wire.push = (chunk: Buffer | null) => push(chunk === null ? null : this.onArrival(chunk));
-    wire.on('data', this.onData).on('end', this.onEnd).on('close', this.onClose);
+    // If the end has arrived too, Node.js has added a listener that destroys the stream. `onEnd` has to run first.
+    wire.on('data', this.onData).prependListener('end', this.onEnd).on('close', this.onClose);
     for (const [type, code] of this.early ?? []) link.notify(type, this.id, code);
     if (this.localDone && isUnidirectional(this.id) && this.early?.[0]?.[0] !== NOTICE.RESET) wire.end();
     else this.host.sendLater(this);
@@ -229,11 +232,15 @@ export class TcpStream implements Stream {
   /** A chunk is a view of all that was read from the socket with it. One that has to wait must not keep that alive. */
   private onArrival(chunk: Buffer): Buffer {
     this.link?.onStreamData();
-    if (this.remoteDone || chunk.length === 0) return chunk;
-    this.host.counters[RECEIVED[this.trafficClass]] += chunk.length;
-    this.hold(chunk.length + CHUNK_BYTES);
+    if (chunk.length > 0) this.countArrival(chunk.length);
     const isWasteful = this.queue.length > 0 && 2 * chunk.length < chunk.buffer.byteLength;
     return isWasteful ? Buffer.from(new Uint8Array(chunk).buffer) : chunk;
+  }
+
+  private countArrival(bytes: number): void {
+    if (this.remoteDone) return;
+    this.host.counters[RECEIVED[this.trafficClass]] += bytes;
+    this.hold(bytes + CHUNK_BYTES);
   }
 
   private readonly onData = (chunk: Buffer): void => {
