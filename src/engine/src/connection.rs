@@ -12,8 +12,7 @@ use crate::table::{with, with_entry};
 
 /// The result of `send` while the pacer holds the next packet back.
 const PACED: f64 = -1.0;
-/// A packet may leave this early, because the timers of Node.js count whole milliseconds and fire late.
-const PACING_SLACK: Duration = Duration::from_millis(2);
+const PACING_LEAD_MIN: Duration = Duration::from_millis(5);
 
 /// Decrypts the datagram in place.
 #[napi(catch_unwind)]
@@ -40,13 +39,18 @@ pub fn send(handle: f64, out: Writable) -> Result<f64> {
 }
 
 /// Only BBR has a pacer. A handshake and a close never wait for it.
+///
+/// The pacer does not make up for a late packet, and a busy event loop is often late, so BBR would mistake that for a slow path.
+/// Packets may therefore lead their schedule by half a round trip. The rate stays that of the pacer.
 fn paced_until(quic: &quiche::Connection) -> Option<Instant> {
     let is_open = quic.is_established() && quic.local_error().is_none() && !quic.is_draining() && !quic.is_closed();
     if quic.gcongestion_enabled() != Some(true) || !is_open {
         return None;
     }
-    let release = quic.get_next_release_time()?.time(Instant::now() + PACING_SLACK)?;
-    Some(release - PACING_SLACK)
+    let now = Instant::now();
+    let release = quic.get_next_release_time()?.time(now + PACING_LEAD_MIN)?;
+    let lead = PACING_LEAD_MIN.max(quic.path_stats().next()?.min_rtt? / 2);
+    release.checked_sub(lead).filter(|&due| due > now)
 }
 
 /// The whole milliseconds until the next timer of quiche or of the pacer, or `DONE` without a timer.

@@ -240,7 +240,7 @@ describe('a connection on the addon', () => {
         if (native.isPaced) pauses += 1;
         return size;
       };
-      const text = randomBytes(100_000).toString('hex');
+      const text = randomBytes(200_000).toString('hex');
       do expect((await echo(connection, text)) === text, 'the echo is intact').to.equal(true);
       while (pauses === 0);
     } finally {
