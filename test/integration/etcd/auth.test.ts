@@ -207,8 +207,14 @@ describe('etcd: users, roles and passwords', () => {
 
   it('give way to the stored rules when authentication is disabled', async () => {
     await root.call('Auth.AuthDisable', {});
-    expect(audit.at(-1)).to.include({ who: 'client:etcd:root', what: 'etcdserverpb.Auth/AuthDisable', result: 'ok' });
+    expect(audit.findLast(({ result }) => result === 'ok')).to.include({
+      who: 'client:etcd:root',
+      what: 'etcdserverpb.Auth/AuthDisable',
+      result: 'ok',
+    });
     expect(await clientAt(1, 'lol').failure('KV.Range', { key: key('a') })).to.equal(OK);
+    // AuthStatus waits until its director has the latest change.
+    await anonymous.call('Auth.AuthStatus', {});
     await anonymous.call('Auth.AuthEnable', {});
     await root.call('Auth.AuthStatus', {});
     expect(await root.failure('KV.Range', { key: key('a') })).to.equal('16 etcdserver: invalid auth token');

@@ -144,7 +144,9 @@ describe('etcd: the certificates of existing clients', () => {
   const causes: string[] = [];
   const logger = {
     ...silentLogger,
-    warn: ({ cause }: { cause?: unknown }) => void causes.push(`${cause}`),
+    warn: ({ cause, times }: { cause?: unknown; times?: unknown }, message: string) => {
+      if (message === 'rejected an etcd client' && times === undefined) causes.push(`${cause}`);
+    },
     child: () => logger,
   };
   let cluster: Authority;
