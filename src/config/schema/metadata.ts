@@ -21,7 +21,7 @@ const etcdSchema = v.strictObject({
     integer(
       { min: 1, max: 16_384 },
       {
-        what: "Maximum number of comparisons in a transaction of an etcd client, and of operations in each branch, like etcd's `--max-txn-ops`.",
+        what: "Maximum number of comparisons in a transaction of an etcd client, and of operations in each branch, like etcd's `--max-txn-ops`. A request has at most 50,000 protobuf fields, which is 12,500 plain puts.",
         larger: 'a single request can block the directors for longer',
         smaller: 'clients must split their transactions',
       },

@@ -32,7 +32,8 @@ export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
     }),
     '/etcdserverpb.KV/Txn': unary(pb.TxnRequest, pb.TxnResponse, (request, call) => txn(context, request, call)),
     '/etcdserverpb.KV/Compact': unary(pb.CompactionRequest, pb.CompactionResponse, async ({ revision }, call) => {
-      // etcd refuses to compact to the same revision twice.
+      // etcd rejects a second compaction to the same revision. A follower may not have applied the first one yet.
+      await context.barrier(call.timeoutMs);
       if (revision <= context.host.store.machine.compactRevision) throw etcdError('compacted');
       await context.execute({ type: 'compact', revision }, call);
       return { header: context.header() };
