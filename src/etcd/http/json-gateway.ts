@@ -4,8 +4,8 @@ import type { MetadataUser } from '../../metadata/index.js';
 import { etcdErrorOf } from '../errors.js';
 import { LongResponse, type MessageStream, type Method, type StreamMethod, type UnaryMethod } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { decodeMessage, FIELDS_MAX } from '../protobuf/decode.js';
-import { fromJson, toJson } from '../protobuf/json.js';
+import { FIELDS_MAX } from '../protobuf/decode.js';
+import { encodedToJson, fromJson, toJson } from '../protobuf/json.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import { readBody, readObjects } from './body.js';
 import type { HttpExchange } from './exchange.js';
@@ -167,7 +167,7 @@ export function* jsonTexts(schema: Schema, parts: readonly Buffer[]): Generator<
   let separator = '';
   let text = '{';
   for (const part of parts) {
-    for (const [name, value] of Object.entries(toJson(schema, decodeMessage(schema, part)))) {
+    for (const [name, value] of Object.entries(encodedToJson(schema, part))) {
       const json = JSON.stringify(value);
       if (name === open) {
         text += `,${json.slice(1, -1)}`;

@@ -8,12 +8,12 @@ import type { Int64, Message, Schema } from './schema.js';
  * @throws MalformedBytes
  */
 export function decodeMessage<S extends Schema>(schema: S, buffer: Buffer): Message<S> {
-  return decodeLayout(layoutOf(schema), buffer) as Message<S>;
+  return readMessage({ buffer, at: 0, fieldsLeft: FIELDS_MAX }, layoutOf(schema), buffer.length, 0) as Message<S>;
 }
 
-/** Like {@link decodeMessage}, for a schema in the form that codecs need. */
-export function decodeLayout(layout: Layout, buffer: Buffer): Record<string, unknown> {
-  return readMessage({ buffer, at: 0, fieldsLeft: FIELDS_MAX }, layout, buffer.length, 0);
+/** Like {@link decodeMessage}, for a message that this director has encoded. It may have any number of fields. */
+export function decodeOwn(layout: Layout, buffer: Buffer): Record<string, unknown> {
+  return readMessage({ buffer, at: 0, fieldsLeft: Number.POSITIVE_INFINITY }, layout, buffer.length, 0);
 }
 
 interface Cursor {
