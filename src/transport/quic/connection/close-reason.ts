@@ -65,7 +65,7 @@ const TLS_ALERTS: Partial<Record<number, readonly [Reason, string]>> = {
     'CONNECT_FAILED',
     'no common TLS parameters; a certificate with an Ed25519 or P-521 key needs Flotilla 0.3.0 on both sides (handshake_failure)',
   ],
-  42: ['UNAUTHENTICATED', 'the certificate is not acceptable (bad_certificate)'],
+  42: ['UNAUTHENTICATED', 'the certificate is not acceptable; it may be for another role (bad_certificate)'],
   43: ['UNAUTHENTICATED', 'the certificate is of a wrong kind (unsupported_certificate)'],
   44: ['UNAUTHENTICATED', 'the certificate is revoked (certificate_revoked)'],
   45: ['UNAUTHENTICATED', 'the certificate has expired or is not valid yet (certificate_expired)'],
