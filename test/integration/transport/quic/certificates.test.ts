@@ -115,7 +115,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
     const client = await endpoint('client', 'c1');
     const asDirector = await connect(client, worker, { role: 'director' }).end();
     expect(asDirector.reason).to.equal('UNAUTHENTICATED');
-    expect(asDirector.message).to.match(/role|expected a director/);
+    expect(asDirector.message).to.match(isTcp ? /not for this role/ : /bad_certificate|certificate_unknown/);
     const asOther = await connect(client, worker, { id: 'w2' as never }).end();
     expect(asOther).to.deep.include({ by: 'local', code: 3, reason: 'UNAUTHENTICATED' });
     expect(asOther.message).to.contain('worker w1').and.to.contain('w2');
