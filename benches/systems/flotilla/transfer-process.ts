@@ -1,7 +1,6 @@
 /** Entry point of the process of the loss suite, which has both sides of a transfer. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UdpProxy } from '../../../src/testing/index.js';
-import { SILENT_CONNECTION_HANDLER } from '../../../src/transport/connection.js';
 import { type Connection, SILENT_STREAM_HANDLER } from '../../../src/transport/index.js';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { serveRequests } from '../../harness/child.js';
@@ -18,6 +17,7 @@ export interface TransferJob {
   readonly proxied?: { readonly path: LinkPath; readonly seed: number } | undefined;
 }
 
+const SILENT = { onOpen() {}, onStream: () => SILENT_STREAM_HANDLER, onClosed() {} };
 const certificates = new BenchCertificates();
 
 serveRequests({
@@ -44,11 +44,8 @@ serveRequests({
           return { ...SILENT_STREAM_HANDLER, onData };
         };
         const onClosed = (_: Connection, { message }: { readonly message: string }) => reject(new Error(message));
-        server.listen(() => ({ ...SILENT_CONNECTION_HANDLER, onStream }));
-        client.connect(
-          { address: (proxy ?? server).address, role: 'worker' },
-          { ...SILENT_CONNECTION_HANDLER, onOpen, onClosed },
-        );
+        server.listen(() => ({ ...SILENT, onStream }));
+        client.connect({ address: (proxy ?? server).address, role: 'worker' }, { ...SILENT, onOpen, onClosed });
       });
       await sleep(seconds * 1_000);
       return receivedBytes / 1e6 / seconds;

@@ -1,7 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, SessionOptions } from 'node:http2';
 import { closedWithCode, peerText } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
-import type { TcpOptions } from './context.js';
 
 /** The ALPN name of the mapping, which the wire protocol page of the book describes. */
 export const ALPN = 'flotilla/1';
@@ -111,7 +110,7 @@ export function readClose(data: Buffer | undefined, wasOpen: boolean): CloseReas
 /** The SETTINGS frame with which a server has to begin. */
 export const EMPTY_SETTINGS = Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
 
-export function sessionOptions({ streamWindowBytes }: TcpOptions): SessionOptions {
+export function sessionOptions({ streamWindowBytes }: { readonly streamWindowBytes: number }): SessionOptions {
   return {
     settings: { enablePush: false, initialWindowSize: streamWindowBytes, maxHeaderListSize: HEADER_BYTES_MAX },
     // In megabytes. Beyond it, Node.js would reset new streams because others wait. The buffer budget limits that memory.
