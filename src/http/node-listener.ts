@@ -9,7 +9,7 @@ import type { FetchHandler } from './gateway.js';
  * is aborted when the client leaves. It must run before any middleware that reads the body.
  */
 export function toNodeListener(handler: FetchHandler): (request: IncomingMessage, response: ServerResponse) => void {
-  return (request, response) => {
+  const serve = (request: IncomingMessage, response: ServerResponse): void => {
     const left = new AbortController();
     response.once('close', () => response.writableFinished || left.abort());
     // The client may have left while middleware ran.
@@ -18,6 +18,11 @@ export function toNodeListener(handler: FetchHandler): (request: IncomingMessage
       .then((answered) => send(answered, response, left.signal))
       .then(() => discardBody(request))
       .catch(() => response.destroy());
+  };
+  return (request, response) => {
+    // A pipelined response gets no `close` event while it waits for the socket, so its call could not be cancelled.
+    if (response.socket === null) response.once('socket', () => serve(request, response));
+    else serve(request, response);
   };
 }
 

@@ -1,6 +1,7 @@
 import { deepStrictEqual } from 'node:assert';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
+import { connect } from 'node:net';
 import { Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { expect } from 'chai';
@@ -157,6 +158,22 @@ describe('the HTTP gateway', () => {
       const [response] = (await once(stalled, 'response')) as [IncomingMessage];
       expect(response.statusCode).to.equal(504);
       stalled.destroy();
+    });
+
+    it('answers pipelined requests in order, and leaves no call behind when their client leaves', async () => {
+      const get = (message: string) =>
+        `GET /test.web/count?message=${message} HTTP/1.1\r\nhost: localhost\r\naccept: text/event-stream\r\n\r\n`;
+      const socket = connect(Number(new URL(url).port), '127.0.0.1');
+      let received = '';
+      socket.on('data', (chunk) => {
+        received += chunk;
+      });
+      socket.write(get('{"to":1}') + get('{"to":2,"after":"hang"}').repeat(3));
+      await until(() => received.includes('{"n":2}'));
+      socket.destroy();
+      expect(received.match(/^data: .*/gm)?.join(' ')).to.equal('data: {"n":1} data: {} data: {"n":1} data: {"n":2}');
+      await until(() => site.client.stats().workers.every(({ outstanding }) => outstanding === 0));
+      expect(handled()).to.have.length(2);
     });
 
     it('stops the worker while the HTTP client does not read', async () => {
