@@ -106,11 +106,11 @@ export class Activation implements Actor<unknown> {
     if (this.isBusy) return this.enqueue({ handler, input, context, answer: deferred() });
     const output = this.begin(handler, input, context);
     if (this.saving === undefined && !isThenable(output)) {
-      this.turn = 0;
+      this.endTurn(context);
       return output;
     }
     const answer = deferred<unknown>();
-    void this.finish(answer, output);
+    void this.finish(answer, output, context);
     return answer.promise;
   }
 
@@ -187,7 +187,13 @@ export class Activation implements Actor<unknown> {
     }
   }
 
-  private async finish(answer: Call['answer'], output: unknown): Promise<void> {
+  /** The actor does not wait for calls that are made later through `context.client`, so they cannot form a cycle. */
+  private endTurn(context: ChainedContext): void {
+    this.turn = 0;
+    context.holder = undefined;
+  }
+
+  private async finish(answer: Call['answer'], output: unknown, context: ChainedContext): Promise<void> {
     this.running = answer;
     this.setBusy();
     let hasFailed = false;
@@ -197,7 +203,7 @@ export class Activation implements Actor<unknown> {
     } catch (error) {
       [hasFailed, outcome] = [true, error];
     }
-    this.turn = 0;
+    this.endTurn(context);
     try {
       // The handler has not waited for its save.
       if (this.saving !== undefined) await this.saving;
@@ -218,7 +224,7 @@ export class Activation implements Actor<unknown> {
       const { handler, input, context, answer } = call;
       if (context.signal.aborted) answer.reject(context.signal.reason);
       else if (!this.confirm()) answer.reject(this.moved('its worker could not renew its lease'));
-      else return void this.finish(answer, this.begin(handler, input, context));
+      else return void this.finish(answer, this.begin(handler, input, context), context);
     }
     this.mailbox = undefined;
     this.setIdle();

@@ -30,7 +30,7 @@ export const CHAIN_HEADER = 'flotilla-chain';
 
 /** The context of a call that an actor serves. */
 export interface ChainedContext extends CallContext {
-  holder?: { readonly turnId: string };
+  holder?: { readonly turnId: string } | undefined;
 }
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;

@@ -4,7 +4,7 @@ import { shardOfKey } from '../../../src/actors/definition/index.js';
 import { type Actor, type ActorOptions, defineActor, implementActor } from '../../../src/actors/index.js';
 import { RpcError } from '../../../src/base/index.js';
 import type { ClusterClient } from '../../../src/client/index.js';
-import { type Implementation, serverStream, unary } from '../../../src/rpc/index.js';
+import { type CallContext, type Implementation, serverStream, unary } from '../../../src/rpc/index.js';
 import type { Worker } from '../../../src/worker/index.js';
 import { ActorCluster } from './actor-cluster.js';
 
@@ -25,7 +25,7 @@ describe('actors', () => {
   let client: ClusterClient;
   let cells: Implementation;
   let workers: Worker[];
-  let script: (actor: Actor<unknown>) => unknown;
+  let script: (actor: Actor<unknown>, context: CallContext) => unknown;
   let activations: number;
 
   async function start(count: number, options: Partial<ActorOptions<typeof METHODS, unknown>> = {}, isGranted = true) {
@@ -45,7 +45,7 @@ describe('actors', () => {
         },
         get: ({ state }) => state,
         parse: (_, number) => number + 1,
-        run: (cell) => script(cell),
+        run: (cell, _, context) => script(cell, context),
         async relay({ key }, { keys: [next, ...keys], waitMs }, context): Promise<string> {
           await cluster.sleep(waitMs);
           return next === undefined ? key : await Cell.at(context.client, next).relay({ keys, waitMs: 0 });
@@ -156,6 +156,22 @@ describe('actors', () => {
       });
     }
     expect(await run(at().relay({ keys: ['b', 'c'], waitMs: 0 }))).to.equal('c');
+  });
+
+  it('do not take a call that is made after its handler has ended for a cycle', async () => {
+    await start(1);
+    for (const output of [1, Promise.resolve(1)]) {
+      let later: CallContext | undefined;
+      script = (_, context) => {
+        later = context;
+        return output;
+      };
+      await run(at().run());
+      expect(await run(Cell.at(later!.client, `inactive ${output}`).get())).to.equal(0);
+      const running = at().relay({ keys: [], waitMs: 500 });
+      await cluster.pass(100);
+      expect(await run(Promise.all([running, Cell.at(later!.client, 'a').get()]))).to.deep.equal(['a', 0]);
+    }
   });
 
   it('are deactivated when idle, unless they have a stream, and load what they saved', async () => {
