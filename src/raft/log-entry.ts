@@ -62,7 +62,7 @@ export function entryBytes(entry: LogEntry): number {
   return ENTRY_HEAD_BYTES + entry.data.length;
 }
 
-/** Writes the entry at offset `at` and returns the offset behind it. */
+/** Writes the entry at offset `at` and returns the offset after it. */
 export function writeEntry(bytes: Buffer, at: number, entry: LogEntry): number {
   writeEntryHead(bytes, at, entry);
   bytes.set(entry.data, at + ENTRY_HEAD_BYTES);

@@ -30,9 +30,9 @@ export interface StoredLog {
 /**
  * The durable log of one Raft group.
  *
- * Writes are carried out in the order of the calls. When the promise of a write resolves, this write and all earlier
- * ones are durable. After a crash, an unfinished write may be there in part, but only as a prefix of its entries, and
- * never without the writes before it.
+ * Writes are executed in the order of the calls. When the promise of a write resolves, this write and all earlier ones
+ * are durable. After a crash, an unfinished write may be there in part, but only as a prefix of its entries, and never
+ * without the writes before it.
  *
  * The optional members are those of a log on a disk. A group works without them too.
  */
@@ -48,14 +48,14 @@ export interface LogStore {
   write?(batch: LogBatch, done: (error: FlotillaError | undefined) => void): void;
   /** Frees reserved disk space, as far as possible, so that a snapshot can be written on a full disk. Never rejects. */
   freeSpace?(): Promise<void>;
-  /** The room on the disk. Default: enough. */
+  /** The free space on the disk. Default: enough. */
   readonly room?: DiskRoom;
   /** Calls `listener` when `room` may have changed. */
   onRoom?(listener: () => void): void;
 }
 
 /**
- * How much room a disk has for log entries. A larger number means more room.
+ * How much space a disk has for log entries. A larger number means more space.
  *
  * - `NONE`: only for what the protocol itself has to write, such as votes and the entries that a leader has accepted
  * - `RESERVE`: also for commands that free space or keep something alive (see `StateMachine.mayUseReserve`)

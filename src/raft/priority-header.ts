@@ -1,11 +1,11 @@
 import type { CommandPriority } from './replicated-group.js';
 
-/** The importance of a user's write beside others. `urgent` is only for the cluster itself. */
+/** The priority of a user's write. `urgent` is reserved for the cluster itself. */
 export type WritePriority = Exclude<CommandPriority, 'urgent'>;
 
 /**
- * The options of a call that carries a write. The priority is a header, which older versions ignore. What was sent before a
- * write of high priority does not delay it on the way either, because it takes the control lane.
+ * The options of a call that carries a write. The priority is a header, which older versions ignore. A high-priority
+ * write uses the control lane, so earlier traffic does not delay it in transit.
  */
 export function callOptionsFor(priority: WritePriority): {
   readonly priority?: 'control';

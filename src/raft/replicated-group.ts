@@ -7,11 +7,11 @@ export type GroupId = Brand<number, 'GroupId'>;
 /**
  * How recent the state must be that a read sees.
  *
- * - `linearizable`: the read sees every write that was acknowledged before it began. It costs one round of heartbeats,
+ * - `linearizable`: the read sees every write that was acknowledged before it began. It costs one heartbeat round,
  *   which all waiting reads share.
  * - `lease`: the same guarantee, as long as the clocks of the members drift apart no faster than configured. A leader
  *   that holds a lease needs no round trip.
- * - `eventual`: the read sees the state of this member, which may be old but is consistent in itself.
+ * - `eventual`: the read sees the state of this member, which may be stale but is internally consistent.
  */
 export type Consistency = 'linearizable' | 'lease' | 'eventual';
 
@@ -23,13 +23,13 @@ export type Consistency = 'linearizable' | 'lease' | 'eventual';
 export type CommandPriority = 'urgent' | 'high' | 'normal' | 'low';
 
 export interface ProposeOptions {
-  /** Time for an answer in milliseconds; waiting for a leader is part of it. Default: that of the group. */
+  /** Timeout in milliseconds, including the wait for a leader. Default: that of the group. */
   readonly timeoutMs?: number | undefined;
   /** Default `normal`. */
   readonly priority?: CommandPriority | undefined;
 }
 
-/** Gets what the state machine answered to a command, or why there is no answer. */
+/** Receives the state machine's reply to a command, or the error. */
 export type CommandSettle = Settle<Uint8Array>;
 
 export interface LeadershipView {
@@ -59,8 +59,8 @@ export interface ReplicatedGroup {
    */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array>;
   /**
-   * Like `propose`, with callbacks and at this node only. Rejects with `NOT_LEADER` when it does not lead. `command` is not copied,
-   * so the caller must not change it afterwards.
+   * Like `propose`, with callbacks and at this node only. Rejects with `NOT_LEADER` when it is not the leader.
+   * `command` is not copied, so the caller must not change it afterwards.
    */
   submit(command: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void;
   /**
@@ -71,7 +71,8 @@ export interface ReplicatedGroup {
    */
   submitAll(commands: Uint8Array, count: number, options: ProposeOptions | undefined, settle: CommandSettle): void;
   /**
-   * Resolves when the state machine of this node is recent enough to answer the read. For `eventual` that is at once.
+   * Resolves when the state machine of this node is recent enough to answer the read. For `eventual` that is
+   * immediately.
    *
    * @throws RpcError `NO_LEADER`, `OVERLOADED`, `CLOSED`
    */

@@ -1,6 +1,6 @@
 import type { LogIndex, SnapshotMeta } from './log-entry.js';
 
-/** A snapshot that is complete and whose checksum is right. */
+/** A snapshot that is complete and whose checksum is valid. */
 export interface StoredSnapshot {
   readonly meta: SnapshotMeta;
   readonly sizeBytes: number;
@@ -11,7 +11,7 @@ export interface StoredSnapshot {
 /** Some bytes of a snapshot. */
 export interface SnapshotPart {
   readonly bytes: Uint8Array;
-  /** Their CRC-32, if it is known without computing it. */
+  /** Their CRC-32, if already known. */
   readonly checksum?: number | undefined;
 }
 
@@ -46,7 +46,7 @@ export interface SnapshotStore {
   /**
    * The newest snapshot that is not damaged.
    *
-   * @param check `ends` checks only its beginning and end, for a caller that goes on to `read` it. Default: `whole`
+   * @param check `ends` checks only its beginning and end, for a caller that will `read` it next. Default: `whole`
    */
   latest(check?: 'whole' | 'ends'): Promise<StoredSnapshot | undefined>;
   /** Writes a snapshot of this member's own state. Resolves when it is durable. */

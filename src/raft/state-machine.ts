@@ -10,7 +10,7 @@ import type { LogIndex } from './log-entry.js';
 export interface StateMachine {
   /**
    * Applies the commands of the entry at `index`, in order, and returns one reply for each. It must not throw, because
-   * it would throw on every member: the reply to a command that cannot be decoded or is refused says so.
+   * it would throw on every member: report an undecodable or rejected command in its reply.
    *
    * @param repliesWanted false when nobody on this member waits for the replies; the result is ignored then. The state
    * must not depend on it. Default true
@@ -38,10 +38,12 @@ export interface StateMachine {
    * The leader has a reserve in its log for such commands. Without this method there are none.
    */
   mayUseReserve?(command: Uint8Array): boolean;
-  /** Returns the answer to commands for which the leader has no memory; `undefined` while it has. Called for each command. */
+  /**
+   * Returns the error for commands when the leader is out of memory; otherwise `undefined`. Called for each command.
+   */
   whyFull?(): RpcError | undefined;
   /**
-   * Takes a snapshot of the present state. The chunks are read later, while `apply` goes on, and must not show its
+   * Takes a snapshot of the current state. The chunks are read later, while `apply` continues, and must not show its
    * effects. The machine may reuse the memory of a chunk when the next one is read.
    */
   snapshot(): AsyncIterable<Uint8Array>;

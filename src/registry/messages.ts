@@ -4,8 +4,8 @@ import type { WorkerRecord } from './worker-record.js';
 
 /**
  * The messages of `flotilla.registry`. What peers send is decoded here, once. The limits keep a single worker from
- * filling the memory of every client. Checks of lists end at the first mistake: a compressed message of 500 bytes can have half a
- * million of them, whose descriptions take seconds.
+ * filling the memory of every client. List validation stops at the first error: a compressed message of 500 bytes can
+ * have half a million of them, which would take seconds to describe.
  */
 const nodeIdSchema = v.pipe(
   v.string(),
@@ -51,7 +51,7 @@ const registrationEntries = {
 const renewalEntries = {
   /** The ticket key that the worker already has. */
   ticketKeyId: v.optional(ticketKeyIdSchema),
-  /** How late the timers of the worker have been lately, in milliseconds. Its lease lasts longer accordingly. */
+  /** The worker's recent timer lag, in milliseconds. Its lease is extended accordingly. */
   lateMs: v.optional(durationSchema),
 };
 
@@ -68,7 +68,7 @@ export const renewRequestSchema = v.object({
 export const setStateRequestSchema = v.object({ ...keyEntries, state: stateSchema });
 export const workerKeySchema = v.object(keyEntries);
 
-/** What a client has seen fail since its last report. */
+/** The failures that a client has seen since its last report. */
 const reportEntries = {
   /** Methods that no worker serves, with the number of calls. */
   missing: v.pipe(
@@ -139,7 +139,9 @@ const watchStartEntries = {
   revision: countSchema,
   /** How long live workers may still be missing, in milliseconds, because the director has not been up for a lease. */
   settledInMs: durationSchema,
-  /** A message comes at least this often, in milliseconds. After a much longer silence the director has to be dead. */
+  /**
+   * A message comes at least this often, in milliseconds. After a much longer silence the director is presumed dead.
+   */
   heartbeatMs: v.pipe(v.number(), v.finite(), v.minValue(1)),
   directors: v.optional(directorsSchema),
 };
@@ -162,14 +164,14 @@ const watchMessageSchema = v.variant('type', [
   v.object({ type: v.literal('heartbeat'), revision: countSchema }),
   /** The directors of the cluster have changed. */
   v.object({ type: v.literal('directors'), directors: directorsSchema }),
-  /** All workers that the failure detector doubts now. A worker that is not listed is not doubted. */
+  /** All workers that the failure detector currently considers suspected or failed. Any other worker is alive. */
   v.object({
     type: v.literal('liveness'),
     suspected: v.pipe(v.array(nodeIdSchema), v.maxLength(DOUBTED_MAX), v.readonly()),
     failed: v.pipe(v.array(nodeIdSchema), v.maxLength(DOUBTED_MAX), v.readonly()),
     /**
-     * The workers whose event loop a handler blocks, each with the methods that have a running handler there, as indexes into its
-     * record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
+     * The workers whose event loop is blocked by a handler, each with the methods that have a running handler there, as
+     * indexes into its record. They are in `suspected` too, so that clients before 0.3.0 avoid them.
      */
     busy: v.exactOptional(v.pipe(v.array(busyWorkerSchema), v.maxLength(DOUBTED_MAX), v.readonly())),
   }),

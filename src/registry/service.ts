@@ -17,9 +17,9 @@ import {
 } from './messages.js';
 
 /**
- * What directors serve about workers. Every node may call `watch`, `ready` and `report`. The other methods are for a worker that
- * speaks about itself; anyone else gets `FORBIDDEN`. They are not marked idempotent, because such calls may be sent as
- * 0-RTT data, which can be replayed: a replayed registration would bring a dead worker back.
+ * The worker registry service of the directors. Every node may call `watch`, `ready` and `report`. The other methods
+ * are for a worker that acts on its own record; anyone else gets `FORBIDDEN`. They are not marked idempotent, because
+ * such calls may be sent as 0-RTT data, which can be replayed: a replayed registration would bring a dead worker back.
  */
 export const RegistryService = defineService('flotilla.registry', {
   register: unary<RegisterRequest, LeaseReply>({ input: registerRequestSchema }),
@@ -28,7 +28,7 @@ export const RegistryService = defineService('flotilla.registry', {
   deregister: unary<WorkerKeyRequest, Record<string, never>>({ input: workerKeySchema }),
   /** Answers if the director is in contact with the leader, and fails with `NO_LEADER` otherwise. */
   ready: unary<Record<string, never>, Record<string, never>>({ idempotent: true }),
-  /** A client tells what it alone can see: calls that no worker could get. Directors before 0.2.0 do not know this. */
+  /** A client reports what only it can see: calls that reached no worker. Directors before 0.2.0 lack this method. */
   report: unary<ClientReport, Record<string, never>>({ input: clientReportSchema }),
   watch: serverStream<WatchRequest, WatchMessage>({ input: watchRequestSchema }),
 });

@@ -8,8 +8,8 @@ export interface WorkerKey {
    */
   readonly instance: string;
   /**
-   * The id in the certificate that the worker has shown to the director. It is the worker's own id, or the beginning of it when
-   * several workers share the certificate. Missing in records that an older director has written.
+   * The id in the certificate that the worker presented to the director. It is the worker's own id, or a prefix of it
+   * when several workers share the certificate. Missing in records that an older director has written.
    */
   readonly certificate?: NodeId | undefined;
 }
@@ -27,7 +27,7 @@ export interface WorkerMethod {
   readonly concurrency?: number;
 }
 
-/** What a worker says about itself. */
+/** A worker's description of itself. */
 export interface WorkerRegistration extends WorkerKey {
   /**
    * Where clients reach the worker. A director replaces a wildcard address by the one that the worker connects from.

@@ -2,7 +2,7 @@ import type { FlotillaError } from '../base/index.js';
 import type { HardState, LogBatch, LogEntry, LogIndex, LogStore, StoredLog } from '../raft/index.js';
 
 /**
- * A log for directors without a data directory. It is lost when the process ends. The director must then join again as
+ * A log for directors without a data directory. It is lost when the process exits. The director must then join again as
  * a new member, because it no longer knows for whom it voted and which entries it acknowledged.
  *
  * Within the process, the log can be closed and opened again.

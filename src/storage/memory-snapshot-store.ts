@@ -2,7 +2,7 @@ import * as zlib from 'node:zlib';
 import { type Crc32, FlotillaError, tableCrc32 } from '../base/index.js';
 import type { LogIndex, SnapshotDraft, SnapshotMeta, SnapshotStore, StoredSnapshot } from '../raft/index.js';
 
-/** Snapshots for directors without a data directory. They are lost when the process ends. */
+/** Snapshots for directors without a data directory. They are lost when the process exits. */
 export class MemorySnapshotStore implements SnapshotStore {
   private complete: MemorySnapshot[] = [];
   private readonly drafts = new Map<LogIndex, MemoryDraft>();

@@ -12,7 +12,9 @@ import { onHeartbeatReply } from './replication/heartbeat-reply.js';
 import { onInstallSnapshot } from './replication/snapshot.js';
 import { becomeFollower } from './transitions.js';
 
-/** Passes a message to the function for its type. Its term has been checked, and so has the leader that sent it. */
+/**
+ * Dispatches a message to the handler for its type. Its term, and the leader that sent it, have already been checked.
+ */
 export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): void {
   const { leadership } = node;
   switch (message.type) {
@@ -62,7 +64,7 @@ export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): 
       onReadIndexReply(node, message);
       break;
     case 'newerTerm':
-      break; // checkTerm has adopted its term, and it says nothing else
+      break; // checkTerm has adopted its term, and it carries nothing else
     default:
       unreachable(message);
   }
@@ -70,9 +72,9 @@ export function dispatch(node: RaftNode, from: MemberId, message: RaftMessage): 
 
 /**
  * Compares the term of a message with the member's own (Raft dissertation, section 3.3). The member adopts a newer
- * term; `MessageTraits.whenOlder` says what becomes of a message with an older one.
+ * term; `MessageTraits.whenOlder` defines what happens to a message with an older one.
  *
- * @returns whether the message is to be handled
+ * @returns whether the message should be handled
  */
 export function checkTerm(node: RaftNode, from: MemberId, message: RaftMessage, traits: MessageTraits): boolean {
   if (message.term === node.term) return true;
@@ -80,10 +82,11 @@ export function checkTerm(node: RaftNode, from: MemberId, message: RaftMessage, 
 }
 
 function onNewerTerm(node: RaftNode, from: MemberId, message: RaftMessage, { isFromLeader }: MessageTraits): boolean {
-  // The term of a pre-vote, and of its grant, is one that the candidate would begin. It has not begun.
+  // A pre-vote and its grant carry the term that the candidate would start, so that term is not adopted.
   if (message.type === 'preVoteRequest') return !node.isLeaderAlive;
   if (message.type === 'preVoteReply' && message.isGranted) return true;
-  // A member that hears its leader ignores candidates (section 4.2.3), unless the leader itself asked for the election.
+  // A member in contact with its leader ignores candidates (section 4.2.3), unless the leader itself asked for the
+  // election.
   if (message.type === 'voteRequest' && !message.isTransfer && node.isLeaderAlive) return false;
   becomeFollower(node, message.term, isFromLeader ? from : undefined, { reason: 'newerTerm', by: from });
   return true;

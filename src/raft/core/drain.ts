@@ -31,7 +31,7 @@ export function collectEffects(node: RaftNode): Effects {
   return effects;
 }
 
-/** Returns the messages that need not wait for the disk, unless there is an event, which comes before them. */
+/** Returns the messages that need not wait for the disk, unless an event is pending, which must be handled first. */
 export function collectMessages({ outbox }: RaftNode): readonly MessageNow[] {
   const { sendNow } = outbox;
   if (sendNow === undefined || outbox.events !== undefined) return NONE;
@@ -51,7 +51,7 @@ export function mayHaveEffects(node: RaftNode): boolean {
 
 /**
  * What the state machine applies next: a snapshot that was received, then entries that are committed and durable on
- * this member. At most `applyBytesMax` are handed out before the state machine has applied them.
+ * this member. At most `applyBytesMax` are released to the state machine and not yet applied.
  */
 function nextApply(node: RaftNode, outbox: Outbox): Apply {
   const { log, options } = node;

@@ -7,7 +7,7 @@ import type { MessageAfterPersist, MessageNow, ReadId } from './message.js';
 export interface Effects {
   /** Write this to the log store, in the order of the calls, and call `persisted(sequence)` when it is durable. */
   readonly persist: Persist | undefined;
-  /** May be sent at once, even before `persist` is durable. */
+  /** May be sent immediately, even before `persist` is durable. */
   readonly sendNow: readonly MessageNow[];
   /** May be sent as soon as the write with the number `sequence` and all earlier ones are durable. */
   readonly sendAfterPersist: AfterPersist;
@@ -48,9 +48,10 @@ export type ReadState =
 /**
  * Why a `readIndex` failed:
  *
- * - `READ_NO_LEADER`: no leader is known, so the read has to be repeated later
- * - `READ_LEADERSHIP_LOST`: the member that was asked does not lead, or its read queue is full; the read has to be repeated
- * - `READ_QUEUE_FULL`: this member leads, and too many reads are waiting already
+ * - `READ_NO_LEADER`: no leader is known, so the read must be retried later
+ * - `READ_LEADERSHIP_LOST`: the member that was asked is not the leader, or its read queue is full; the read must be
+ *   retried
+ * - `READ_QUEUE_FULL`: this member is the leader, and too many reads are already waiting
  */
 export type ReadRefusal = 'READ_NO_LEADER' | 'READ_LEADERSHIP_LOST' | 'READ_QUEUE_FULL';
 
@@ -60,13 +61,13 @@ export type ReadRefusal = 'READ_NO_LEADER' | 'READ_LEADERSHIP_LOST' | 'READ_QUEU
  * - `newerTerm`: a message with a newer term arrived
  * - `quorumLost`: fewer members than a quorum have answered within an election timeout
  * - `diskStalled`: a write to its own disk has taken too long
- * - `removed`: a configuration in which it is no voter is committed
+ * - `removed`: a configuration in which it is not a voter is committed
  */
 export type StepDownReason = 'newerTerm' | 'quorumLost' | 'diskStalled' | 'removed';
 
 export interface StepDown {
   readonly reason: StepDownReason;
-  /** For `quorumLost` and `diskStalled`: for how many milliseconds no quorum has answered, or the write has taken. */
+  /** For `quorumLost` and `diskStalled`: milliseconds without a reply from a quorum, or the duration of the write. */
   readonly forMs?: number;
   /** For `newerTerm`: the member that knows the newer term. */
   readonly by?: MemberId;
@@ -78,7 +79,7 @@ export type RaftEvent =
   | ({
       readonly type: 'steppedDown';
       readonly term: Term;
-      /** Some members may expect no heartbeats, and still rely on this member's node. It has to begin another epoch. */
+      /** Some followers may be quiesced and still rely on this member's node, so the node must start a new epoch. */
       readonly hasQuietFollowers: boolean;
     } & StepDown)
   /** The configuration is in force from now on. It is not committed yet and may be undone. */
@@ -86,11 +87,11 @@ export type RaftEvent =
   /** The configuration is committed. Its entry is among those to be applied. */
   | { readonly type: 'configCommitted'; readonly index: LogIndex; readonly config: ClusterConfig }
   | { readonly type: 'transferAborted'; readonly to: MemberId }
-  /** The leader's disk is full, so it hands over to a member whose disk has more room. */
+  /** The leader's disk is full, so it transfers leadership to a member with more disk space. */
   | { readonly type: 'leavesFullDisk'; readonly to: MemberId }
   /**
-   * This member has committed another entry at `index` than the leader `from`. A majority has lost entries that it had
-   * acknowledged, and this member has not. It must stop, because its state differs from that of the others.
+   * This member has committed a different entry at `index` than the leader `from`. A majority has lost entries that it
+   * had acknowledged, and this member has not. It must stop, because its state differs from that of the others.
    */
   | { readonly type: 'diverged'; readonly index: LogIndex; readonly from: MemberId }
   /** The core has dropped a message that no correct member sends. */

@@ -1,6 +1,6 @@
 import type { RaftMessage } from './message.js';
 
-/** How a message is treated because of its type, whatever it says. */
+/** How a message is treated based on its type, regardless of its content. */
 export interface MessageTraits {
   /** Only the leader of the message's term sends it, so its receiver knows who leads that term. */
   readonly isFromLeader: boolean;
@@ -8,13 +8,13 @@ export interface MessageTraits {
    * What a member does with the message when its own term is newer:
    *
    * - `tellTerm`: drops it and tells the sender the newer term
-   * - `refusePreVote`, `refuseVote`: answers the candidate that it does not get the vote
+   * - `refusePreVote`, `refuseVote`: denies the vote
    * - `handle`: treats it like a message of the current term
    * - `drop`: ignores it
    */
   readonly whenOlder: 'tellTerm' | 'refusePreVote' | 'refuseVote' | 'handle' | 'drop';
   /**
-   * Messages of one class arrive in order; `control` never waits behind `data`, and `bulk` has connections of its own.
+   * Messages of one class arrive in order; `control` never waits behind `data`, and `bulk` has dedicated connections.
    */
   readonly trafficClass: 'control' | 'data' | 'bulk';
 }
@@ -62,10 +62,10 @@ export function traitsOf(message: RaftMessage): MessageTraits {
 
 /**
  * The leader of an older term is told the newer one, and steps down. Otherwise a member whose term is ahead could never
- * rejoin: it ignores the leader, and the others ignore its vote requests while they hear the leader.
+ * rejoin: it ignores the leader, and the others ignore its vote requests while they are in contact with the leader.
  *
- * A read is confirmed by a round of heartbeats that began after the read, so the term of a read request or reply does
- * not matter.
+ * A read is confirmed by a heartbeat round that began after the read, so the term of a read request or reply does not
+ * matter.
  */
 const TRAITS: { readonly [Type in RaftMessage['type']]: MessageTraits } = {
   preVoteRequest: { isFromLeader: false, whenOlder: 'refusePreVote', trafficClass: 'control' },

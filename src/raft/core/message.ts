@@ -21,7 +21,7 @@ export interface PreVoteRequest extends Addressed {
   readonly last: LogPosition;
 }
 
-/** A grant has the term of the request; a refusal has the term of its sender. */
+/** A grant has the term of the request; a rejection has the term of its sender. */
 export interface PreVoteReply extends Addressed {
   readonly type: 'preVoteReply';
   readonly isGranted: boolean;
@@ -31,7 +31,9 @@ export interface PreVoteReply extends Addressed {
 export interface VoteRequest extends Addressed {
   readonly type: 'voteRequest';
   readonly last: LogPosition;
-  /** The leader asked for this election (section 3.10), so members that still hear the leader may vote as well. */
+  /**
+   * The leader asked for this election (section 3.10), so members still in contact with the leader may vote as well.
+   */
   readonly isTransfer: boolean;
 }
 
@@ -58,21 +60,21 @@ export interface AppendAccept extends Addressed {
 /** The log of the sender does not have the entry `previous` of a request. */
 export interface AppendReject extends Addressed {
   readonly type: 'appendReject';
-  /** `previous.index` of the refused request. */
+  /** `previous.index` of the rejected request. */
   readonly rejected: LogIndex;
   /** The last position up to which the two logs may be equal. */
   readonly hint: LogPosition;
 }
 
 /**
- * Shows that the leader is alive, and announces the commit index. The replies of a quorum prove that the sender still
- * leads, which reads and the lease depend on.
+ * Shows that the leader is alive, and announces the commit index. The replies of a quorum prove that the sender is
+ * still the leader, which reads and the lease depend on.
  */
 export interface Heartbeat extends Addressed {
   readonly type: 'heartbeat';
   /** The commit index, but not beyond the entries that the receiver is known to have. */
   readonly commit: LogIndex;
-  /** The number of this round of heartbeats in the leader's term. */
+  /** The number of this heartbeat round in the leader's term. */
   readonly round: number;
 }
 
@@ -81,7 +83,7 @@ export interface HeartbeatReply extends Addressed {
   readonly round: number;
   /** The log ends before the commit index of the heartbeat, so the member has lost entries that it had acknowledged. */
   readonly isBehind: boolean;
-  /** The room on the sender's disk, so that the leader knows whether new entries can be stored. */
+  /** The free space on the sender's disk, so that the leader knows whether new entries can be stored. */
   readonly diskRoom: DiskRoom;
 }
 
@@ -113,7 +115,10 @@ export interface InstallSnapshot extends Addressed {
   readonly meta: SnapshotMeta;
 }
 
-/** Tells the receiver to start an election at once, since the leader hands over to it (section 3.10). */
+/**
+ * Tells the receiver to start an election immediately, because the leader is transferring leadership to it (section
+ * 3.10).
+ */
 export interface TimeoutNow extends Addressed {
   readonly type: 'timeoutNow';
 }
@@ -128,7 +133,7 @@ export interface ReadIndexRequest extends Addressed {
 export interface ReadIndexReply extends Addressed {
   readonly type: 'readIndexReply';
   readonly id: ReadId;
-  /** `undefined` when the receiver of the request could not confirm that it leads. */
+  /** `undefined` when the receiver of the request could not confirm its leadership. */
   readonly index: LogIndex | undefined;
 }
 

@@ -52,16 +52,16 @@ export class RaftNode {
   readonly votes = new Map<MemberId, boolean>();
   electionDeadlineMs = 0;
   /**
-   * A quiet leader sends no heartbeats, and a quiet follower expects none. A leader is quiet only when all members have agreed
-   * to it. See `leadership/quiet.ts`.
+   * A quiesced leader sends no heartbeats, and a quiesced follower expects none. A leader is quiesced only when all
+   * members have agreed to it. See `leadership/quiet.ts`.
    */
   isQuiet = false;
-  /** The last round of heartbeats that this member has heard, and its term. */
+  /** The last heartbeat round that this member has received, and its term. */
   private heardRound = 0;
   private heardRoundTerm = 0;
-  /** The epoch of this member's node; `undefined` when its groups must not be quiet. */
+  /** The epoch of this member's node; `undefined` when its groups must not quiesce. */
   epoch: number | undefined;
-  /** Whether signs of life arrive from the node of a member. */
+  /** Whether node heartbeats arrive from the node of a member. */
   isNodeHeard: (member: MemberId) => boolean = () => false;
   /** Until when this member neither votes nor campaigns, because it may have lost entries (see `lost-entries.ts`). */
   lackingUntilMs = Number.NEGATIVE_INFINITY;
@@ -71,9 +71,9 @@ export class RaftNode {
   snapshot: SnapshotMeta | undefined;
   /** A snapshot of the leader that is not durable yet. Meanwhile this member neither applies entries nor campaigns. */
   restoring: SnapshotMeta | undefined;
-  /** The room on this member's own disk. */
+  /** The free space on this member's own disk. */
   diskRoom: DiskRoom = DISK_ROOM.ENOUGH;
-  /** Payload bytes handed out to be applied since the state machine had last applied everything. */
+  /** Payload bytes released to the state machine since the state machine had last applied everything. */
   applyBytes = 0;
   /** The last entry that the state machine has applied, as `applied()` reported it. */
   appliedIndex: LogIndex;
@@ -91,7 +91,7 @@ export class RaftNode {
     this.nowMs = parts.nowMs;
     this.term = parts.hardState.term;
     this.vote = parts.hardState.vote;
-    // The answers of this member from before a restart may count for a leader's lease, which has to be respected.
+    // Replies that this member sent before a restart may count toward a leader's lease, which it must respect.
     this.heardLeaderMs = parts.hardState.term > 0 ? parts.nowMs : Number.NEGATIVE_INFINITY;
     this.appliedIndex = parts.log.applied;
     this.nextReadId = parts.random.int(READ_ID_START_MAX);
@@ -127,9 +127,9 @@ export class RaftNode {
   }
 
   /**
-   * Whether this member has heard a leader within an election timeout. It then refuses to vote for others (Raft
-   * dissertation, section 4.2.3), which the leader's lease relies on. A restart counts as having heard the leader. While the
-   * group is quiet, the driver watches the leader's node.
+   * Whether this member was in contact with a leader within an election timeout. If so, it votes for nobody else (Raft
+   * dissertation, section 4.2.3), which the leader's lease relies on. A restart counts as contact. While the group is
+   * quiesced, the driver monitors the leader's node.
    */
   get isLeaderAlive(): boolean {
     return this.role === 'leader' || this.isQuiet || this.nowMs - this.heardLeaderMs < this.options.electionTimeoutMs;
@@ -139,7 +139,7 @@ export class RaftNode {
     return this.nowMs < this.lackingUntilMs;
   }
 
-  /** Call for each round of the present leader. Returns false when a later one has arrived before. */
+  /** Call for each round of the current leader. Returns false when a later one has arrived before. */
   noteRound(round: number): boolean {
     if (this.heardRoundTerm === this.term && this.heardRound > round) return false;
     this.heardRound = round;

@@ -1,9 +1,9 @@
 /** Options of the protocol. Times are in milliseconds of the local monotonic clock. */
 export interface RaftOptions {
   /**
-   * A member that has not heard from a leader for this long starts an election, after another pause of random length up
-   * to the same time. With a shorter timeout, writes are possible again sooner after a crash. When it is too short for
-   * the network or the disk, there are needless elections.
+   * A member without a message from a leader for this long starts an election, after a further random delay of up to
+   * the same time. A shorter timeout restores writes sooner after a crash. One that is too short for the network or the
+   * disk causes needless elections.
    */
   readonly electionTimeoutMs: number;
   /**
@@ -12,33 +12,34 @@ export interface RaftOptions {
    */
   readonly heartbeatIntervalMs: number;
   /**
-   * A group without work for this long is quiet: it sends no heartbeats until there is work again. `Infinity` turns this off.
-   * With a shorter time, idle groups cost less. With a longer one, fewer reads of mode `lease` need a round trip.
+   * A group that is idle for this long is quiesced: it sends no heartbeats until there is work again. `Infinity` turns
+   * this off. A shorter time makes idle groups cheaper; with a longer one, fewer `lease` reads need a round trip.
    */
   readonly quietAfterMs: number;
   /**
-   * How many times as fast as another the clock of a member may run, at least 1. A leader's lease lasts for an election
-   * timeout divided by this factor. When it is too small for the hardware, lease reads may be stale. A larger one
-   * shortens leases.
+   * Maximum ratio between the clock rates of two members, at least 1. A leader's lease lasts for an election timeout
+   * divided by this factor. When it is too small for the hardware, lease reads may be stale. A larger one shortens
+   * leases.
    */
   readonly clockDriftMax: number;
   /**
    * A leader steps down when a write to its disk takes longer than this, and a follower does not start an election
-   * while one does. With a larger value, a leader with a failing disk stays in office for longer.
+   * while one does. With a larger value, a leader with a failing disk keeps its role longer.
    */
   readonly diskStallMs: number;
-  /** The payload bytes of one `appendRequest`. Only a message with a single entry may exceed them. */
+  /** Maximum payload bytes of one `appendRequest`. Only a message with a single entry may exceed it. */
   readonly appendBytesMax: number;
-  /** The number of entries that may be on their way to one member without an acknowledgement. */
+  /** Maximum number of unacknowledged entries in flight to one member. */
   readonly inFlightEntriesMax: number;
-  /** The payload bytes that may be on their way to one member without an acknowledgement; at least `appendBytesMax`. */
+  /** Maximum unacknowledged payload bytes in flight to one member; at least `appendBytesMax`. */
   readonly inFlightBytesMax: number;
   /**
-   * The payload bytes of uncommitted entries. Proposals that would exceed them are refused with `PROPOSAL_TAIL_FULL`.
+   * Maximum payload bytes of uncommitted entries. Proposals that would exceed it are rejected with
+   * `PROPOSAL_TAIL_FULL`.
    */
   readonly uncommittedBytesMax: number;
-  /** The payload bytes of entries that may be handed out before the state machine has applied them. */
+  /** Maximum payload bytes released to the state machine and not yet applied. */
   readonly applyBytesMax: number;
-  /** The number of reads that may wait for a confirmation. Further ones are refused with `READ_QUEUE_FULL`. */
+  /** Maximum number of reads that may wait for a confirmation. Further ones are rejected with `READ_QUEUE_FULL`. */
   readonly readsPendingMax: number;
 }

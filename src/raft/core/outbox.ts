@@ -3,8 +3,8 @@ import type { RaftEvent, ReadRefusal, ReadState } from './effects.js';
 import type { MessageAfterPersist, MessageNow, ReadId } from './message.js';
 
 /**
- * The effects since the last `drain()`. A list is made with its first item. With many groups an empty one would live until the
- * next turn of its group, and so reach the old generation of the heap.
+ * The effects since the last `drain()`. Lists are allocated with their first item: with many groups, an empty list
+ * would live until its group runs again, and be promoted to the old generation of the heap.
  */
 export class Outbox {
   sendNow: MessageNow[] | undefined;

@@ -4,10 +4,10 @@ import { isMember } from './membership/cluster-config.js';
 import type { RaftNode } from './node.js';
 
 /**
- * Why a proposal was refused. Nothing was appended then.
+ * Why a proposal was rejected. Nothing was appended then.
  *
- * - `PROPOSAL_NOT_LEADER`: this member does not lead
- * - `PROPOSAL_TRANSFERRING`: leadership is being handed over
+ * - `PROPOSAL_NOT_LEADER`: this member is not the leader
+ * - `PROPOSAL_TRANSFERRING`: a leadership transfer is in progress
  * - `PROPOSAL_REMOVED`: this leader is being removed from the group
  * - `PROPOSAL_TAIL_FULL`: there are more uncommitted bytes than `uncommittedBytesMax`
  * - `PROPOSAL_CONFIG_PENDING`: another membership change is in progress
@@ -25,7 +25,7 @@ export type ProposalRefusal =
 
 /**
  * The index and term of an accepted proposal. It is not committed yet. When the entry at `index` is applied and has the
- * same term, the proposal was carried out; when it has another term, the proposal was lost.
+ * same term, the proposal was executed; when it has another term, the proposal was lost.
  */
 export type ProposalResult<Refusal> =
   | { readonly isAccepted: true; readonly index: LogIndex; readonly term: Term }

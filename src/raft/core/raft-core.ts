@@ -29,20 +29,20 @@ import { SAFETY_RULES, type SafetyRules } from './safety-rules.js';
 import { type RaftStatus, statusOf } from './status.js';
 import { becomeFollower, reportViolation, setLeader } from './transitions.js';
 
-/** What a core needs beside the state from its disk. */
+/** What a core needs in addition to the state from its disk. */
 export interface RaftCoreParts {
   readonly id: MemberId;
   /**
    * Seed it differently at every start: the ids of reads begin at a random number, and must not repeat after a restart.
    */
   readonly random: Prng;
-  /** The present time of a monotonic clock. The times of later calls must not be earlier. */
+  /** The current time of a monotonic clock. The times of later calls must not be earlier. */
   readonly nowMs: number;
   readonly options: RaftOptions;
   /**
-   * This member may have acknowledged entries that were not on its disk when it ended, and may have lost them. So it
-   * neither votes nor campaigns until it has received everything that is committed, or until the others have had the time
-   * to elect a leader without it. Default false.
+   * This member may have acknowledged entries that were not on its disk when it stopped, and may have lost them. So it
+   * neither votes nor campaigns until it has received everything that is committed, or until the others have had the
+   * time to elect a leader without it. Default false.
    */
   readonly mayLackEntries?: boolean;
 }
@@ -56,19 +56,20 @@ export interface RaftCoreParts {
  *    `persisted`, `applied`, `snapshotSaved`, `snapshotSent` and the calls that begin with `report`.
  * B. Commands, which the caller may give at any time: `propose`, `proposeConfig`, `readIndex`, `transferLeadership`,
  *    `campaign` and `compact`.
- * C. `drain`, which returns the effects that the caller has to carry out, and `drainMessages` for a part of them.
- * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `diskRoom`, `commitIndex`, `mayHaveEffects` and `status`.
+ * C. `drain`, which returns the effects that the caller has to execute, and `drainMessages` for a part of them.
+ * D. Queries, which change nothing: `nextDeadlineMs`, `snapshotMeta`, `diskRoom`, `commitIndex`, `mayHaveEffects` and
+ *    `status`.
  *
  * Make any number of calls of kinds A and B, for example for all messages that have arrived together. Then call
- * `drain()` once and carry out its effects ({@link Effects} says which may start at once and which wait for the disk).
- * Then set a timer for `nextDeadlineMs()`, and call `tick()` when it fires.
+ * `drain()` once and execute its effects ({@link Effects} says which may start immediately and which wait for the
+ * disk). Then set a timer for `nextDeadlineMs()`, and call `tick()` when it fires.
  *
  * Reference: Diego Ongaro, "Consensus: Bridging Theory and Practice" (2014), cited as "the Raft dissertation". Pre-vote
  * is its section 9.6, check-quorum 6.2, leases 6.4.1. This implementation departs from it in four points:
  *
  * - Every membership change uses joint consensus, even that of a single member (4.3).
  * - The id of a member is the index of the log entry that added it.
- * - The leader ends a joint configuration by itself.
+ * - The leader ends a joint configuration automatically.
  * - Vote requests wait for the disk, like votes.
  */
 export class RaftCore {
@@ -85,7 +86,7 @@ export class RaftCore {
 
   // A. Events
 
-  /** Handles a message of member `from`. Messages may be lost, repeated, late and in any order. */
+  /** Handles a message of member `from`. Messages may be lost, duplicated, delayed and reordered. */
   step(from: MemberId, message: RaftMessage, nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
@@ -97,7 +98,7 @@ export class RaftCore {
     dispatch(node, from, message);
   }
 
-  /** Does what is due: heartbeats, elections, timeouts. Cheap when nothing is. */
+  /** Runs the timers that are due: heartbeats, elections, timeouts. Cheap when none is. */
   tick(nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
@@ -106,7 +107,7 @@ export class RaftCore {
     else if (nowMs >= node.electionDeadlineMs && node.isPromotable) startPreVote(node);
   }
 
-  /** The process has stood still until now. A leader sends heartbeats at once, and waits for the answers. */
+  /** The process has resumed after a pause. A leader sends heartbeats immediately, and waits for the answers. */
   resumed(nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
@@ -161,8 +162,8 @@ export class RaftCore {
   }
 
   /**
-   * Messages to `to` have certainly been lost, because a connection broke. The leader probes where to go on. Returns false when
-   * there is nothing to do.
+   * Messages to `to` have certainly been lost, because a connection broke. The leader probes where to resume. Returns
+   * false when there is nothing to do.
    */
   reportUnreachable(to: MemberId, nowMs: number): boolean {
     this.advance(nowMs);
@@ -173,30 +174,33 @@ export class RaftCore {
   }
 
   /**
-   * The epoch of this member's node, which the other nodes hear at short intervals; `undefined` when the group must not be
-   * quiet. The node has to begin another one whenever a group of it has stopped to lead. While the sender
-   * of a `quietRequest` is not heard in the epoch that it names, pass `heartbeatOf` it to `step`.
+   * Reports the epoch that this member's node sends in its node heartbeats; `undefined` when the group must not
+   * quiesce. The node must start a new epoch whenever one of its groups loses leadership. While the sender of a
+   * `quietRequest` is not live in the epoch that it names, pass `heartbeatOf(request)` to `step` instead.
    */
   reportEpoch(epoch: number | undefined): void {
     this.node.epoch = epoch;
   }
 
-  /** Lets a leader ask whether signs of life arrive from the node of a member that does not answer. */
+  /** Lets a leader ask whether node heartbeats arrive from the node of a member that does not answer. */
   consultLiveness(isNodeHeard: (member: MemberId) => boolean): void {
     this.node.isNodeHeard = isNodeHeard;
   }
 
   /**
-   * A node was not heard for an election timeout, has begun another epoch, or is heard again. Report this at a follower when it
-   * concerns the leader's node, and at a leader for the node of any member. `heardMs` says when the node of a member was last heard
-   * before that.
+   * A node was silent for an election timeout, started a new epoch, or is live again. Report this to a follower for the
+   * leader's node, and to a leader for the node of any member. `heardMs` returns the last contact with a member's node
+   * before the change.
    */
   reportNodeChange(heardMs: (member: MemberId) => number, nowMs: number): void {
     this.advance(nowMs);
     onNodeChange(this.node, heardMs);
   }
 
-  /** The room on this member's own disk. A leader without room hands over to a voter that has more. */
+  /**
+   * Reports the free space on this member's disk. A leader that is out of space transfers leadership to a voter with
+   * more.
+   */
   reportDiskRoom(room: DiskRoom, nowMs: number): void {
     const { node } = this;
     this.advance(nowMs);
@@ -235,7 +239,10 @@ export class RaftCore {
     return requestRead(this.node, mode);
   }
 
-  /** Hands leadership to another voter. Returns why not, or `undefined` when the transfer has started. */
+  /**
+   * Transfers leadership to another voter. Returns the reason for a rejection, or `undefined` when the transfer has
+   * started.
+   */
   transferLeadership(to: MemberId, nowMs: number): TransferRefusal | undefined {
     this.advance(nowMs);
     return transferLeadership(this.node, to);
@@ -243,7 +250,7 @@ export class RaftCore {
 
   /**
    * Starts an election now instead of after an election timeout, unless a leader is known. Useful when there cannot be
-   * a leader yet: in a group with a single member, or at one founder of a new group.
+   * a leader yet: in a group with a single member, or at one initial member of a new group.
    */
   campaign(nowMs: number): void {
     const { node } = this;
@@ -252,9 +259,9 @@ export class RaftCore {
   }
 
   /**
-   * Removes entries up to `index` from memory, but none after the last applied entry. Returns the index up to which entries are
-   * removed. Entries that are kept cost memory, and spare slow members the transfer of a snapshot. If another member needs an entry
-   * that was removed and that no snapshot covers, {@link isSnapshotWanted} says so.
+   * Removes entries up to `index` from memory, but none after the last applied entry. Returns the index up to which
+   * entries are removed. Entries that are kept cost memory, and spare slow members the transfer of a snapshot. If
+   * another member needs an entry that was removed and that no snapshot covers, {@link isSnapshotWanted} becomes true.
    */
   compact(index: LogIndex): LogIndex {
     const { node } = this;
@@ -273,7 +280,10 @@ export class RaftCore {
     return collectEffects(this.node);
   }
 
-  /** Returns only the messages that may leave at once. That saves a `drain` after a heartbeat, unless {@link mayHaveEffects}. */
+  /**
+   * Returns only the messages that may be sent immediately. That saves a `drain` after a heartbeat, unless {@link
+   * mayHaveEffects}.
+   */
   drainMessages(): readonly MessageNow[] {
     return collectMessages(this.node);
   }
@@ -285,7 +295,7 @@ export class RaftCore {
     return mayHaveEffects(this.node);
   }
 
-  /** The time at which `tick` is to be called next. It may change with every call; `Infinity` when nothing is due. */
+  /** The time at which `tick` should be called next. It may change with every call; `Infinity` when nothing is due. */
   nextDeadlineMs(): number {
     const { node } = this;
     if (node.isQuiet) return Number.POSITIVE_INFINITY;
@@ -308,7 +318,7 @@ export class RaftCore {
     return config.voters.length === 0 ? undefined : { index, term, config: encodeConfig(config) };
   }
 
-  /** The room that the group has for new entries, as its leader knows it. Only meaningful at the leader. */
+  /** The disk space that the group has for new entries, as its leader knows it. Only meaningful at the leader. */
   diskRoom(): DiskRoom {
     return groupRoom(this.node);
   }
@@ -354,7 +364,7 @@ export class RaftCore {
     if (nowMs > this.node.nowMs) this.node.nowMs = nowMs;
   }
 
-  /** Follows the sender of a leader's message. Returns false when another member leads the term. */
+  /** Follows the sender of a leader's message. Returns false when another member is the leader of the term. */
   private acceptLeader(from: MemberId): boolean {
     const { node } = this;
     if (node.role === 'leader' || (node.leader !== undefined && node.leader !== from)) {

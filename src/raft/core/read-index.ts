@@ -10,9 +10,9 @@ import { broadcastHeartbeat } from './replication/heartbeat.js';
 
 /**
  * Starts a linearizable read, which needs no log entry (Raft dissertation, section 6.4). The leader notes its commit
- * index and sends a round of heartbeats. When a quorum has answered, it still led after the read began, and any state
- * machine that has applied the log up to that index may answer the read. Reads that arrive during a round share the
- * next one.
+ * index and sends a heartbeat round. When a quorum has answered, it was still the leader after the read began, and any
+ * state machine that has applied the log up to that index may answer the read. Reads that arrive during a round share
+ * the next one.
  */
 export function requestRead(node: RaftNode, mode: ReadMode): ReadId {
   const id = node.nextReadId as ReadId;

@@ -16,7 +16,7 @@ export interface PeerStatus {
   readonly isCaughtUp: boolean;
   /** When the last answer of the member arrived. */
   readonly activeMs: number;
-  /** The room on its disk; `undefined` until it has answered. */
+  /** The free space on its disk; `undefined` until it has answered. */
   readonly diskRoom: DiskRoom | undefined;
 }
 
@@ -30,12 +30,12 @@ export interface RaftStatus {
   /** The member sends and expects no heartbeats, because there is nothing to do. */
   readonly isQuiet: boolean;
   readonly commit: LogIndex;
-  /** The last entry that was handed out to be applied. */
+  /** The last entry that was released to the state machine. */
   readonly applied: LogIndex;
   readonly durable: LogIndex;
   readonly firstIndex: LogIndex;
   readonly lastIndex: LogIndex;
-  /** The room on this member's disk. */
+  /** The free space on this member's disk. */
   readonly diskRoom: DiskRoom;
   /** Payload bytes of the log in memory. */
   readonly logBytes: number;
@@ -45,7 +45,7 @@ export interface RaftStatus {
   readonly previousConfig: ClusterConfig;
   /** The end of the leader's lease; `-Infinity` when it has none. */
   readonly leaseUntilMs: number;
-  /** The other members, as the leader sees them. Empty on members that do not lead. */
+  /** The other members, as the leader sees them. Empty except on the leader. */
   readonly peers: readonly PeerStatus[];
 }
 

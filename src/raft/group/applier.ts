@@ -47,7 +47,7 @@ export class Applier {
   /** The state machine has to be restored from this snapshot before it applies the entries. */
   private snapshot: SnapshotMeta | undefined;
   private restoring: Promise<void> | undefined;
-  /** When the progress is reported next; `Infinity` while there is nothing to catch up with. */
+  /** When progress is next reported; `Infinity` while there is nothing to catch up with. */
   private reportMs = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -74,7 +74,7 @@ export class Applier {
     await this.restoring;
   }
 
-  /** Adds what the core has handed out to be applied. */
+  /** Adds what the core has released for applying. */
   add({ snapshot, entries }: Apply): void {
     if (snapshot !== undefined) {
       this.snapshot = snapshot;
@@ -86,7 +86,7 @@ export class Applier {
     this.next = 0;
   }
 
-  /** Applies entries for at most `applySliceMs`. Returns true when none is left, so that the core may hand out more. */
+  /** Applies entries for at most `applySliceMs`. Returns true when none is left, so that the core may release more. */
   run(): boolean {
     if (this.restoring !== undefined) return false;
     if (this.snapshot !== undefined) {

@@ -15,15 +15,15 @@ export interface GroupCounters {
   commands: number;
   bytes: number;
   /**
-   * Why the entries were proposed: nothing was in flight, there were enough commands, one of them was urgent, or one had
-   * waited for the time threshold. The last count is that of entries with commands of low priority.
+   * Why the entries were proposed: nothing was in flight, the size threshold was reached, one of them was urgent, or
+   * one had waited for the time threshold. The last count is that of entries with commands of low priority.
    */
   batchesAtOnce: number;
   batchesFull: number;
   batchesUrgent: number;
   batchesLate: number;
   batchesLow: number;
-  /** Commands that were refused, and those whose outcome was not known in time. */
+  /** Commands that were rejected, and those whose outcome was not known in time. */
   refused: number;
   unknown: number;
   /** Commands that were forwarded to the leader. */
@@ -41,7 +41,7 @@ export interface GroupCounters {
   messagesOut: number;
   /** Messages that no correct member sends. */
   violations: number;
-  /** Turns of the engine. All inputs of one turn of the event loop share one. */
+  /** Engine runs. All inputs of one event-loop iteration share one run. */
   turns: number;
 }
 
@@ -75,14 +75,16 @@ export function newGroupCounters(): GroupCounters {
   };
 }
 
-/** Why a group needed a new leader: the old one has handed over, fell silent, or this process has known none. */
+/**
+ * Why a group needed a new leader: the previous one transferred leadership or went silent, or this process knew none.
+ */
 export type SuccessionReason = 'handover' | 'silence' | 'start';
 
 /** Changes of leadership since the start of the group, by their reasons. */
 export interface LeadershipCounts {
   /** How often this member became the leader. */
   readonly won: Record<SuccessionReason, number>;
-  /** How often it stopped to lead. */
+  /** How often it stepped down. */
   readonly lost: Record<StepDownReason | 'handover', number>;
 }
 
@@ -110,17 +112,17 @@ export interface RaftGroupStatus extends RaftStatus {
   readonly isDiskFull: boolean;
 }
 
-/** How long the work of a group took so far. */
+/** Latency histograms of a group. */
 export class GroupDurations {
   /** From passing a write to the log store until it was on the disk. */
   readonly write = new LatencyHistogram();
-  /** From submitting a command until its entry was committed and its turn to be applied had come. */
+  /** From submitting a command until its entry was committed and next to be applied. */
   readonly commit = new LatencyHistogram();
   /** From submitting a command until its reply: writing, replicating and applying. The first command of an entry counts. */
   readonly proposal = new LatencyHistogram();
   /** From submitting the first command of an entry until the entry was proposed. */
   readonly queue = new LatencyHistogram();
-  /** Applying entries to the state machine, until the engine did other work. */
+  /** Applying entries to the state machine, until the engine yielded. */
   readonly apply = new LatencyHistogram();
   readonly snapshot = new LatencyHistogram();
   /** The number of commands in each proposed entry. The histogram counts whole microseconds, which stand for commands. */

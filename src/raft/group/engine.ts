@@ -43,9 +43,9 @@ export interface EngineParts extends RaftGroupParts {
 }
 
 /**
- * Drives the core. The core gets all inputs of one turn of the event loop (messages, commands, finished writes) as they
- * arrive. At the end of the turn the engine carries out their effects together: one write, one message to each member,
- * and one run of the state machine.
+ * Drives the core. The core gets all inputs of one event-loop iteration (messages, commands, finished writes) as they
+ * arrive. At the end of the iteration the engine runs once (a "turn") and executes their effects together: one write,
+ * one message to each member, and one run of the state machine.
  */
 export class GroupEngine implements ApplierHost {
   readonly core: RaftCore;
@@ -60,12 +60,12 @@ export class GroupEngine implements ApplierHost {
   readonly snapshotter: Snapshotter;
   readonly membership: MembershipRequests;
   readonly writes: LogWrites;
-  /** The error of all further calls; set when the group has ended. */
+  /** The error of all further calls; set when the group has stopped. */
   ended: RpcError | undefined;
   private readonly parts: EngineParts;
   private readonly tracker: LeadershipTracker;
   private readonly clock: Clock;
-  /** `undefined` when the group is never quiet. */
+  /** `undefined` when the group never quiesces. */
   private readonly liveness: Liveness | undefined;
   private readonly timer: DeadlineTimer;
   readonly leadershipLog: LeadershipLog;
@@ -73,7 +73,7 @@ export class GroupEngine implements ApplierHost {
   private readonly repeatedAccepts = new RepeatedAccepts();
   private readonly commitNews: CommitNews;
   private isAwake = false;
-  /** When the last turn began. */
+  /** When the last engine run began. */
   private turnMs = 0;
   private readonly lateness = new Lateness();
   /** The newest term that this member knows. */
@@ -141,7 +141,7 @@ export class GroupEngine implements ApplierHost {
     }
     if (message.type === 'timeoutNow' || message.type === 'voteRequest')
       this.leadershipLog.onRequest(fromNode, message);
-    // The leader's node may have begun another epoch since.
+    // The leader's node may have started a new epoch since.
     const isOutdated = message.type === 'quietRequest' && this.liveness?.isHeard(fromNode, message.epoch) !== true;
     const nowMs = this.clock.nowMs();
     this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
@@ -149,7 +149,10 @@ export class GroupEngine implements ApplierHost {
     else this.wake();
   }
 
-  /** Most heartbeats and replies to them change nothing, so they need no turn and do not wait for those of other groups. */
+  /**
+   * Most heartbeats and replies to them change nothing, so they need no engine run and do not wait for those of other
+   * groups.
+   */
   private answerRound(nowMs: number): void {
     this.turnMs = nowMs;
     for (const message of this.core.drainMessages()) this.send(message);
@@ -158,7 +161,7 @@ export class GroupEngine implements ApplierHost {
   }
 
   unreachable(node: NodeId): void {
-    // Only leaders have something to do then. All groups hear of each lost connection.
+    // Only leaders need to act. Every group is notified of each lost connection.
     if (this.ended !== undefined || !this.tracker.isLeader) return;
     for (const id of this.members.idsOf(node)) if (this.core.reportUnreachable(id, this.clock.nowMs())) this.wake();
   }
@@ -200,7 +203,7 @@ export class GroupEngine implements ApplierHost {
     this.parts.onFailed(error);
   }
 
-  /** Ends the group: it handles, sends and acknowledges nothing any more, and all waiting callers get an error. */
+  /** Stops the group: it no longer handles, sends or acknowledges anything, and all waiting callers get an error. */
   stop(reason: RpcError): void {
     if (this.ended !== undefined) return;
     this.commitNews.release();
@@ -224,7 +227,7 @@ export class GroupEngine implements ApplierHost {
     this.beforeDrain(nowMs);
     for (let isMore = true; isMore && this.ended === undefined; ) {
       this.carryOut(this.core.drain(), nowMs);
-      // The core hands out more entries when the state machine has applied these. With `memFirst`, the new write is
+      // The core releases more entries when the state machine has applied these. With `memFirst`, the new write is
       // durable already.
       isMore = this.applier.run();
       isMore = this.writes.acknowledge(nowMs) || isMore;
@@ -273,7 +276,7 @@ export class GroupEngine implements ApplierHost {
 
   private readonly send = (message: RaftMessage): void => {
     if (!this.repeatedAccepts.passes(message, this.turnMs)) return;
-    // Clients watch the metadata at followers, so its news does not wait longer because of other groups.
+    // Clients watch the metadata on followers, so its commit notifications are not delayed further by other groups.
     this.commitNews.send(message, this.turnMs, this.parts.mayBeQuiet ? this.busyGroups : 1);
   };
 
@@ -283,7 +286,7 @@ export class GroupEngine implements ApplierHost {
     if (message.type === 'installSnapshot') this.snapshotter.send(to, message);
     else if (to !== undefined) {
       if (message.type === 'timeoutNow') this.explainHandover(to, message.term);
-      // A node that gives no signs of life may run an earlier version, which does not know such requests.
+      // A node that sends no node heartbeats may run an earlier version, which does not know such requests.
       const isUnknown = message.type === 'quietRequest' && this.liveness?.isHeard(to) !== true;
       this.parts.network.send(to, this.parts.id, this.parts.member, isUnknown ? heartbeatOf(message) : message);
     }
@@ -364,7 +367,7 @@ export class GroupEngine implements ApplierHost {
   }
 
   /**
-   * Tells the listeners who leads. The leader may write as soon as its state machine has applied an entry of its own
+   * Notifies listeners of the leader. The leader may write as soon as its state machine has applied an entry of its own
    * term, because it has applied all entries of earlier terms then.
    */
   private announce(): void {
@@ -389,10 +392,10 @@ function isOfRound({ type }: RaftMessage): boolean {
   return type === 'heartbeat' || type === 'heartbeatReply' || type === 'quietRequest' || type === 'quietReply';
 }
 
-/** Knows on which node each member runs. */
+/** Maps each member to its node. */
 class Members {
   private latest: ClusterConfig = EMPTY_CONFIG;
-  /** Includes members that have left, because messages must still tell them so. Ids of members are never used again. */
+  /** Includes members that have left, because messages must still tell them so. Member ids are never reused. */
   private readonly nodes = new Map<MemberId, NodeId>();
   /** Senders that no known configuration names. A node that has just been added has no configuration yet. */
   private readonly heard = new Map<MemberId, NodeId>();
@@ -434,7 +437,7 @@ class Members {
   }
 }
 
-/** The answer of a leader to commands for which there is no room. It names the directors whose disks are full. */
+/** The leader's error for commands when disk space has run out. It names the directors whose disks are full. */
 function diskFullError(status: RaftStatus, nodeOf: (id: MemberId) => NodeId | undefined): RpcError {
   const isFull = ({ diskRoom = DISK_ROOM.ENOUGH }: Pick<RaftStatus['peers'][number], 'diskRoom'>) =>
     diskRoom < DISK_ROOM.ENOUGH;
@@ -471,21 +474,21 @@ export class ViolationLog {
 }
 
 /**
- * When this process has stood still, the heartbeats and answers that came meanwhile are not read yet. So a moment passes
- * before a member gives up its leader or its own leadership. A leader notices it by its late heartbeats. A follower
- * has no such sign, and always waits for that moment before an election.
+ * After a process pause, heartbeats and replies that arrived in the meantime are still unread. So a member waits a
+ * short grace period before it abandons its leader or steps down. A leader detects a pause from its late heartbeats. A
+ * follower has no such signal, so it always waits for the grace period before an election.
  */
 class Lateness {
-  /** When a deadline last passed unread messages by, and how long ago the deadline was. */
+  /** When the last grace period started, and how overdue the deadline was then. */
   private atMs = Number.NEGATIVE_INFINITY;
   private byMs = 0;
 
-  /** Before this time, no deadline of the core counts. */
+  /** The core's deadlines are ignored before this time. */
   get readUntilMs(): number {
     return this.atMs + READ_MS;
   }
 
-  /** Returns whether the moment begins now. */
+  /** Returns whether a grace period starts now. */
   notices(nowMs: number, deadlineMs: number, isLeader: boolean): boolean {
     const byMs = nowMs - deadlineMs;
     const isLate = isLeader ? byMs > STALL_MS : byMs >= 0;
@@ -495,13 +498,13 @@ class Lateness {
     return true;
   }
 
-  /** For how long this process has stood still, if it went on within the last `recentMs`; 0 otherwise. */
+  /** How long this process was paused, if it resumed within the last `recentMs`; otherwise 0. */
   stalledMs(nowMs: number, recentMs: number): number {
     return nowMs - this.atMs < recentMs && this.byMs > STALL_MS ? this.byMs : 0;
   }
 }
 
-/** Commands wait for others for so many time thresholds at most. */
+/** Maximum batching delay, in multiples of the time threshold. */
 const BUSY_GROUPS_MAX = 100;
 
 /** Bounds the memory for members that have left and for unknown senders. */

@@ -1,12 +1,12 @@
 import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../../base/index.js';
 
 /**
- * The turns of all groups of a director. Those that are due run together, in the order in which they were asked for. A thousand busy
- * groups would stop the process for most of a second that way, so the rest of them waits after a slice of time. Urgent turns run
- * before each slice.
+ * Schedules the engine runs ("turns") of all groups of a director. Due runs execute together, in request order. A
+ * thousand busy groups would block the event loop for most of a second, so the scheduler yields after each time slice.
+ * Urgent runs execute before each slice.
  */
 export class GroupTurns {
-  /** How many turns were due together lately, on average. */
+  /** Moving average of the number of runs that are due together. */
   together = 1;
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
@@ -17,7 +17,7 @@ export class GroupTurns {
   private isDeferred = false;
   private isRunning = false;
 
-  /** @param afterSlice sends what the turns have produced */
+  /** @param afterSlice sends the messages that the runs have produced */
   constructor(clock: Clock, afterSlice: () => void) {
     this.clock = clock;
     this.budget = loopBudget(clock, 'data');
@@ -30,7 +30,7 @@ export class GroupTurns {
     this.deferSlice();
   }
 
-  /** Makes sure that `afterSlice` is called soon, for a message that was sent outside of a turn. */
+  /** Makes sure that `afterSlice` is called soon, for a message that was sent outside an engine run. */
   wake(): void {
     if (!this.isRunning) this.deferSlice();
   }
@@ -41,7 +41,7 @@ export class GroupTurns {
     this.defer(this.runSlice);
   }
 
-  /** A turn that is asked for meanwhile belongs to a later slice. */
+  /** A run that is requested in the meantime belongs to a later slice. */
   private readonly runSlice = (): void => {
     this.isDeferred = false;
     this.isRunning = true;
@@ -72,8 +72,8 @@ export class GroupTurns {
 }
 
 /**
- * Returns a function that runs a callback when the event loop has handled its present events. A simulated clock has a
- * `defer` of its own, so that this happens without a real turn of the event loop.
+ * Returns a function that runs a callback when the event loop has handled its pending events. A simulated clock has a
+ * `defer` of its own, so that this happens without a real event-loop iteration.
  *
  * A microtask would run before the event loop has handled the rest of what it has read. With it, entries held half as
  * many commands (three directors over QUIC: 157 instead of 293 with 512 writers, 31 instead of 49 with 64), and a
@@ -84,5 +84,5 @@ export function deferringWith(clock: Clock): (run: () => void) => void {
   return (run) => void setImmediate(run);
 }
 
-/** `together` follows about so many of the last slices. */
+/** Approximate number of slices that `together` averages over. */
 const MEMORY = 8;

@@ -2,19 +2,20 @@ import type { AppendAccept, AppendRequest, RaftMessage } from '../core/message.j
 import type { MemberId } from '../log-entry.js';
 
 /**
- * Holds back appends that only tell a follower of a commit, while entries follow each other closely. The next entry or heartbeat
- * brings the same news, and then this message is not sent at all. For the core it is a message that was slow or lost.
+ * Delays appends that only announce a commit, while entries follow each other closely. The next entry or heartbeat
+ * carries the same commit index, and the delayed message is then dropped. To the core, it looks like a slow or lost
+ * message.
  *
- * The news leaves at once after an entry that came alone, and when the follower waits for it to answer a read.
+ * The notification is sent immediately after an isolated entry, and when the follower needs it to serve a read.
  */
 export class CommitNews {
-  /** The time at which `expire` is to be called. */
+  /** The time at which `expire` should be called. */
   dueMs = Number.POSITIVE_INFINITY;
   private readonly followers = new Map<MemberId, Follower>();
   private readonly transmit: (message: RaftMessage) => void;
   private readonly holdMsMax: number;
   private heldCount = 0;
-  /** How many messages leave at once, because the last one has waited in vain. */
+  /** How many more messages are sent without delay, because the last delay expired without a new entry. */
   private unheld = 0;
 
   constructor(transmit: (message: RaftMessage) => void, holdMsMax: number) {
@@ -25,7 +26,7 @@ export class CommitNews {
   /**
    * Sends a message now, later or not at all.
    *
-   * @param busyGroups among how many groups the node divides its time; each of them gets its next entry later
+   * @param busyGroups number of groups that share the node's time; with more, each gets its next entry later
    */
   send(message: RaftMessage, nowMs: number, busyGroups: number): void {
     if (message.type === 'appendRequest') {
@@ -35,14 +36,14 @@ export class CommitNews {
       if (follower?.held !== undefined && message.commit >= follower.held.commit) this.take(follower);
     } else if (message.type === 'readIndexReply') {
       const follower = this.followerOf(message.to);
-      // The core may make the append with the news after this answer.
+      // The core may produce the commit notification after this reply.
       follower.isWaiting ||= (message.index ?? 0) > follower.commit;
       this.releaseTo(follower);
     }
     this.transmit(message);
   }
 
-  /** No entry has come in time. Perhaps its writer has waited for the news, as that of a contended lock does. */
+  /** No entry arrived in time. The writer may be waiting for the notification, as with a contended lock. */
   expire(): void {
     this.unheld = UNHELD * this.heldCount;
     this.release();
@@ -53,7 +54,10 @@ export class CommitNews {
     for (const follower of this.followers.values()) this.releaseTo(follower);
   }
 
-  /** Call when the leader or the members change. The next news leaves at once, because it may be the last one for a member. */
+  /**
+   * Call when the leader or the members change. The next notification is sent immediately, because it may be the last
+   * one for a member.
+   */
   reset(): void {
     this.release();
     this.followers.clear();
@@ -121,11 +125,11 @@ interface Follower {
 }
 
 /**
- * Holds back acknowledgements that tell the leader nothing new. A follower gets two messages for a write: the entry, and soon
- * the news that it is committed. The answer to the second repeats the first. It waits for some milliseconds, and is not sent at
- * all if another entry comes, whose acknowledgement includes it. Under a steady load this saves a message for each write.
+ * Delays redundant acknowledgements. A follower receives two messages per write: the entry, and then the commit
+ * notification. Its reply to the second duplicates the first, so it waits a few milliseconds and is dropped if the
+ * acknowledgement of a later entry covers it. Under steady load this saves one message per write.
  *
- * It must come in the end: an append without entries may also ask whether earlier acknowledgements were lost.
+ * It must be sent eventually, because an empty append may also probe whether earlier acknowledgements were lost.
  */
 export class RepeatedAccepts {
   /** The time at which `takeDue` returns a message. */
@@ -160,12 +164,15 @@ export class RepeatedAccepts {
   }
 }
 
-/** Watches and eventual reads at a follower see the last of many writes so much later. */
+/** Watches and eventual reads on a follower see the last write of a burst this much later. */
 const HOLD_MS = 4;
 /** After a longer pause between two entries, a third one is not expected soon. */
 const PAUSE_MS_MAX = 10;
-/** For so many commits nothing is held after a wait in vain. Among busy groups that is normal, and changes nothing. */
+/**
+ * Number of commits that are announced without delay after a delay has expired. Does not apply among busy groups, where
+ * that is normal.
+ */
 const UNHELD = 32;
 
-/** An answer that waits for so long delays only the repetition of appends that were lost. */
+/** Delaying a reply this long only delays the retransmission of lost appends. */
 const ACCEPT_HOLD_MS = 25;

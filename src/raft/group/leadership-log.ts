@@ -15,13 +15,13 @@ export class LeadershipLog {
   private leader: NodeId | undefined;
   /** Why the group needs a new leader. */
   private cause: { readonly reason: SuccessionReason; readonly text: string } | undefined;
-  /** The director to which the leader hands over, as far as this one knows. */
+  /** The target of the leadership transfer, if known. */
   private heir: NodeId | undefined;
-  /** Why this director hands over. */
+  /** Why this director transfers leadership. */
   private ownReason: string | undefined;
   /** Why this director last stepped down. */
   private lastReason: string | undefined;
-  /** The last reason that another director gave for a handover to this one. */
+  /** The last reason that another director gave for transferring leadership to this one. */
   private note: (HandoverNote & { readonly from: NodeId }) | undefined;
   private readonly counts: LeadershipCounts;
 
@@ -40,7 +40,7 @@ export class LeadershipLog {
     this.note = { ...note, from };
   }
 
-  /** A leader has asked this director to take over, or another director that was asked wants this one's vote. */
+  /** A leader has asked this director to take over, or another director that was asked requests this one's vote. */
   onRequest(from: NodeId, message: RaftMessage & { type: 'timeoutNow' | 'voteRequest' }): void {
     if (message.type === 'timeoutNow') {
       const { note } = this;
@@ -51,7 +51,7 @@ export class LeadershipLog {
     }
   }
 
-  /** This director leads and begins to hand over. */
+  /** This director is the leader and starts a leadership transfer. */
   handsOver(why: string): void {
     this.ownReason = why;
   }
@@ -78,7 +78,7 @@ export class LeadershipLog {
 
   /**
    * @param by the director that knows a newer term
-   * @param stalledMs for how long this process has just stood still; 0 when it has not
+   * @param stalledMs duration of a recent pause of this process; 0 if there was none
    */
   steppedDown(event: RaftEvent & { type: 'steppedDown' }, by: NodeId | undefined, stalledMs: number): void {
     const { term, reason, forMs = 0 } = event;
@@ -94,9 +94,9 @@ export class LeadershipLog {
   }
 
   /**
-   * @param self whether this director is the new leader, of which `becameLeader` tells
-   * @param silentMs how long nothing was heard of the old leader
-   * @param stalledMs for how long this process has just stood still; 0 when it has not
+   * @param self whether this director is the new leader, which `becameLeader` logs
+   * @param silentMs time since the last message from the previous leader
+   * @param stalledMs duration of a recent pause of this process; 0 if there was none
    */
   leaderChanged(
     { term }: RaftEvent & { type: 'leaderChanged' },

@@ -2,12 +2,12 @@ import { Listeners, type Logger, type NodeId } from '../../base/index.js';
 import type { MemberId, Term } from '../log-entry.js';
 import type { LeadershipView } from '../replicated-group.js';
 
-/** Keeps the group's present leader, and tells listeners about changes. */
+/** Tracks the group's current leader and notifies listeners of changes. */
 export class LeadershipTracker {
   view: LeadershipView = { term: 0 as Term, leader: undefined, isLeading: false };
   /** The member id of the leader. */
   leaderId: MemberId | undefined;
-  /** Whether this member leads. `view.isLeading` becomes true later, when the state machine has caught up. */
+  /** Whether this member is the leader. `view.isLeading` becomes true later, when the state machine has caught up. */
   isLeader = false;
   private readonly logger: Logger;
   private readonly listeners = new Listeners();

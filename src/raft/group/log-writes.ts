@@ -9,8 +9,9 @@ import type { GroupHost } from './parts.js';
  * Passes writes to the log store, tells the core when they are durable, and holds back the messages that must wait for
  * that.
  *
- * With `memFirst`, a write counts as durable at once if it contains only entries and a commit index. A write with a new
- * term, a vote or a snapshot always waits for the disk. Since writes count in their order, later ones wait for it too.
+ * With `memFirst`, a write counts as durable immediately if it contains only entries and a commit index. A write with a
+ * new term, a vote or a snapshot always waits for the disk. Since writes count in their order, later ones wait for it
+ * too.
  */
 export class LogWrites {
   /** The last entry on this node's disk. */
@@ -28,7 +29,7 @@ export class LogWrites {
   private issued = 0;
   /** The number of the last write that is on the disk. */
   private finished = 0;
-  /** The number of the last write that the core was told to be durable. */
+  /** The number of the last write reported to the core as durable. */
   private acknowledged = 0;
   /** The number of the last write that must be on the disk before it counts. */
   private strict = 0;
@@ -50,7 +51,7 @@ export class LogWrites {
     this.isMemFirst = host.options.persistence === 'memFirst';
   }
 
-  /** The time at which `flush` is to be called. */
+  /** The time at which `flush` should be called. */
   get dueMs(): number {
     return this.flushDueMs;
   }

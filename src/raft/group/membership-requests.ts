@@ -7,7 +7,7 @@ import type { ProposalRefusal } from '../core/proposal.js';
 import type { LogEntry, LogIndex, MemberId, Term } from '../log-entry.js';
 import type { GroupHost } from './parts.js';
 
-/** Carries out membership changes and transfers of leadership, and tells their callers the outcome. */
+/** Executes membership changes and leadership transfers, and tells their callers the outcome. */
 export class MembershipRequests {
   private readonly host: GroupHost;
   private changes: Change[] = [];
@@ -38,7 +38,7 @@ export class MembershipRequests {
     });
   }
 
-  /** Resolves when the member `to` leads. `why` is for the log. */
+  /** Resolves when the member `to` is the leader. `why` is for the log. */
   transfer(to: MemberId, deadlineMs: number, why: string): Promise<void> {
     return new Promise((resolve, reject) => {
       const refusal = this.host.core.transferLeadership(to, this.host.nowMs());
@@ -112,7 +112,7 @@ export class MembershipRequests {
     this.endTransfers((transfer) => transfer.deadlineMs <= nowMs, late);
   }
 
-  /** Rejects everything, because the group ends. */
+  /** Rejects everything, because the group is stopping. */
   stop(error: RpcError): void {
     const unknown = RpcError.of('PROPOSAL_UNKNOWN', 'the director stopped before the change was decided');
     this.end(this.changes, unknown);

@@ -10,28 +10,28 @@ import type { SnapshotStore } from '../snapshot-store.js';
  */
 export interface RaftNetwork {
   /**
-   * Sends a message, which may be lost. `traitsOf` says its traffic class. `installSnapshot` needs {@link sendSnapshot}
-   * instead.
+   * Sends a message, which may be lost. `traitsOf` gives its traffic class. `installSnapshot` needs {@link
+   * sendSnapshot} instead.
    */
   send(to: NodeId, group: GroupId, from: MemberId, message: RaftMessage): void;
   /** Sends a note, which may be lost. It arrives before the control messages that are sent after it. */
   explainHandover?(to: NodeId, note: HandoverNote): void;
   /**
-   * Calls `turn` once the event loop has handled its present events, together with the turns of the other groups. The
-   * messages that they send leave together. If the turns take long, the event loop runs in between.
+   * Calls `turn` once the event loop has handled its pending events, together with the callbacks of the other groups.
+   * The messages that they send are batched. Long sequences of callbacks yield to the event loop.
    *
-   * @param isUrgent for the metadata, whose turn does not wait for those of other groups
+   * @param isUrgent for the metadata group, whose callback does not wait for those of other groups
    */
   defer(turn: () => void, isUrgent?: boolean): void;
-  /** How many turns were due together lately, on average. Default 1. */
+  /** Moving average of the number of deferred callbacks that are due together. Default 1. */
   readonly turnsTogether?: number;
-  /** Without it, no group is ever quiet. */
+  /** Without it, no group ever quiesces. */
   readonly liveness?: Liveness | undefined;
   /**
    * Transfers the newest snapshot of `store` in the traffic class `bulk`. The receiver's group gets the message when
    * the snapshot is complete and verified in its own store. Resolves after that.
    *
-   * @throws FlotillaError when `store` has no readable snapshot; RpcError when the transfer was given up
+   * @throws FlotillaError when `store` has no readable snapshot; RpcError when the transfer was abandoned
    */
   sendSnapshot(
     to: NodeId,
@@ -49,7 +49,7 @@ export interface RaftNetwork {
   forward(to: NodeId, group: GroupId, command: Uint8Array, options: ProposeOptions): Promise<Uint8Array>;
 }
 
-/** Tells the next leader why the present one hands over. It only serves the log. */
+/** Tells the next leader the reason for a leadership transfer. Used only for logging. */
 export interface HandoverNote {
   readonly group: GroupId;
   /** The term in which the sender leads. */
@@ -58,15 +58,17 @@ export interface HandoverNote {
   readonly why: string;
 }
 
-/** Knows which nodes are alive, and tells them that this one is. Quiet groups rely on it instead of heartbeats. */
+/**
+ * Tracks which nodes are alive by exchanging node heartbeats. Quiesced groups rely on it instead of Raft heartbeats.
+ */
 export interface Liveness {
-  /** The present epoch of this node, which the others hear. */
+  /** The current epoch of this node, which its node heartbeats carry. */
   readonly epoch: number;
-  /** Call when a group of this node has stopped to lead. Its followers then look for another leader. */
+  /** Call when a group of this node loses leadership. Its followers then look for another leader. */
   beginEpoch(): void;
-  /** Whether `node` was heard within an election timeout, in `epoch` if that is given. */
+  /** Whether a node heartbeat arrived from `node` within an election timeout, in `epoch` if that is given. */
   isHeard(node: NodeId, epoch?: number): boolean;
-  /** When `node` was last heard, in clock milliseconds; `-Infinity` if it never was. */
+  /** When the last node heartbeat arrived from `node`, in clock milliseconds; `-Infinity` if none has. */
   heardMs(node: NodeId): number;
 }
 
@@ -75,23 +77,23 @@ export interface GroupInbox {
   readonly id: GroupId;
   /** The network writes a snapshot to this store before it passes on the `installSnapshot`. */
   readonly snapshots: SnapshotStore;
-  /** Whether the group needs the signs of life of other nodes. Default false. */
+  /** Whether the group needs the node heartbeats of other nodes. Default false. */
   readonly mayBeQuiet?: boolean;
   /**
    * Handles a message of the member `from`. The certificate of `fromNode` was checked, but not that the member runs
    * there.
    */
   receive(fromNode: NodeId, from: MemberId, message: RaftMessage): void;
-  /** The node is about to hand leadership over to this member. */
+  /** The node is about to transfer leadership to this member. */
   handoverExplained?(fromNode: NodeId, note: HandoverNote): void;
   /** Messages to the node have certainly been lost, because a connection broke. */
   unreachable(node: NodeId): void;
   /**
-   * The node was not heard for an election timeout, has begun another epoch, or is heard again. Needed if `mayBeQuiet`, like the
-   * next method.
+   * The node was silent for an election timeout, started a new epoch, or is live again. Needed if `mayBeQuiet`, like
+   * the next method.
    */
   nodeChanged?(node: NodeId): void;
-  /** Whether a member may run on the node, which then needs the signs of life of this one. */
+  /** Whether a member may run on the node, which then needs the node heartbeats of this one. */
   hasMemberOn?(node: NodeId): boolean;
   /**
    * Proposes a forwarded command. It is never forwarded again: two nodes that each take the other for the leader would

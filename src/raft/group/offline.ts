@@ -15,11 +15,11 @@ import type { SnapshotStore } from '../snapshot-store.js';
 import type { StateMachine } from '../state-machine.js';
 
 /**
- * Writes the initial state of a new group to the stores of one of its founding members. Run it again after a crash that
+ * Writes the initial state of a new group to the stores of one of its initial members. Run it again after a crash that
  * interrupted it.
  *
  * @param store is opened and closed here, so the group needs another instance for the same files
- * @param nodes the founding members, in the same order on each of them; they become voters with the ids 1 to n
+ * @param nodes the initial members, in the same order on each of them; they become voters with the ids 1 to n
  * @param machine the state that the group begins with, the same on each member
  * @throws FlotillaError `DATA_DIR_FOREIGN` when the stores contain another state already; errors of the stores
  */
@@ -76,7 +76,7 @@ async function onUnused(
   }
 }
 
-/** What one member has of its group. */
+/** The stored state of one member of a group. */
 export interface GroupRemains {
   /** The members according to this member's log. */
   readonly config: ClusterConfig;
@@ -90,7 +90,7 @@ export interface GroupRemains {
 }
 
 /**
- * Reads what a stopped member has of its group.
+ * Reads the stored state of a stopped member.
  *
  * @param store is opened and closed here, so the group needs another instance for the same files
  * @throws FlotillaError `MEMBER_DATA_LOST` when there is nothing, and the errors of a start: `LOG_CORRUPT`,
@@ -101,14 +101,15 @@ export async function readRemains(store: LogStore, snapshots: SnapshotStore): Pr
 }
 
 /**
- * Makes `node` the only member of its group, after the majority of the members was lost for good. All entries that it
- * has count as committed, because the lost members may have acknowledged them. Entries that it never received are lost.
+ * Makes `node` the only member of its group, after the majority of the members was lost permanently. All entries that
+ * it has count as committed, because the lost members may have acknowledged them. Entries that it never received are
+ * lost.
  *
  * This appends a configuration to the log. Unlike a change of members, no majority agrees to it, so the lost members
  * must never talk to this one again: give the cluster a new id first. Run it again after a crash that interrupted it.
  *
  * @param commands for the state machine, executed after everything in the log
- * @throws FlotillaError as {@link readRemains}; `MEMBER_UNKNOWN` when `node` is no member
+ * @throws FlotillaError as {@link readRemains}; `MEMBER_UNKNOWN` when `node` is not a member
  */
 export async function recoverGroup(
   store: LogStore,
@@ -124,7 +125,7 @@ export async function recoverGroup(
     const config = encodeConfig({ ...EMPTY_CONFIG, members: [self], voters: [self.id] });
     const entries: LogEntry[] = [{ index: at(1), term, type: 'config', data: config }];
     if (commands.length > 0) entries.push({ index: at(2), term, type: 'commands', data: encodeByteList(commands) });
-    // The vote is free: nobody else can ask for one in this term.
+    // The vote is unused: nobody else can ask for one in this term.
     await store.append({ snapshot: replaced, entries, hardState: { ...hardState, term, vote: undefined } });
   });
 }

@@ -10,7 +10,7 @@ import type { RaftOptions } from '../core/options.js';
 export type PersistenceStrategy = 'diskFirst' | 'memFirst';
 
 /**
- * When entries are written to the disk with `memFirst`. `immediate`: at once. `batch`: when `threshold` entries are
+ * When entries are written to the disk with `memFirst`. `immediate`: immediately. `batch`: when `threshold` entries are
  * waiting, or `intervalMs` after the first of them. Larger values cause fewer writes, but a power failure loses more.
  */
 export type FlushPolicy =
@@ -19,11 +19,14 @@ export type FlushPolicy =
 
 /** How commands are collected into entries. When no entry is in flight, commands never wait for others. */
 export interface BatchOptions {
-  /** With false, each command has an entry of its own. */
+  /** With false, each command has its own entry. */
   readonly enabled: boolean;
-  /** The most commands in one entry. Larger entries cost less per command, but take longer to apply without a pause. */
+  /**
+   * Maximum number of commands in one entry. Larger entries cost less per command, but take longer to apply without
+   * yielding.
+   */
   readonly commandsMax: number;
-  /** The most bytes in one entry. A longer command has an entry of its own. */
+  /** Maximum size of one entry in bytes. A larger command gets its own entry. */
   readonly bytesMax: number;
   /**
    * While entries are in flight, the next one starts when this many commands are waiting. Smaller values shorten the
@@ -56,7 +59,7 @@ export interface SnapshotOptions {
   readonly logEntries: number;
   /** Entries that stay in memory although a snapshot covers them, so that slow members do not need a snapshot. */
   readonly keepEntries: number;
-  /** The most payload bytes of those entries. */
+  /** Maximum payload bytes of those entries. */
   readonly keepBytes: number;
 }
 
@@ -70,17 +73,17 @@ export interface RaftGroupOptions {
   readonly batch: BatchOptions;
   readonly read: ReadOptions;
   readonly snapshot: SnapshotOptions;
-  /** The longest command in bytes. Longer ones are refused with `KV_TOO_LARGE`. */
+  /** Maximum size of a command in bytes. Larger ones are rejected with `KV_TOO_LARGE`. */
   readonly commandBytesMax: number;
   /**
-   * The bytes of commands that may wait to be proposed; further ones are refused with `PROPOSALS_FULL`. Each command
-   * counts as 128 bytes more than it has.
+   * Maximum bytes of commands that may wait to be proposed; further ones are rejected with `PROPOSALS_FULL`. Each
+   * command is charged 128 bytes of overhead.
    */
   readonly queueBytesMax: number;
-  /** The number of reads that may wait. Further ones are refused with `OVERLOADED`. */
+  /** Maximum number of reads that may wait. Further ones are rejected with `OVERLOADED`. */
   readonly readsMax: number;
   /** The default timeout of commands, read barriers and membership changes, in milliseconds. */
   readonly proposeTimeoutMs: number;
-  /** After applying entries for this long, in milliseconds, the group lets the event loop do other work. */
+  /** After applying entries for this long, in milliseconds, the group yields to the event loop. */
   readonly applySliceMs: number;
 }

@@ -15,18 +15,18 @@ import type { RaftGroupOptions } from './options.js';
 export interface RaftGroupParts {
   readonly id: GroupId;
   readonly node: NodeId;
-  /** The member id of this node: its place among the founders, or the index of the change that added it. */
+  /** The member id of this node: its position among the initial members, or the index of the change that added it. */
   readonly member: MemberId;
   /** The group opens and closes this store. */
   readonly store: LogStore;
   readonly snapshots: SnapshotStore;
   /**
    * `bootstrapGroup` or `prepareToJoin` has written to the store. If it is empty now, the member has lost its votes,
-   * and the group refuses to start. Default false.
+   * and the group fails to start. Default false.
    */
   readonly isPrepared?: boolean;
   readonly machine: StateMachine;
-  /** Whether the group sends no heartbeats while it has nothing to do. Default true. */
+  /** Whether the group quiesces (sends no heartbeats) while idle. Default true. */
   readonly mayBeQuiet?: boolean;
   readonly network: RaftNetwork;
   readonly clock: Clock;
@@ -34,7 +34,7 @@ export interface RaftGroupParts {
   readonly logger: Logger;
   readonly options: RaftGroupOptions;
   /**
-   * The group has stopped, because its disk failed or the state machine threw. The process should end with this error.
+   * The group has stopped, because its disk failed or the state machine threw. The process should exit with this error.
    */
   onFailed(error: FlotillaError): void;
   readonly onEvent?: (event: RaftEvent) => void;
@@ -49,13 +49,11 @@ export interface GroupHost {
   readonly logger: Logger;
   readonly leadershipLog: LeadershipLog;
   nowMs(): number;
-  /** How many groups of this node have had something to do at the same time lately; at least 1. */
+  /** How many groups of this node were recently busy at the same time; at least 1. */
   readonly busyGroups: number;
-  /**
-   * Schedules a turn of the engine after the present events of the event loop. Further calls until then have no effect.
-   */
+  /** Schedules an engine run after the pending events of the event loop. Further calls until then have no effect. */
   wake(): void;
-  /** The error of commands for which the disks have no room. */
+  /** The error for commands when disk space has run out. */
   diskFull(): RpcError;
   /** Stops the group after an error. It acknowledges nothing any more. */
   fail(error: FlotillaError): void;

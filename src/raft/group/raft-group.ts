@@ -170,7 +170,8 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
 
   hasMemberOn(node: NodeId): boolean {
     const members = this.engine?.members;
-    // A new member knows no others until it has a snapshot, which a quiesced leader sends only when it receives a sign of life.
+    // A new member knows no others until it has a snapshot, which a quiesced leader sends only when it receives a node
+    // heartbeat.
     return members !== undefined && (members.config.members.length === 0 || members.idsOf(node).length > 0);
   }
 
@@ -192,7 +193,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   }
 
   /**
-   * Hands leadership over to the director `to`. Works at the leader only. Rejects when `to` does not lead after an
+   * Transfers leadership to the director `to`. Works at the leader only. Rejects when `to` is not the leader after an
    * election timeout. `askedBy` is for the log.
    *
    * @throws RpcError `NOT_LEADER`, `MEMBERSHIP_BUSY`, `MEMBERSHIP_INVALID`, `CLOSED`
@@ -207,7 +208,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     await engine.membership.transfer(member, this.deadline(timeoutMs), `${askedBy} has asked for it`);
   }
 
-  /** Starts an election at once, unless a leader is known; see `RaftCore.campaign`. */
+  /** Starts an election immediately, unless a leader is known; see `RaftCore.campaign`. */
   campaign(): void {
     this.engine?.core.campaign(this.parts.clock.nowMs());
     this.engine?.wake();
@@ -231,19 +232,19 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     });
   }
 
-  /** The members of a quiet group have nothing to answer, so the signs of life of their nodes count instead. */
+  /** The members of a quiesced group send no replies, so the node heartbeats of their nodes count instead. */
   private heard(peer: PeerStatus, { members }: GroupEngine): PeerStatus {
     const node = members.nodeOf(peer.id);
     const heardMs = node === undefined ? undefined : this.parts.network.liveness?.heardMs(node);
     return { ...peer, activeMs: Math.max(peer.activeMs, heardMs ?? peer.activeMs) };
   }
 
-  /** Takes a snapshot of the present state. @throws FlotillaError of the store; RpcError `NO_LEADER`, `CLOSED` */
+  /** Takes a snapshot of the current state. @throws FlotillaError of the store; RpcError `NO_LEADER`, `CLOSED` */
   async snapshotNow(): Promise<SnapshotMeta> {
     return this.running().snapshotter.takeSnapshot();
   }
 
-  /** Hands leadership to the voter with the longest log. Returns whether this member does not lead any more. */
+  /** Transfers leadership to the voter with the longest log. Returns whether this member is no longer the leader. */
   async handOver(timeoutMs?: number): Promise<boolean> {
     const { engine } = this;
     if (engine === undefined || !this.tracker.isLeader) return true;
@@ -259,7 +260,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
   }
 
   /**
-   * Hands leadership over if possible, waits a moment for the outcome of commands in flight, finishes all writes, and
+   * Transfers leadership if possible, waits briefly for the outcome of commands in flight, finishes all writes, and
    * closes the store. Idempotent.
    */
   close(): Promise<void> {
@@ -274,7 +275,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
       if (this.parts.isPrepared === true && stored.hardState === undefined) throw dataLost(this.parts);
       const snapshot = (await snapshots.latest())?.meta;
       const from = restored(stored, snapshot);
-      stored = undefined; // The state needs the memory of the entries that it covers.
+      stored = undefined; // Frees the entries that the snapshot covers, because the state needs the memory.
       if (snapshot !== undefined) await machine.restore(snapshotInSlices(snapshots, snapshot, this.parts));
       this.restored = from;
     } catch (error) {

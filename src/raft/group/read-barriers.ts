@@ -7,9 +7,9 @@ import type { GroupHost } from './parts.js';
 
 /**
  * Holds reads back until this member's state machine is recent enough for them. The leader confirms up to which index
- * the state machine must have applied the log. Reads that wait at the same time share a confirmation; those that arrive while it is in
- * progress share the next one (see {@link ReadOptions}). Because messages may be lost and leaders change, a
- * confirmation that was refused or not answered is requested again until the reads time out.
+ * the state machine must have applied the log. Reads that wait at the same time share a confirmation; those that arrive
+ * while it is in progress share the next one (see {@link ReadOptions}). Because messages may be lost and leaders
+ * change, a confirmation that was rejected or not answered is requested again until the reads time out.
  */
 export class ReadBarriers {
   private readonly host: GroupHost;
@@ -23,7 +23,7 @@ export class ReadBarriers {
   private deadlineMs = Number.POSITIVE_INFINITY;
   /** The time at which an unanswered confirmation is requested again. */
   private answerDueMs = Number.POSITIVE_INFINITY;
-  /** No confirmation is requested before this time, because the last one was refused. */
+  /** No confirmation is requested before this time, because the last one was rejected. */
   private retryMs = 0;
   /** The number of reads that wait. */
   private waiting = 0;
@@ -96,11 +96,11 @@ export class ReadBarriers {
       this.requeue(confirmation, nowMs);
       return;
     }
-    // The reads that arrived during this confirmation need a turn of the group, in which `ask` requests the next one.
+    // The reads that arrived during this confirmation need an engine run, in which `ask` requests the next one.
     if (queue.inProgress === 0 && queue.gathering.length > 0) this.host.wake();
   }
 
-  /** Lets the reads pass that wait for `index` or an earlier one, which the state machine has applied. */
+  /** Releases the reads that wait for `index` or an earlier one, which the state machine has applied. */
   applied(index: LogIndex): void {
     if (this.confirmed.length === 0) return;
     const ready = this.confirmed.filter((read) => read.index <= index);
@@ -109,9 +109,7 @@ export class ReadBarriers {
     for (const { waiters } of ready) this.resolve(waiters);
   }
 
-  /**
-   * There is another leader, which can be asked at once. The former one may never answer what it was asked.
-   */
+  /** There is another leader, which can be asked immediately. The former one may never answer what it was asked. */
   leaderChanged(nowMs: number): void {
     this.retryMs = 0;
     if (this.unanswered.size > 0) this.requeueUnanswered(nowMs, 0);
@@ -123,7 +121,7 @@ export class ReadBarriers {
     if (nowMs >= this.deadlineMs) this.expire(nowMs);
   }
 
-  /** Rejects all reads, because the group ends. */
+  /** Rejects all reads, because the group is stopping. */
   stop(error: RpcError): void {
     const waiterLists = [
       ...this.queues.map((queue) => queue.gathering),

@@ -56,7 +56,7 @@ export class Snapshotter {
     return this.kept.at(-1)?.index ?? (0 as LogIndex);
   }
 
-  /** The time at which a snapshot that has failed is repeated. */
+  /** The time at which a failed snapshot is retried. */
   get dueMs(): number {
     const isWaiting = this.hasFailed && this.taking === undefined && this.applier.isBetweenEntries;
     return isWaiting ? this.retryMs : Number.POSITIVE_INFINITY;
@@ -85,7 +85,7 @@ export class Snapshotter {
     if (!this.isDue()) return;
     if (this.taking !== undefined || !this.applier.isBetweenEntries || nowMs < this.retryMs) return;
     this.takeSnapshot().catch((error: unknown) => {
-      // Other members may wait for the snapshot, and there may soon be room again.
+      // Other members may wait for the snapshot, and there may soon be disk space again.
       const tookMs = this.host.nowMs() - nowMs;
       this.retryMs = this.host.nowMs() + Math.min(RETRY_MS, Math.max(RETRY_MS_MIN, PAUSE_SHARE * tookMs));
       this.host.logger.warn({ group: this.parts.id, error: String(error) }, 'a snapshot could not be stored');
@@ -93,13 +93,14 @@ export class Snapshotter {
     });
   }
 
-  /** Whether a snapshot is needed. One that has failed is repeated in a later turn. */
+  /** Whether a snapshot is needed. A failed one is retried in a later engine run. */
   isDue(): boolean {
     // A full disk may need the space of the log entries that a snapshot would cover, even when nothing more is applied.
     if (this.host.core.isSnapshotWanted) return true;
     if (this.hasFailed || this.unreadable.length > 0 || (this.isDiskFull && this.entriesSince > 0)) return true;
     const { logBytes, logEntries } = this.host.options.snapshot;
-    // Members apply the same entries at the same time. Their disks should not all be busy with snapshots at once.
+    // Members apply the same entries at the same time. Their disks should not all be busy with snapshots at the same
+    // time.
     const bytes = this.bytesSince / (1 + (this.parts.member % STAGGERED) * STAGGER);
     if (bytes < logBytes && this.entriesSince < logEntries) return false;
     // Otherwise a large state would be written again after every small part of the log.
@@ -142,7 +143,7 @@ export class Snapshotter {
     );
   }
 
-  /** The disk has damaged the stored snapshots. The state in memory is whole, so another one is taken from it. */
+  /** The disk has damaged the stored snapshots. The state in memory is intact, so another one is taken from it. */
   private replaceUnreadable(message: InstallSnapshot): void {
     if (message.meta.index < this.newestIndex) {
       this.sent(message, false); // there is a newer one by now
@@ -225,8 +226,8 @@ export class Snapshotter {
   }
 
   /**
-   * The log may grow to several times the state before the next snapshot. Its older entries are only on the disk then. A member that
-   * was away for so long gets a new snapshot.
+   * The log may grow to several times the state before the next snapshot. Its older entries are only on the disk then.
+   * A member that was away that long gets a new snapshot.
    */
   private boundMemory(): void {
     const { core, options } = this.host;
@@ -236,7 +237,7 @@ export class Snapshotter {
     this.memoryIndex = Math.max(this.memoryIndex, core.surplusIndex(bytesMax * MEMORY_LEFT));
   }
 
-  /** Removes entries up to `memoryIndex` from memory. With a million of them at once, the event loop would stop. */
+  /** Removes entries up to `memoryIndex` from memory. Removing a million in one step would block the event loop. */
   private compactSome(): void {
     if (this.compactedIndex >= this.memoryIndex) return;
     const before = this.compactedIndex;
@@ -266,7 +267,10 @@ export class Snapshotter {
  * snapshots, a longer log and longer restarts.
  */
 const SNAPSHOT_SHARE = 2;
-/** The part of the last snapshot's size that log entries in memory may have. Smaller states have `snapshot.logBytes`. */
+/**
+ * The fraction of the last snapshot's size that log entries in memory may have. Smaller states have
+ * `snapshot.logBytes`.
+ */
 const MEMORY_SHARE = 0.25;
 const MEMORY_LEFT = 0.9;
 /** Each of three members with consecutive ids takes its snapshot after 15 % more bytes than the one before. */
@@ -277,7 +281,7 @@ const MARKS = 16;
 const COMPACTED_PER_TURN = 20_000;
 /** The longest pause after a snapshot could not be stored, for example on a full disk. */
 const RETRY_MS = 5_000;
-/** The pause when that took no time. */
+/** The pause when the failed attempt took no time. */
 const RETRY_MS_MIN = 1_000;
-/** While the disk is full, taking snapshots costs at most this part of the time: 1/20. */
+/** While the disk is full, taking snapshots costs at most this fraction of the time: 1/20. */
 const PAUSE_SHARE = 20;

@@ -10,7 +10,7 @@ export interface PeerNetworkCounters {
   /** Links on which the peer has answered, and those of them that broke. */
   linksOpened: number;
   linksBroken: number;
-  /** How often the connections to a peer were given up because it did not answer a ping. */
+  /** How often the connections to a peer were abandoned because it did not answer a ping. */
   silences: number;
   /** How often a peer was restarted. */
   restarts: number;
@@ -19,7 +19,7 @@ export interface PeerNetworkCounters {
   droppedUnreachable: number;
   /** Messages for a group that this director does not run. */
   droppedUnknownGroup: number;
-  /** Links and calls that were refused because the peer belongs to another cluster. */
+  /** Links and calls that were rejected because the peer belongs to another cluster. */
   refusedCluster: number;
   /** Frames and messages that no correct peer sends. */
   violations: number;

@@ -29,7 +29,7 @@ export function readMessages(bytes: Buffer, start = 0): Envelope[] | undefined {
   return envelopes;
 }
 
-/** The bytes of the message at offset `at`, as its head says; `Infinity` when there is no head. */
+/** The bytes of the message at offset `at`, according to its header; `Infinity` when there is no header. */
 export function messageBytesAt(bytes: Buffer, at: number): number {
   const type = NAMES[bytes[at] ?? 0];
   const body = at + HEAD_BYTES;
@@ -58,7 +58,7 @@ function readEnvelope(bytes: Buffer, at: number, end: number): Envelope | undefi
   return message && { group, from, message };
 }
 
-/** A message whose head has been read. */
+/** A message whose header has been read. */
 interface Head {
   readonly bytes: Buffer;
   /** The offsets of the body, which has the length that its type needs. */

@@ -31,8 +31,7 @@ export function messageBytes(message: RaftMessage): number {
 }
 
 /**
- * Writes the message at offset `at`, where `messageBytes(message)` bytes must be free, and returns the offset behind
- * it.
+ * Writes the message at offset `at`, where `messageBytes(message)` bytes must be free, and returns the offset after it.
  */
 export function writeMessage(bytes: Buffer, at: number, group: GroupId, from: MemberId, message: RaftMessage): number {
   bytes[at] = TYPE[message.type];

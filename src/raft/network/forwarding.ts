@@ -12,8 +12,8 @@ import { encodeProposal } from './proposal-codec.js';
 import { RaftService } from './service.js';
 
 /**
- * Sends a command to the leader of its group. A long one goes in parts, which leave time for other groups as those of log
- * entries do. Resolves to the reply of the state machine.
+ * Sends a command to the leader of its group. A large one is sent in parts, like large log entries, so that it does not
+ * block other groups. Resolves to the reply of the state machine.
  */
 export async function forwardCommand(
   local: LocalDirector,
@@ -38,7 +38,7 @@ export async function forwardCommand(
           [encodeProposal({ clusterId, group, isUrgent, command: EMPTY }), command],
           options,
         ).catch((error) => {
-          // Earlier versions take a command only as a whole.
+          // Earlier versions accept a command only in one message.
           if (RpcError.from(error).reason === 'METHOD_UNKNOWN') return whole();
           throw error;
         })
@@ -50,7 +50,7 @@ export async function forwardCommand(
   throw RpcError.of('PEER_VIOLATION', `${to} answered a proposal with something other than bytes`);
 }
 
-/** Most commands have no priority. Their options are made without a spread, which V8 makes slowly. */
+/** Most commands have no priority. Their options are built without a spread, which is slow in V8. */
 function callOptionsOf(
   priority: ProposeOptions['priority'],
   timeoutMs: number | undefined,
@@ -85,7 +85,7 @@ async function sendParts(
   }
 }
 
-/** Puts the parts of a long proposal together. */
+/** Reassembles the parts of a large proposal. */
 export async function receiveParts(frames: AsyncIterable<unknown>): Promise<Buffer> {
   const command = new LongAssembly((first) => 4 * first.length);
   let isComplete = false;

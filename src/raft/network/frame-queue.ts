@@ -5,9 +5,9 @@ import type { LongPace } from './long-pace.js';
 type Result = IteratorResult<Uint8Array>;
 
 /**
- * The frames that a stream has to send. The stream reads them as fast as the peer accepts them. Those of long batches take
- * turns with the others, which therefore need not wait for a whole batch, and leave no faster than {@link LongPace} allows. A
- * frame is valid until the next one is taken.
+ * The frames that a stream has to send. The stream reads them as fast as the peer accepts them. Frames of large batches
+ * are interleaved with the others, which therefore need not wait for a whole batch, and are sent no faster than {@link
+ * LongPace} allows. A frame is valid until the next one is taken.
  */
 export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
   private readonly frames = new FixedQueue<Waiting>();
@@ -16,7 +16,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
   private isLongNext = false;
   private readonly count: (bytes: number) => void;
   private readonly pace: LongPace;
-  /** Runs while a part of a long batch waits for its time, and nothing else does. */
+  /** Runs while a part of a large batch is delayed by pacing and nothing else is queued. */
   private timer: Timer | undefined;
   private waiter: Settle<Result> | undefined;
   private ended = false;
@@ -37,7 +37,10 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     this.add(this.frames, { frame, bytes: frame.length, number: this.pushed, onLeft: undefined });
   }
 
-  /** Adds the frames of a long batch. Later frames may overtake them. `onLeft` is called when none of them waits any more. */
+  /**
+   * Adds the frames of a large batch. Later frames may overtake them. `onLeft` is called when the last one has left the
+   * queue.
+   */
   pushLong(frames: LongFrames, onLeft: () => void): void {
     let left = frames.bytes;
     for (let at = 1; at <= frames.count; at += 1) {
@@ -115,7 +118,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     waiter?.resolve({ value: bytesOf(waiting), done: false });
   }
 
-  /** Returns `undefined` when no frame waits, or none that may leave yet. */
+  /** Returns `undefined` when no frame waits, or none that may be sent yet. */
   private shift(): Waiting | undefined {
     if (!this.takesLong()) return this.shiftFrom(this.frames);
     const delayMs = this.long.length === 0 ? 0 : this.pace.take();
@@ -137,7 +140,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     return next;
   }
 
-  /** A long frame never overtakes another, so that the messages of a group stay in their order. */
+  /** A frame of a large batch never overtakes another, so that the messages of a group stay in their order. */
   private takesLong(): boolean {
     const [frame, long] = [this.frames.peek(), this.long.peek()];
     if (frame === undefined || long === undefined) return frame === undefined;
@@ -147,7 +150,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
 }
 
 interface Waiting {
-  /** The frame, or the long batch whose next frame it is. */
+  /** The frame, or the large batch whose next frame it is. */
   readonly frame: Uint8Array | LongFrames;
   readonly bytes: number;
   /** How many frames were added before. */

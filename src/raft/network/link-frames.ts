@@ -4,13 +4,13 @@
  * ```
  *   u8 kind · body
  *   1 batch      Raft messages (encode-messages)
- *   2 part       a part of a batch that is too long for one frame; another part follows
+ *   2 part       a part of a batch that is too large for one frame; another part follows
  *   3 last part  the last part of such a batch
  *   4 hello      u8 version · u8 class · 8 bytes instance · u8 length · cluster id · u8 length · address (may be empty)
- *   5 ping       answered at once by a pong
+ *   5 ping       answered immediately by a pong
  *   6 pong
  *   7 alive      f64 epoch: the sender is alive; see node-liveness
- *   8 handover   u16 group · f64 term · UTF-8 text: why the sender hands over the leadership that it has in this term
+ *   8 handover   u16 group · f64 term · UTF-8 text: why the sender transfers its leadership of this term
  * ```
  *
  * The first frame of each direction is a hello.
@@ -31,7 +31,7 @@ export const FRAME_KIND = {
   HANDOVER: 8,
 } as const;
 
-/** The first frame of each direction. It says who sends the others. */
+/** The first frame of each direction. It identifies the sender. */
 export interface LinkHello {
   /** The traffic class of the stream: 0 control, 1 data. */
   readonly classNumber: number;
@@ -98,7 +98,7 @@ export function encodeHandover({ group, term, why }: HandoverNote): Buffer {
   return frame.subarray(0, HANDOVER_HEAD_BYTES + frame.write(why, HANDOVER_HEAD_BYTES));
 }
 
-/** Returns `undefined` for other frames. The text is for a line of the log, so control characters become spaces. */
+/** Returns `undefined` for other frames. The text is for a log line, so control characters become spaces. */
 export function decodeHandover(frame: Buffer): HandoverNote | undefined {
   if (frame[0] !== FRAME_KIND.HANDOVER) return undefined;
   if (frame.length < HANDOVER_HEAD_BYTES || frame.length > HANDOVER_BYTES_MAX) return undefined;

@@ -6,8 +6,8 @@ import { messageBytes, writeMessage } from './encode-messages.js';
 import { FRAME_KIND } from './link-frames.js';
 
 /**
- * The long messages to one peer that wait for the end of the turn. It refers to the data of log entries, which all peers
- * share, and copies them only when a part of them is sent.
+ * The large messages to one peer that wait for the end of the event-loop iteration. It refers to the data of log
+ * entries, which all peers share, and copies them only when a part of them is sent.
  */
 export class LongBatch {
   private pieces: Uint8Array[] = [];
@@ -31,7 +31,7 @@ export class LongBatch {
     const empty = { ...message, entries: [] };
     const head = Buffer.allocUnsafe(messageBytes(empty));
     writeMessage(head, 0, group, from, empty);
-    // The number of bytes of the entries is the last field of the head.
+    // The number of bytes of the entries is the last field of the header.
     head.writeUInt32LE(size - head.length, head.length - 4);
     this.pieces.push(head);
     for (const entry of message.entries) {
@@ -56,7 +56,7 @@ export class LongBatch {
   }
 }
 
-/** The frames of a long batch: several of kind `PART` and a `LAST_PART`, or a single `BATCH`. */
+/** The frames of a large batch: several of kind `PART` and a `LAST_PART`, or a single `BATCH`. */
 export class LongFrames {
   /** The number of frames. */
   readonly count: number;
@@ -108,15 +108,15 @@ export class LongFrames {
 }
 
 /**
- * Puts the parts of a long batch together as they arrive. To copy some megabytes only when the last one is there would take some
- * milliseconds at once, in which the messages of other groups wait.
+ * Reassembles the parts of a large batch as they arrive. Copying several megabytes after the last part would block the
+ * messages of other groups for milliseconds.
  */
 export class LongAssembly {
   private readonly expectedBytes: (first: Buffer) => number;
   private batch: Buffer | undefined;
   private bytes = 0;
 
-  /** @param expectedBytes how long the batch with this first part is likely to be */
+  /** @param expectedBytes how large the batch with this first part is likely to be */
   constructor(expectedBytes: (first: Buffer) => number) {
     this.expectedBytes = expectedBytes;
   }
@@ -152,7 +152,7 @@ export class LongAssembly {
   }
 }
 
-/** The longest batch, which is collected in memory. It has room for the longest log entry and other messages. */
+/** Maximum size of a batch, which is assembled in memory. It fits the largest log entry plus other messages. */
 const BATCH_BYTES_MAX = 320 * 1024 * 1024;
 /** A peer cannot make this director reserve more than this without sending it. */
 const RESERVED_BYTES_MAX = 16 * 1024 * 1024;

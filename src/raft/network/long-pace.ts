@@ -1,14 +1,14 @@
 import type { Clock, Timer } from '../../base/index.js';
 
 /**
- * When the parts of long messages may leave, for all peers of a director. As long as only they want to be sent, they leave
- * as fast as the peers accept them. While other groups send short messages too, a part leaves every millisecond, so that
- * the directors have time for the others between two parts.
+ * Paces the parts of large messages, across all peers of a director. When nothing else is queued, they are sent as fast
+ * as the peers accept them. While other groups send small messages, one part is sent per millisecond, so that the
+ * directors can serve those groups between parts.
  */
 export class LongPace {
   private readonly clock: Clock;
   private othersMs = Number.NEGATIVE_INFINITY;
-  /** When the next part may leave while others are active. */
+  /** When the next part may be sent while others are active. */
   private freeMs = 0;
   /** The parts that wait to be sent. */
   private waiting = 0;
@@ -22,7 +22,7 @@ export class LongPace {
     this.waiting += parts;
   }
 
-  /** Short messages are sent. They are those of other groups if parts wait. */
+  /** Small messages are being sent. If parts are waiting, these messages belong to other groups. */
   onShort(): void {
     if (this.waiting > 0) this.othersMs = this.clock.nowMs();
   }
@@ -42,8 +42,8 @@ export class LongPace {
   }
 }
 
-/** The longest part of a long batch. */
+/** Maximum size of a part of a large batch. */
 export const PART_BYTES_MAX = 32 * 1024;
 const PART_MS = 1;
-/** Others are active as long as their last message is not older than this. */
+/** Other groups count as active while their last message is at most this old. */
 const OTHERS_MS = 100;

@@ -4,22 +4,22 @@ import type { Liveness } from '../group/network.js';
 export interface NodeLivenessParts {
   readonly clock: Clock;
   readonly random: Random;
-  /** The interval at which this node tells the others that it is alive. */
+  /** The interval between node heartbeats. */
   readonly intervalMs: number;
-  /** A node that was not heard for this long is silent. */
+  /** A node without a node heartbeat for this long is silent. */
   readonly silentAfterMs: number;
-  /** Tells all other nodes that this one is alive in `epoch`. */
+  /** Sends a node heartbeat with `epoch` to all other nodes. */
   readonly tell: (epoch: number) => void;
   /**
-   * The node is silent, has begun another epoch, or is heard again. During this call, `heardMs` is that of the last sign of life
-   * before.
+   * The node went silent, started a new epoch, or is live again. During this call, `heardMs` still returns the time of
+   * the previous node heartbeat.
    */
   readonly onChange: (node: NodeId) => void;
 }
 
 /**
- * Exchanges signs of life with the other nodes, once for all groups. The groups rely on them while they are quiet; see
- * `raft/core/leadership/quiet.ts`. Compare the store liveness of CockroachDB, and the hibernated regions of TiKV.
+ * Exchanges node heartbeats with the other nodes, once for all groups. The groups rely on them while they are quiesced;
+ * see `raft/core/leadership/quiet.ts`. Compare the store liveness of CockroachDB, and the hibernated regions of TiKV.
  */
 export class NodeLiveness implements Liveness {
   epoch: number;
@@ -36,7 +36,7 @@ export class NodeLiveness implements Liveness {
     this.timer = new DeadlineTimer(parts.clock, this.onDue);
   }
 
-  /** Begins to tell the others. Idempotent. */
+  /** Starts sending node heartbeats. Idempotent. */
   start(): void {
     if (this.tellMs < Number.POSITIVE_INFINITY) return;
     this.tellMs = this.parts.clock.nowMs();
@@ -52,7 +52,7 @@ export class NodeLiveness implements Liveness {
     this.epoch += 1;
   }
 
-  /** Another node has said that it is alive. */
+  /** A node heartbeat arrived from another node. */
   onAlive(node: NodeId, epoch: number): void {
     const heard = this.nodes.get(node);
     const isChange = heard === undefined || heard.isSilent || heard.epoch !== epoch;
@@ -77,7 +77,7 @@ export class NodeLiveness implements Liveness {
       this.parts.tell(this.epoch);
     }
     if (isLate) {
-      // This process has stood still. What the others have said meanwhile is not read yet.
+      // This process was paused. Node heartbeats that arrived in the meantime are still unread.
       this.dueMs = nowMs + READ_MS;
       this.timer.fireBy(this.dueMs, nowMs);
       return;
@@ -102,7 +102,7 @@ export class NodeLiveness implements Liveness {
 
 interface HeardNode {
   readonly epoch: number;
-  /** When the node was last heard. */
+  /** When the last node heartbeat arrived. */
   readonly atMs: number;
   isSilent: boolean;
 }

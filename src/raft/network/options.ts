@@ -1,25 +1,25 @@
 /** How snapshots are transferred to members that need one. */
 export interface SnapshotTransferOptions {
-  /** The bytes per second that all transfers of this process send together, after compression. */
+  /** Maximum bytes per second that all transfers of this process send together, after compression. */
   readonly bytesPerSecond: number;
   /**
-   * The uncompressed bytes of one chunk. Larger chunks cost less per byte, but more is repeated when a connection
-   * breaks.
+   * The uncompressed bytes of one chunk. Larger chunks cost less per byte, but more is resent when a connection breaks.
    */
   readonly chunkBytes: number;
   /**
-   * Chunks of at least this many bytes are compressed, unless that saves less than a fifth. `Infinity` turns
-   * compression off, which is better when the network is faster than the compression (about 100 MB/s).
+   * Chunks of at least this many bytes are compressed, unless that saves less than 20%. `Infinity` turns compression
+   * off, which is better when the network is faster than the compression (about 100 MB/s).
    */
   readonly compressAboveBytes: number;
   /**
-   * The number of transfers that are received at the same time. Others wait. Each needs memory for one or two chunks.
+   * Maximum number of transfers that are received at the same time. Others wait. Each needs memory for one or two
+   * chunks.
    */
   readonly receiversMax: number;
-  /** A transfer is started again after this long without progress, in milliseconds. */
+  /** A transfer is restarted after this long without progress, in milliseconds. */
   readonly stallMs: number;
   /**
-   * The transfer is given up after this many attempts without progress. The leader then starts another one with its
+   * The transfer is abandoned after this many attempts without progress. The leader then starts another one with its
    * newest snapshot.
    */
   readonly attemptsMax: number;
@@ -28,16 +28,16 @@ export interface SnapshotTransferOptions {
 /** Options of the network between directors. */
 export interface PeerNetworkOptions {
   /**
-   * The bytes that may wait for one peer. Further appends are dropped and reported as lost. A larger value avoids
-   * repetitions with many groups, but needs more memory while a peer is slow.
+   * Maximum bytes that may wait for one peer. Further appends are dropped and reported as lost. A larger value avoids
+   * retransmissions with many groups, but needs more memory while a peer is slow.
    */
   readonly peerBytesMax: number;
   /** The same for all peers of this process together. */
   readonly processBytesMax: number;
   /**
-   * A connection on which the peer has not answered for this long, in milliseconds, is begun again. QUIC repeats the first
-   * packets of a connection at growing intervals, so after a cut of the network a new one is ready sooner. It has to be
-   * longer than two round trips.
+   * A connection on which the peer has not answered for this long, in milliseconds, is redialed. QUIC retransmits the
+   * first packets of a connection at growing intervals, so after a network partition a new one is ready sooner. It has
+   * to be longer than two round trips.
    */
   readonly connectMsMax: number;
   /** A peer is pinged before the next message when nothing has arrived from it for this long, in milliseconds. */
@@ -49,16 +49,18 @@ export interface PeerNetworkOptions {
    */
   readonly silenceMsMax: number;
   /**
-   * While there are groups that may be quiet, this director tells its peers at this interval that it is alive, in
+   * While any group may be quiesced, this director sends node heartbeats to its peers at this interval, in
    * milliseconds.
    */
   readonly aliveIntervalMs: number;
-  /** The quiet groups wake up when their leader's node, or that of another member, was not heard for this long. */
+  /**
+   * Quiesced groups wake up when the node of their leader, or of another member, sends no node heartbeat for this long.
+   */
   readonly aliveTimeoutMs: number;
   /**
    * How long heartbeats and their replies may wait for those of other groups, in milliseconds, when nothing else is
-   * sent to the peer. With 0, only those of one turn share a frame. With hundreds of groups, 5 to 10 ms save most
-   * frames, and delay linearizable reads by as much.
+   * sent to the peer. With 0, only those of one event-loop iteration share a frame. With hundreds of groups, 5 to 10 ms
+   * save most frames, and delay linearizable reads by as much.
    */
   readonly heartbeatWindowMs: number;
   /** Batches of messages with more bytes are compressed, and so are forwarded commands. `Infinity` turns this off. */

@@ -6,8 +6,8 @@ import type { FrameQueue } from './frame-queue.js';
 import { FRAME_KIND } from './link-frames.js';
 
 /**
- * The encoded messages of one class to one peer that wait for the end of the turn. A heartbeat replaces an earlier one
- * of the same member, because it contains all that the earlier one said.
+ * The encoded messages of one class to one peer that wait for the end of the event-loop iteration. A heartbeat replaces
+ * an earlier one of the same member, which it supersedes.
  */
 export class OutgoingBatch {
   /** One byte for the kind of the frame, then the messages. */
@@ -80,7 +80,7 @@ export class OutgoingBatch {
   }
 }
 
-/** Splits a long batch into frames of kind `PART`; the last one is a `LAST_PART`. */
+/** Splits a large batch into frames of kind `PART`; the last one is a `LAST_PART`. */
 function inParts(frame: Buffer, frameBytesMax: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
   const step = frameBytesMax - 1;
@@ -94,7 +94,7 @@ function inParts(frame: Buffer, frameBytesMax: number): Uint8Array[] {
   return parts;
 }
 
-/** Frames are shorter than the longest message that an `RpcServer` accepts by default. */
+/** Frames are smaller than the largest message that an `RpcServer` accepts by default. */
 const FRAME_BYTES_MAX = 1024 * 1024;
-/** A buffer up to this size is kept, and its frame is a copy. A longer one becomes the frame itself. */
+/** A buffer up to this size is kept, and its frame is a copy. A larger one becomes the frame itself. */
 const SPARE_BYTES = 4_096;

@@ -8,22 +8,22 @@ import { type LongPace, PART_BYTES_MAX } from './long-pace.js';
 import { OutgoingBatch } from './outgoing-batch.js';
 
 /**
- * The messages of class data to one peer that wait for the end of the turn, in two batches. Short messages of one group
- * overtake long ones of another, so that an entry of some megabytes delays only its own group:
+ * The messages of class data to one peer that wait for the end of the event-loop iteration, in two batches. Small
+ * messages of one group overtake large ones of another, so that an entry of some megabytes delays only its own group:
  *
  * ```
  *   short   B3 C1 B4         sent first
  *   long    A7 (3 MB) A8     sent in parts, between the others
  * ```
  *
- * The messages of a group stay in their order: once a long one waits, the later ones wait behind it.
+ * The messages of a group stay in their order: once a large one waits, the later ones wait behind it.
  */
 export class OutgoingData {
   private readonly short = new OutgoingBatch();
   private readonly long = new LongBatch();
-  /** The groups in the long batch. */
+  /** The groups in the large batch. */
   private groups = new Set<GroupId>();
-  /** How many long batches have left this object, but not the queue of the link, by the groups in them. */
+  /** How many large batches have left this object, but not the queue of the link, by the groups in them. */
   private readonly queued = new Map<GroupId, number>();
   private readonly pace: LongPace;
 
@@ -80,5 +80,5 @@ export class OutgoingData {
   }
 }
 
-/** The longest batch that overtakes others. */
+/** Maximum size of a batch that overtakes others. */
 const SHORT_BATCH_BYTES_MAX = 256 * 1024;

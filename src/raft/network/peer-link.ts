@@ -15,7 +15,7 @@ import { LongAssembly } from './long-batch.js';
 import type { LongPace } from './long-pace.js';
 import type { PeerNetworkOptions } from './options.js';
 
-/** The traffic classes that links exist for. Snapshots are `bulk` and have calls of their own. */
+/** The traffic classes that links exist for. Snapshots are `bulk` and use separate calls. */
 export type LinkClass = 'control' | 'data';
 
 export const LINK_CLASSES: readonly LinkClass[] = ['control', 'data'];
@@ -53,18 +53,18 @@ export class PeerLink {
   /** When the peer was pinged; 0 when no ping is unanswered. */
   pingedMs = 0;
   /**
-   * The peer has dialed links of its own since the last frame. It does that when it has lost this one, which may be
-   * noticed here only after some silence.
+   * The peer has dialed new links since the last frame. It does so after losing this one, which this side may notice
+   * only after a timeout.
    */
   isDoubtful = false;
   /** The number of pings that were answered. */
   pongs = 0;
-  /** A newer link has replaced this one. Messages that it still brings are used, and its end is not an error. */
+  /** A newer link has replaced this one. Messages that it still delivers are used, and its end is not an error. */
   isRetired = false;
   private readonly owner: LinkOwner;
   private isOver = false;
   private pings = 0;
-  /** Most long batches are one message, whose head says how long it is. */
+  /** Most large batches are one message, whose header gives its size. */
   private readonly long = new LongAssembly((first) => messageBytesAt(first, 0));
 
   constructor(owner: LinkOwner, trafficClass: LinkClass, isDialed: boolean) {
@@ -106,7 +106,7 @@ export class PeerLink {
    * @param probedMs the time of the last call for this peer
    */
   probe(nowMs: number, probedMs: number, { pingAfterMs, silenceMsMax }: PeerNetworkOptions): boolean {
-    // After a long pause, in which this process may have stood still, an answer may wait to be read.
+    // After a long gap, in which this process may have been paused, a reply may still be unread.
     if (this.pingedMs !== 0 && nowMs - probedMs > silenceMsMax / 2) this.pingedMs = nowMs - silenceMsMax / 2;
     if (this.unansweredMs === 0) this.unansweredMs = nowMs;
     else if (this.pingedMs !== 0) return nowMs - this.pingedMs > silenceMsMax;
@@ -119,14 +119,14 @@ export class PeerLink {
 
   /**
    * Call when a newer link replaces this one. The director that dialed it ends it after the waiting frames. The other
-   * one keeps it open until then, because frames on their way would be lost with the stream.
+   * one keeps it open until then, because frames in flight would be lost with the stream.
    */
   retire(): void {
     this.isRetired = true;
     if (this.isDialed) this.out.end();
   }
 
-  /** Ends the link at once. */
+  /** Ends the link immediately. */
   break(error: RpcError): void {
     this.out.drop(error);
     if (this.isOver) return;
@@ -210,8 +210,9 @@ export class PeerLink {
 /**
  * Chooses the link for the messages of one class. Messages on a new connection could overtake those on the old one, and
  * an append out of order is rejected. So the class moves to a better link only when the peer has answered a ping that
- * followed the last message. When messages are so frequent that this does not happen for a while, it moves anyway. It also
- * moves at once from a link on which the peer has never answered, or which it seems to have lost, to one on which it has.
+ * followed the last message. When messages are so frequent that this does not happen for a while, it moves anyway. It
+ * also moves immediately from a link on which the peer has never answered, or which it seems to have lost, to one on
+ * which it has.
  */
 export class ActiveLink {
   private link: PeerLink | undefined;

@@ -30,7 +30,7 @@ export interface PeerNetworkParts extends LocalDirector {
  * {@link PeerNetwork.attach} for each group.
  *
  * Two directors share one stream for each of the classes `control` and `data`. It keeps the order of the messages. All
- * messages that the groups send in one turn of the event loop leave together.
+ * messages that the groups send in one event-loop iteration leave together.
  */
 export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   readonly node: NodeId;
@@ -99,14 +99,14 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
   }
 
   /**
-   * Dials a peer before there is anything to send. A director does this when it starts, so that the others learn at
-   * once that it is a new process.
+   * Dials a peer before there is anything to send. A director does this when it starts, so that the others learn
+   * immediately that it is a new process.
    */
   connect(node: NodeId): void {
     if (!this.isClosed && node !== this.node) this.peer(node).connect();
   }
 
-  /** Whether the peer has answered on the present connection. */
+  /** Whether the peer has answered on the current connection. */
   isConnected(node: NodeId): boolean {
     return this.peers.get(node)?.isConnected ?? false;
   }
@@ -189,7 +189,7 @@ export class PeerNetwork implements RaftNetwork, PeerOwner, AsyncDisposable {
     for (const peer of this.peers.values()) peer.stopAccepting();
   }
 
-  /** Ends all links, so that the peers notice at once. Idempotent. */
+  /** Ends all links, so that the peers notice immediately. Idempotent. */
   async close(): Promise<void> {
     this.isClosed = true;
     this.liveness.stop();

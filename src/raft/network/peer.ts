@@ -31,7 +31,7 @@ import { RaftService } from './service.js';
 export interface LocalDirector {
   /** This director. */
   readonly node: NodeId;
-  /** Directors of another cluster are refused, whatever their certificates say. At most 255 bytes. */
+  /** Directors of another cluster are rejected, regardless of their certificates. At most 255 bytes. */
   readonly clusterId: string;
   /**
    * The channels to the other directors. Their pauses between connection attempts should be at most a second. The owner
@@ -43,9 +43,9 @@ export interface LocalDirector {
    * one.
    */
   addressOf(node: NodeId): SocketAddress | undefined;
-  /** The address at which this director listens. Its peers are told. */
+  /** The address at which this director listens. It is advertised to peers. */
   readonly selfAddress?: SocketAddress | undefined;
-  /** Called whenever a peer says at which address it listens, even when it is the same as before. */
+  /** Called whenever a peer advertises its address, even when it is the same as before. */
   readonly onPeerAddress?: ((node: NodeId, address: SocketAddress) => void) | undefined;
   readonly clock: Clock;
   readonly random: Random;
@@ -73,7 +73,7 @@ export interface PeerOwner {
  * Another director, with the links to it and the messages that wait for it.
  *
  * Links come in pairs, one for each traffic class. Both links of a pair are dialed together and use the same
- * connection. When the peer is silent on the link for control messages, both are given up.
+ * connection. When the peer is silent on the link for control messages, both are abandoned.
  *
  * Both directors may dial. A link carries frames in both directions, so one pair is enough. When both directors have
  * dialed, both use the pair of the one with the smaller id, so that replies share datagrams with acknowledgements. A
@@ -104,7 +104,7 @@ export class Peer implements LinkOwner {
   /** Links in a row that ended before a hello, and the earliest time for the next attempt. */
   private failures = 0;
   private retryMs = 0;
-  /** When the silence of the peer was last looked at. */
+  /** When the peer was last checked for silence. */
   private watchedMs = 0;
   /** Warnings that were logged since the last hello. */
   private readonly logged = new Set<string>();
@@ -152,7 +152,7 @@ export class Peer implements LinkOwner {
     for (const trafficClass of LINK_CLASSES) this.flushClass(trafficClass, nowMs);
   }
 
-  /** Tells the peer that this director is alive, unless earlier frames still wait. Dials like `flush`. */
+  /** Sends a node heartbeat, unless earlier frames still wait. Dials like `flush`. */
   tellAlive(frame: Uint8Array): void {
     const nowMs = this.local.clock.nowMs();
     this.watchSilence(nowMs);
@@ -189,7 +189,7 @@ export class Peer implements LinkOwner {
     if (route !== undefined && (address === undefined || sameAddress(route.address, address) || this.isDialed())) {
       return route.lease.channel;
     }
-    // The peer has moved, so calls to its old address would wait in vain.
+    // The peer has moved, so calls to its old address would never be answered.
     route?.lease.channel.reconnect();
     this.leaveRoute();
     if (address === undefined) return undefined;
@@ -283,7 +283,7 @@ export class Peer implements LinkOwner {
 
   // Private
 
-  /** Whether nothing more may wait for this peer. */
+  /** Whether the queue for this peer is full. */
   private isOverBudget(isAppend: boolean): boolean {
     const { peerBytesMax, processBytesMax } = this.local.options;
     const reserve = isAppend ? 0 : RESERVE_BYTES;
@@ -322,7 +322,8 @@ export class Peer implements LinkOwner {
   }
 
   /**
-   * Opens a pair of links, which replaces the present one. They can be used at once: frames wait for the connection.
+   * Opens a pair of links, which replaces the current one. They can be used immediately: frames wait for the
+   * connection.
    */
   private dial(nowMs: number): void {
     if (nowMs < this.retryMs || this.network.isClosed) return;
@@ -357,7 +358,7 @@ export class Peer implements LinkOwner {
   }
 
   /**
-   * Pings a peer that has been silent for a while, and gives its links up when it does not answer. Called when
+   * Pings a peer that has been silent for a while, and abandons its links when it does not answer. Called when
    * something is about to be sent. Only the link for control messages is watched: its frames never wait behind log
    * entries, and it uses the same connection as the other link.
    */
@@ -368,7 +369,7 @@ export class Peer implements LinkOwner {
     const { options } = this.local;
     if (link.hello === undefined && link.unansweredMs !== 0 && nowMs - link.unansweredMs > options.connectMsMax) {
       this.onSilence(link.unansweredMs, nowMs);
-      this.retryMs = nowMs; // The wait was pause enough.
+      this.retryMs = nowMs; // The wait already served as backoff.
       return;
     }
     const isSilent = link.probe(nowMs, this.watchedMs, options);
@@ -377,8 +378,8 @@ export class Peer implements LinkOwner {
   }
 
   /**
-   * Messages use a link of the peer, because ours has no answer yet. Snapshots and forwarded commands need our connection all the
-   * same, so it is begun again when that takes too long.
+   * Messages use a link of the peer, because ours has no answer yet. Snapshots and forwarded commands still need our
+   * connection, so it is redialed when that takes too long.
    */
   private watchUnused(link: PeerLink | undefined, nowMs: number): void {
     const { connectMsMax } = this.local.options;
@@ -410,7 +411,7 @@ export class Peer implements LinkOwner {
     return LINK_CLASSES.some((trafficClass) => this.dialed[trafficClass]?.hello !== undefined);
   }
 
-  /** Gives up links that still wait for an answer from an address which the peer has left. */
+  /** Abandons links that still wait for an answer from an address which the peer has left. */
   private leaveOldAddress(nowMs: number): void {
     const address = this.local.addressOf(this.node);
     if (this.route === undefined || address === undefined || sameAddress(this.route.address, address)) return;

@@ -2,7 +2,7 @@ import { type NodeId, RpcError } from '../../base/index.js';
 import { bidiStream, type CallContext, clientStream, defineService, unary } from '../../rpc/index.js';
 
 /**
- * The service by which the Raft groups of directors reach each other. Other roles are refused. All messages are bytes,
+ * The service by which the Raft groups of directors reach each other. Other roles are rejected. All messages are bytes,
  * see `link-frames.ts`, `proposal-codec.ts` and `snapshots/frames.ts`.
  */
 export const RaftService = defineService('flotilla.raft', {
@@ -10,7 +10,7 @@ export const RaftService = defineService('flotilla.raft', {
   link: bidiStream<Uint8Array, Uint8Array>(),
   /** Proposes a command at the called node, which leads the group. */
   propose: unary<Uint8Array, Uint8Array>(),
-  /** The same for a long command, in parts like those of a long batch of `link`. */
+  /** The same for a large command, in parts like those of a large batch of `link`. */
   proposeParts: clientStream<Uint8Array, Uint8Array>(),
   /** Transfers one snapshot. */
   snapshot: bidiStream<Uint8Array, Uint8Array>({ compressible: false }),

@@ -15,24 +15,23 @@ import { type ChannelPool, type ChannelTarget, methodRef } from '../../rpc/index
 import { RegistryService } from '../service.js';
 
 export interface LocatorDependencies {
-  /** The directors to begin with, at least one. Any of them will do, because it names the others. */
+  /** The seed directors, at least one. Any of them will do, because it lists the others. */
   readonly directors: readonly SocketAddress[];
   /** The channels to other nodes. Their owner closes them. */
   readonly channels: ChannelPool;
-  /** Returns workers that can be asked where the directors are, in case that all have moved. */
+  /** Returns workers that can be asked where the directors are, in case all of them have moved. */
   readonly workers?: (() => readonly { readonly id: NodeId; readonly address: SocketAddress }[]) | undefined;
   /** Returns where directors may be according to gossip. */
   readonly gossipedDirectors?: (() => readonly string[]) | undefined;
-  /** Returns all IP addresses of a name. */
+  /** Returns all IP addresses of a host name. */
   readonly resolve?: ((name: string) => Promise<readonly string[]>) | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
 
 /**
- * Finds a director for a client, a worker or a joining director. It knows the directors that the node was started with, which it
- * never forgets, those that a director has named last, and those that were suggested last: by gossip, by other nodes, or by the
- * addresses of a name.
+ * Finds a director for a client, a worker or a joining director. Candidates are the seed directors, which are never
+ * forgotten, the latest list from a director, and the latest suggestions from gossip, other nodes or DNS.
  */
 export class DirectorLocator {
   private readonly deps: LocatorDependencies;
@@ -40,14 +39,14 @@ export class DirectorLocator {
   private learned: readonly SocketAddress[] = [];
   private suggested: readonly SocketAddress[] = [];
   private addresses: readonly SocketAddress[] = [];
-  /** The addresses that each given name had last, if it had several. */
+  /** The addresses that each seed host name last resolved to, if there were several. */
   private readonly resolved = new Map<SocketAddress, readonly string[]>();
   /** When `next` returned each address last, as a number that grows with each call. */
   private readonly returned = new Map<string, number>();
   private last: SocketAddress | undefined;
   private calls = 0;
 
-  /** @param first index of the given director that is tried first */
+  /** @param first index of the seed director that is tried first */
   constructor(deps: LocatorDependencies, first = 0) {
     this.deps = deps;
     this.first = first;
@@ -67,30 +66,32 @@ export class DirectorLocator {
     return this.addresses;
   }
 
-  /** The directors that one of them has named last, or else those that the node was started with. */
+  /** The latest list from a director, or else the seed directors. */
   named(): readonly SocketAddress[] {
     return this.learned.length > 0 ? this.learned : this.deps.directors;
   }
 
   /**
-   * Returns the address of a director that answers and is in contact with the leader. The channel to it stays open for a while.
+   * Returns the address of a director that answers and is in contact with the leader. The channel to it stays open for
+   * a while.
    *
-   * A silent director costs at most 250 ms: then the next one is asked too, and the first good answer counts. Asking one after the
-   * other would take longer than the lease of a worker when two directors are gone.
+   * A silent director costs at most 250 ms: then the next one is probed too, and the first successful reply wins.
+   * Probing sequentially would take longer than the lease of a worker when two directors are gone.
    *
-   * If there is no good answer in the first search, the address that was asked first is returned, and a call to it reports what is
-   * wrong. A later search means that the node has lost its director, so it also looks for further addresses.
+   * If there is no successful reply in the first search, the address that was probed first is returned, and a call to
+   * it reports what is wrong. A later search means that the node has lost its director, so it also looks for further
+   * addresses.
    *
    * @param failures how many attempts in a row have failed; each gives directors more time to answer
-   * @param signal ends the search
-   * @throws RpcError that of the director that was asked first, when a later search fails
+   * @param signal aborts the search
+   * @throws RpcError that of the director that was probed first, when a later search fails
    */
   async find(failures: number, signal: AbortSignal): Promise<SocketAddress> {
     const { gossipedDirectors } = this.deps;
     if (gossipedDirectors !== undefined) this.suggest(gossipedDirectors());
     const isLost = this.last !== undefined;
     const first = this.next();
-    // The only director is not worth a question, unless it was lost: then it may have moved.
+    // A single director needs no probe, unless it was lost: then it may have moved.
     if (this.size === 1 && !isLost) return first;
     const search = new Search({ ...this.deps, directors: this, failures }, first, isLost);
     const stop = (): void => search.found.resolve(first);
@@ -104,7 +105,7 @@ export class DirectorLocator {
     }
   }
 
-  /** Returns the director that was returned longest ago, so that new ones come first. */
+  /** Returns the least recently returned director, so that new ones come first. */
   next(): SocketAddress {
     const { addresses, returned } = this;
     const start = this.first % addresses.length;
@@ -115,7 +116,9 @@ export class DirectorLocator {
     return this.last;
   }
 
-  /** Replaces what a director named before. Malformed addresses are left out, and so are those beyond `NAMED_MAX`. */
+  /**
+   * Replaces the previous list from a director. Malformed addresses are left out, and so are those beyond `NAMED_MAX`.
+   */
   learn(named: readonly string[]): void {
     this.learned = validAddresses(named.slice(0, NAMED_MAX));
     this.update();
@@ -130,8 +133,9 @@ export class DirectorLocator {
   }
 
   /**
-   * Looks for further directors, and returns how many are new. Two nodes are asked, among the workers and the directors in
-   * `leaderless`, which answer but are cut off or were removed. Their answers may be wrong: only its certificate proves a director.
+   * Looks for further directors, and returns how many are new. Two nodes are asked, among the workers and the directors
+   * in `leaderless`, which answer but are cut off or were removed. Their answers may be wrong: only its certificate
+   * authenticates a director.
    */
   async askOthers(leaderless: readonly SocketAddress[]): Promise<number> {
     const { channels, random, workers, gossipedDirectors, directors } = this.deps;
@@ -150,8 +154,8 @@ export class DirectorLocator {
   }
 
   /**
-   * A channel to a name stays with the first address that answers, also if that director has no leader, so each address is a
-   * candidate too. No search waits for the resolver.
+   * A channel to a host name stays with the first address that answers, even if that director has no leader, so each
+   * address is a candidate too. No search waits for the resolver.
    */
   private async resolve(given: SocketAddress): Promise<void> {
     if (isIp(given.host)) return;
@@ -188,15 +192,15 @@ class Search {
   private readonly options: SearchOptions;
   private readonly first: SocketAddress;
   private readonly ended = new AbortController();
-  /** Known directors that were not asked yet. */
+  /** Known directors that were not probed yet. */
   private left: number;
-  /** Questions without an answer. */
+  /** Probes in flight. */
   private waiting = 0;
   /** Whether the node has lost its director. */
   private readonly isLost: boolean;
   private isAskingOthers = false;
   private readonly leaderless: SocketAddress[] = [];
-  /** Why the director that was asked first gave no good answer. */
+  /** Why the first probe failed. */
   private error: RpcError | undefined;
   /** A rejected certificate at another address, which may be the real cause. */
   private rejection: RpcError | undefined;
@@ -237,25 +241,26 @@ class Search {
     });
   }
 
-  /** Ends the search when the director gives a good answer. Rejects with an `RpcError` otherwise. */
+  /** Ends the search when the director replies successfully. Rejects with an `RpcError` otherwise. */
   private async question(address: SocketAddress): Promise<void> {
     const { channels, failures } = this.options;
     const timeoutMs = Math.min(Math.max(1, failures) * ANSWER_MS, ANSWER_MS_MAX);
-    // Who refuses a connection is asked again soon. The pauses of the channel may be longer than the lease of a worker.
+    // A director that refuses the connection is retried soon. The channel's backoff may be longer than a worker's
+    // lease.
     const call = { priority: 'control', timeoutMs, signal: this.ended.signal, waitForReady: false } as const;
     try {
       await channels.ask(anyDirectorAt(address), READY, {}, call);
     } catch (thrown) {
       const error = RpcError.from(thrown);
-      // A director of an earlier version does not know the method. It answers all the same.
+      // A director of an earlier version does not know the method. The error still shows that it is up.
       if (error.reason !== 'METHOD_UNKNOWN') throw error;
     }
     this.found.resolve(address);
   }
 
   /**
-   * Asks a director again that gave no good answer, while the search waits for others: they may be gone for good, and this one may
-   * have found the leader since.
+   * Retries a failed probe, while the search waits for others: they may be gone permanently, and this one may have
+   * found the leader since.
    */
   private askAgain(address: SocketAddress, afterMs: number): void {
     const again = (): void => {
@@ -271,7 +276,7 @@ class Search {
     else if (this.isLost && !this.isAskingOthers) void this.askOthers();
   }
 
-  /** Asks others for the addresses of directors, and asks them again while the search goes on. */
+  /** Asks others for the addresses of directors, and keeps asking while the search continues. */
   private async askOthers(): Promise<void> {
     const { clock, directors } = this.options;
     this.isAskingOthers = true;
@@ -298,21 +303,24 @@ class Search {
 
 const DIRECTORS = methodRef(NodeService, 'directors');
 const READY = methodRef(RegistryService, 'ready');
-/** The delay between attempts that RFC 8305 recommends (section 5), and the least. A worker that has lost its director has little time. */
+/**
+ * The delay between attempts that RFC 8305 recommends (section 5), and the minimum. A worker that has lost its director
+ * has little time.
+ */
 const NEXT_MS = 250;
 const NEXT_MS_WHEN_LOST = 100;
 /** A director that needs longer is not worth waiting for as long as there are others. */
 const ANSWER_MS = 1_000;
 const ANSWER_MS_MAX = 5_000;
-/** The pause before a director is asked again. It doubles each time. */
+/** The delay before a probe is retried. It doubles each time. */
 const AGAIN_MS = 500;
-/** What others know changes while directors move. */
+/** Other nodes are asked again at this interval, because their information changes while directors move. */
 const OTHERS_MS = 500;
 /** A search ends this much later when none of the others answers. */
 const OTHERS_CALL = { priority: 'control', timeoutMs: 500 } as const;
 /** With two, one that has failed or knows nothing costs no second attempt. More would cost a large cluster many calls. */
 const ASKED_MAX = 2;
-/** All addresses are tried, so a hostile worker must not name thousands. */
+/** All addresses are tried, so a hostile worker must not be able to supply thousands. */
 const TOLD_MAX = 16;
 /** As many directors as the largest cluster has, including learners and members that are joining or leaving. */
 const NAMED_MAX = 32;

@@ -24,10 +24,10 @@ import type { WorkerRegistration, WorkerState } from '../worker-record.js';
 import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './director-locator.js';
 
 export interface RegistrationDependencies extends LocatorDependencies {
-  /** Pauses between rounds through the directors while none can be reached. */
+  /** Backoff between rounds through the directors while none can be reached. */
   readonly reconnect: BackoffOptions;
   readonly logger: Logger;
-  /** What the worker says about itself. Called for every registration. */
+  /** Returns the worker's description of itself. Called for every registration. */
   readonly self: () => WorkerRegistration;
   /** Fraction of the lease after which it is renewed. */
   readonly renewRatio: number;
@@ -36,11 +36,11 @@ export interface RegistrationDependencies extends LocatorDependencies {
    * are not found in time.
    */
   readonly findDirectors?: (() => Promise<readonly string[]>) | undefined;
-  /** Called with the version of the gossip keys that a director has named. */
+  /** Called with the version of the gossip keys that a director reported. */
   readonly onGossipKeys?: ((version: number) => void) | undefined;
   /** Called when a director has sent a new key for session tickets. */
   readonly onTicketKey: (key: Uint8Array) => void;
-  /** Resolves when the worker can take calls, which it gets as soon as it is registered. Default: always. */
+  /** Resolves when the worker can accept calls, which arrive as soon as it is registered. Default: always. */
   readonly prepare?: ((timeoutMs: number) => Promise<void>) | undefined;
 }
 
@@ -60,7 +60,7 @@ export interface RegistrationCounters {
  */
 export class Registration {
   readonly counters: RegistrationCounters = { registrations: 0, renewals: 0, failures: 0 };
-  /** All known directors: those given, and those that directors have named. */
+  /** All known directors: the seeds, and those that directors have listed. */
   readonly directors: DirectorLocator;
   private readonly deps: RegistrationDependencies;
   private readonly ended = new AbortController();
@@ -70,11 +70,11 @@ export class Registration {
   private registered = false;
   /** When the search for a director that accepts the registration began; `Infinity` after a warning. */
   private searchMs = 0;
-  /** How long the lease lasts, as a director said last; `undefined` before the first registration. */
+  /** The lease duration that a director last granted; `undefined` before the first registration. */
   private leaseMs: number | undefined;
-  /** How late the timers of this process have been lately. */
+  /** Recent timer lag of this process. */
   private lateMs = 0;
-  /** Calls in a row that no director has answered in time. */
+  /** Consecutive calls that no director has answered in time. */
   private unanswered = 0;
   private running: Promise<void> | undefined;
   private readonly registeredOnce = deferred<void>();
@@ -105,8 +105,8 @@ export class Registration {
   /**
    * Resolves when the worker is registered for the first time.
    *
-   * @throws RpcError `CONNECT_FAILED` when that takes longer than `timeoutMs`, `WORKER_ID_IN_USE` when another worker had
-   * the id until then, or the error of a director that refuses
+   * @throws RpcError `CONNECT_FAILED` when that takes longer than `timeoutMs`, `WORKER_ID_IN_USE` when another worker
+   * had the id until then, or the error of a director that rejects it
    */
   async first(timeoutMs: number): Promise<void> {
     const { clock } = this.deps;
@@ -123,7 +123,7 @@ export class Registration {
   }
 
   /**
-   * Tells the director that the worker accepts no new calls, now and at later registrations. Errors are only logged.
+   * Notifies the director that the worker accepts no new calls, now and at later registrations. Errors are only logged.
    */
   async drain(): Promise<void> {
     this.state = 'draining';
@@ -131,7 +131,7 @@ export class Registration {
     await this.tell(SET_STATE, { id, instance, state: 'draining' });
   }
 
-  /** Deregisters the worker. If the director cannot be told, the lease expires by itself. */
+  /** Deregisters the worker. If the director cannot be reached, the lease expires. */
   async close(): Promise<void> {
     if (this.ended.signal.aborted) return;
     const { id, instance } = this.deps.self();
@@ -140,7 +140,7 @@ export class Registration {
     await this.running;
   }
 
-  /** Stops renewing without telling the director, as when the process dies. The lease expires by itself. */
+  /** Stops renewing without notifying the director, as when the process dies. The lease then expires. */
   abandon(): void {
     this.ended.abort();
     this.registeredOnce.reject(RpcError.of('CLOSED', 'the worker was closed'));
@@ -160,7 +160,8 @@ export class Registration {
         this.lastError = RpcError.from(thrown);
         this.counters.failures += 1;
         if (await this.findsDirectors(this.lastError)) continue;
-        // A retry may succeed, because a certificate can be replaced, but whoever waits for the start has to know.
+        // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the
+        // error.
         if (isRefusal(this.lastError)) this.registeredOnce.reject(this.lastError);
         if (this.counters.registrations === before) this.logFailure(address);
       }
@@ -182,11 +183,11 @@ export class Registration {
 
   private pauseMs(attempt: number): number {
     const { random, reconnect, renewRatio } = this.deps;
-    // A worker that has a lease tries as often as it would renew it. After a longer pause, directors that can accept
-    // renewals again would end the lease before they hear of the worker.
+    // A worker that has a lease retries as often as it would renew it. After a longer pause, directors that can accept
+    // renewals again would expire the lease before the worker reaches them.
     const maxMs = Math.min(reconnect.maxMs, (this.leaseMs ?? Number.POSITIVE_INFINITY) * renewRatio);
     const pauseMs = backoffMs({ ...reconnect, maxMs }, Math.floor(attempt / this.directors.size), random.float());
-    // The other worker may be the one before this, which is about to leave.
+    // The other worker may be this worker's predecessor, which is about to leave.
     const isWaiting = this.lastError?.reason === 'WORKER_ID_IN_USE';
     return isWaiting ? Math.min(pauseMs, ID_RETRY_MS) : pauseMs;
   }
@@ -218,7 +219,7 @@ export class Registration {
     const { channels, renewRatio, logger, random } = this.deps;
     if (this.ended.signal.aborted) return;
     const { channel, release } = channels.acquire(anyDirectorAt(address));
-    channel.connect(); // The registration has pauses of its own.
+    channel.connect(); // The registration has its own backoff.
     this.channel = channel;
     // This notices the end of the connection before the next renewal would.
     const lost = new AbortController();
@@ -230,7 +231,7 @@ export class Registration {
       let leaseMs = await this.register(channel);
       logger.info({ director: formatAddress(address) }, 'registered');
       while (!this.ended.signal.aborted) {
-        // The random part keeps workers that started together from renewing together.
+        // Jitter keeps workers that started together from renewing together.
         await this.pause(leaseMs * renewRatio * (0.9 + 0.1 * random.float()), stopWaiting);
         if (this.ended.signal.aborted) return;
         if (lost.signal.aborted) throw RpcError.of('CONNECTION_LOST', 'the connection to the director was lost');
@@ -243,7 +244,7 @@ export class Registration {
     }
   }
 
-  /** Waits, and measures how late this process goes on. One that lacks processor time gets a longer lease. */
+  /** Sleeps, and measures how late this process resumes. A CPU-starved worker gets a longer lease. */
   private async pause(ms: number, signal: AbortSignal): Promise<void> {
     const { clock } = this.deps;
     const dueMs = clock.nowMs() + ms;
@@ -263,13 +264,14 @@ export class Registration {
     return leaseMs;
   }
 
-  /** @param retries how often the call is sent again when its deadline has passed while this process was blocked */
+  /** @param retries how often the call is retried when its deadline has passed while this process was blocked */
   private async renew(channel: NodeChannel, retries = BLOCKED_RETRIES): Promise<number> {
     const { clock, logger } = this.deps;
     const { id, instance } = this.deps.self();
     const { ticketKeyId, lateMs, leaseMs } = this;
     const request = { id, instance, ticketKeyId, lateMs, leaseMs };
-    // After a blockage the answer takes longer: this process has a backlog, and the directors store a longer lease.
+    // After the event loop was blocked, the reply takes longer: this process has a backlog, and the directors store a
+    // longer lease.
     const timeoutMs = Math.max(this.timeoutMs, Math.min(lateMs, (leaseMs ?? 0) / 2, CONTROL.timeoutMs));
     const dueMs = clock.nowMs() + timeoutMs;
     try {
@@ -309,15 +311,15 @@ export class Registration {
   }
 
   /**
-   * How long a director may take for an answer. It is so short that there is time to ask two others before the lease expires. After
-   * every second call without an answer it is doubled, because the whole cluster may be slow.
+   * The timeout of a call to a director. It is short enough to try two others before the lease expires. After every
+   * second call without an answer it is doubled, because the whole cluster may be slow.
    */
   private get timeoutMs(): number {
     const shortestMs = this.leaseMs === undefined ? FIRST_ANSWER_MS : this.leaseMs / 6;
     return Math.min(CONTROL.timeoutMs, shortestMs * 2 ** (this.unanswered >> 1));
   }
 
-  /** Applies what a director says in a reply. Returns how long the lease lasts. */
+  /** Applies a director's reply. Returns how long the lease lasts. */
   private applyReply(reply: unknown): number {
     const { leaseMs, ticketKey, directors, gossipKeysVersion } = decodeLeaseReply(reply);
     if (gossipKeysVersion !== undefined) this.deps.onGossipKeys?.(gossipKeysVersion);
@@ -371,16 +373,19 @@ const SET_STATE = methodRef(RegistryService, 'setState');
 const DEREGISTER = methodRef(RegistryService, 'deregister');
 const CONTROL = { priority: 'control', timeoutMs: 3_000 } as const;
 /**
- * How long a director may take for the first answer of all, when the length of the lease is not known. It may have to find out that a
+ * The timeout of the very first call, when the lease duration is unknown. The director may have to find out that a
  * former process with the same id is gone.
  */
 const FIRST_ANSWER_MS = 2_000;
-/** One blockage may follow another. A process that is always late must still be able to leave a dead director. */
+/**
+ * The event loop may be blocked several times in a row. A process that is always late must still be able to leave a
+ * dead director.
+ */
 const BLOCKED_RETRIES = 2;
 const FAREWELL_TIMEOUT_MS = 1_000;
 /** Workers often start together with their directors, which then elect a leader first. */
 const SEARCH_MS_USUAL = 3_000;
-/** The share of the measured lateness that still counts at the next renewal, because it varies. */
+/** The fraction of the measured timer lag that still counts at the next renewal, because it varies. */
 const LATENESS_KEPT = 0.9;
 /** Longest pause before the next attempt while another worker has the id. */
 const ID_RETRY_MS = 1_000;

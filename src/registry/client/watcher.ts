@@ -24,7 +24,7 @@ import { anyDirectorAt, DirectorLocator, type LocatorDependencies } from './dire
 import type { WorkerTable } from './worker-table.js';
 
 export interface RegistryWatcherDependencies extends LocatorDependencies {
-  /** Pauses between rounds through the directors while none can be reached. */
+  /** Backoff between rounds through the directors while none can be reached. */
   readonly reconnect: BackoffOptions;
   readonly logger: Logger;
   /** The table that the watcher keeps up to date. */
@@ -32,11 +32,11 @@ export interface RegistryWatcherDependencies extends LocatorDependencies {
 }
 
 /**
- * Keeps a `WorkerTable` equal to the registry of a director. While no director can be reached, the table keeps what it
- * has, and the watcher tries one director after the other, with pauses that grow.
+ * Keeps a `WorkerTable` in sync with the registry of a director. While no director can be reached, the table keeps its
+ * contents, and the watcher tries the directors one by one, with backoff.
  */
 export class RegistryWatcher {
-  /** All known directors: those given, and those that directors have named. */
+  /** All known directors: the seeds, and those that directors have listed. */
   readonly directors: DirectorLocator;
   private readonly deps: RegistryWatcherDependencies;
   private readonly ended = new AbortController();
@@ -48,7 +48,7 @@ export class RegistryWatcher {
   private error: RpcError | undefined;
   /** Set while no director confirms which workers are busy. */
   private busyEnd: Timer | undefined;
-  /** Ends when the director that is followed knows all live workers. */
+  /** Fires when the watched director knows all live workers. */
   private settling: Timer | undefined;
 
   constructor(deps: RegistryWatcherDependencies) {
@@ -63,12 +63,12 @@ export class RegistryWatcher {
     return this.connected;
   }
 
-  /** Why the last attempt failed; `undefined` while a director is followed, and before the first failure. */
+  /** Why the last attempt failed; `undefined` while a director is being watched, and before the first failure. */
   get lastError(): RpcError | undefined {
     return this.error;
   }
 
-  /** The channel to the director that is followed, for calls to it. */
+  /** The channel to the watched director, for calls to it. */
   get director(): NodeChannel | undefined {
     return this.channel;
   }
@@ -121,13 +121,14 @@ export class RegistryWatcher {
       } catch (thrown) {
         if (this.ended.signal.aborted) break;
         this.error = RpcError.from(thrown);
-        // A retry may succeed, because a certificate can be replaced, but whoever waits for the start has to know.
+        // A retry may succeed, because a certificate can be replaced, but a caller that awaits startup must get the
+        // error.
         if (isRefusal(this.error)) this.synced.reject(this.error);
         logger.debug({ directors: String(directors), error: this.error.message }, 'registry watch ended');
       }
       this.connected = false;
       this.busyEnd ??= clock.setTimer(BUSY_KEPT_MS, () => this.deps.table.setBusy([]), { unref: true });
-      // The pause only grows once all directors have been tried.
+      // The backoff only grows once all directors have been tried.
       const round = Math.floor(this.failures / this.directors.size);
       this.failures += 1;
       await pause(clock, backoffMs(reconnect, round, random.float()), this.ended.signal);
@@ -137,11 +138,11 @@ export class RegistryWatcher {
     this.settling?.cancel();
   }
 
-  /** Follows one director until that fails. */
+  /** Watches one director until that fails. */
   private async follow(address: SocketAddress): Promise<void> {
     const { channels, clock } = this.deps;
     const { channel, release } = channels.acquire(anyDirectorAt(address));
-    channel.connect(); // The watcher has pauses of its own.
+    channel.connect(); // The watcher has its own backoff.
     const watch = new AbortController();
     const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the client was closed'));
     this.ended.signal.addEventListener('abort', stop, { once: true });
@@ -173,7 +174,10 @@ export class RegistryWatcher {
     return this.connected ? 'has gone silent' : 'does not answer';
   }
 
-  /** While there are other directors to try, one that does not answer is left soon. The time grows with every round. */
+  /**
+   * While there are other directors to try, one that does not answer is abandoned quickly. The timeout grows with every
+   * round.
+   */
   private connectTimeoutMs(): number {
     const { size } = this.directors;
     const round = Math.floor(this.failures / size);
@@ -241,5 +245,5 @@ const WATCH = methodRef(RegistryService, 'watch');
 /** Longest time for connecting to a director and receiving its first message, before the next one is tried. */
 const CONNECT_TIMEOUT_MS = 3_000;
 const ROUND_TIMEOUT_MS = 1_000;
-/** Long enough to find another director. After that, a busy worker cannot be told from a dead one. */
+/** Long enough to find another director. After that, a busy worker cannot be distinguished from a dead one. */
 const BUSY_KEPT_MS = 10_000;

@@ -8,7 +8,7 @@ export type WorkerChange =
   | { readonly type: 'removed'; readonly worker: WorkerRecord; readonly cause: RemovalCause };
 
 /**
- * What the failure detector says about a worker, apart from its lease. A `suspected` worker is used only when no better
+ * The failure detector's view of a worker, independent of its lease. A `suspected` worker is used only when no better
  * one is left, a `failed` one never.
  */
 export type Liveness = 'alive' | 'suspected' | 'failed';
@@ -49,7 +49,7 @@ export class WorkerTable {
     return this.workersById.get(id);
   }
 
-  /** Calls `listener` after each change. Returns a function that stops that. */
+  /** Calls `listener` after each change. Returns a function that removes it. */
   onChange(listener: (change: WorkerChange) => void): () => void {
     return this.listeners.add(listener);
   }
@@ -60,7 +60,7 @@ export class WorkerTable {
 
   /**
    * Sets the liveness of the process that is registered now; an unknown worker is ignored. Another process that
-   * registers under the same id begins as `alive`. Call this again if the failure detector doubts that one, too.
+   * registers under the same id begins as `alive`. Call this again if the failure detector suspects that one, too.
    */
   setLiveness(id: NodeId, liveness: Liveness): void {
     if (!this.workersById.has(id) || this.livenessOf(id) === liveness) return;
@@ -77,7 +77,7 @@ export class WorkerTable {
     for (const id of failed) this.setLiveness(id, 'failed');
   }
 
-  /** Sets the workers whose event loop a handler blocks. `methods` are indexes into their records. */
+  /** Sets the workers whose event loop is blocked by a handler. `methods` are indexes into their records. */
   setBusy(busy: readonly { readonly id: NodeId; readonly methods: readonly number[] }[]): void {
     this.busy = new Map();
     for (const { id, methods } of busy) {
@@ -94,7 +94,7 @@ export class WorkerTable {
     return busy?.instance === instance ? busy.methods : undefined;
   }
 
-  /** Calls `listener` whenever the liveness of a worker changes. Returns a function that stops that. */
+  /** Calls `listener` whenever the liveness of a worker changes. Returns a function that removes it. */
   onLiveness(listener: (id: NodeId, liveness: Liveness) => void): () => void {
     return this.livenessListeners.add(listener);
   }
@@ -109,7 +109,7 @@ export class WorkerTable {
     const absent = new Set(this.workersById.keys());
     for (const worker of snapshot.workers) {
       absent.delete(worker.id);
-      // A record gets a new revision whenever it changes, so one with a known revision is no news.
+      // A record gets a new revision whenever it changes, so one with a known revision is unchanged.
       const isKnown = isSameEpoch && this.workersById.get(worker.id)?.revision === worker.revision;
       if (!isKnown) this.put(worker);
     }

@@ -5,10 +5,10 @@ import { recordBytes } from './worker-codec.js';
 type Described = Pick<WorkerRegistration, 'id' | 'methods' | 'tags'>;
 
 /**
- * Lets workers that share a certificate fill only a part of the registry, because all directors and clients keep a copy of it
- * in memory. Methods and tags are what makes a record long.
+ * Limits the share of the registry that workers with one certificate can fill, because all directors and clients keep a
+ * copy of it in memory. Methods and tags are what makes a record large.
  *
- * @param worker who wants to register
+ * @param worker the worker that is registering
  * @param registered all registered workers
  * @throws RpcError `OVERLOADED`
  */
@@ -31,10 +31,10 @@ export function checkShare(
 }
 
 /**
- * Compares the certificates of two processes that claim the same id. Those of `thumbs` and `thumbs-1` are both good for the id
- * `thumbs-1`, and then the longer one counts, because it was made for this worker.
+ * Compares the certificates of two processes that claim the same id. Those of `thumbs` and `thumbs-1` are both valid
+ * for the id `thumbs-1`, and then the longer one wins, because it was issued for this worker.
  *
- * @returns above 0 when that of `one` counts more, 0 when both are the same, or one is not known
+ * @returns above 0 when that of `one` takes precedence, 0 when both are the same, or one is not known
  */
 export function compareCertificates(one: WorkerKey, other: WorkerKey): number {
   if (one.certificate === undefined || other.certificate === undefined) return 0;

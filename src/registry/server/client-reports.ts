@@ -18,7 +18,7 @@ export interface Ejection {
   readonly atMs: number;
 }
 
-/** What clients tell this director about calls that fail or wait at their side. No worker can know of them. */
+/** Client reports about calls that fail or wait on the client side, which no worker can observe. */
 export class ClientReports {
   /** The last ejections, the newest at the end. */
   ejections: readonly Ejection[] = [];
@@ -40,7 +40,7 @@ export class ClientReports {
     });
   }
 
-  /** @param sender tells apart the processes that share a certificate */
+  /** @param sender distinguishes the processes that share a certificate */
   add({ missing, ejected, queues }: ClientReport, client: string, sender?: Pick<CallContext, 'peer' | 'remote'>): void {
     if (queues !== undefined && sender !== undefined) {
       this.queues.set(`${client} ${formatAddress(sender.remote)}`, sender.peer.role === 'director', queues);

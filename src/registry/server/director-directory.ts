@@ -27,15 +27,15 @@ export interface DirectorRecord {
   readonly address: SocketAddress;
   readonly bulkPort: number | undefined;
   readonly version: string;
-  /** The newest commands of the metadata that it can apply. Records of older versions say nothing, which means 1. */
+  /** The highest metadata command level that it can apply. Records of older versions omit it, which means 1. */
   readonly commandLevel: number;
-  /** The URL for clients of etcd, if it serves them. */
+  /** The URL for etcd clients, if it serves them. */
   readonly etcd?: string | undefined;
 }
 
 export interface DirectorDirectoryDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
-  /** Pauses between attempts to publish the record of this director. */
+  /** Backoff between attempts to publish the record of this director. */
   readonly reconnect: BackoffOptions;
   readonly clock: Clock;
   readonly random: Random;
@@ -73,7 +73,7 @@ export class DirectorDirectory {
   }
 
   /**
-   * The newest level of commands that all of these directors can apply, and the conditions that hold as long as none of
+   * The highest command level that all of these directors can apply, and the conditions that hold as long as none of
    * their records changes.
    */
   commandLevelOf(directors: readonly NodeId[]): { readonly level: number; readonly unchanged: readonly Comparison[] } {
@@ -91,15 +91,15 @@ export class DirectorDirectory {
     return records.length === 0 ? undefined : records.every(({ commandLevel }) => commandLevel >= level);
   }
 
-  /** Calls `listener`, which must not throw, after each change. Returns a function that stops that. */
+  /** Calls `listener`, which must not throw, after each change. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     return this.listeners.add(listener);
   }
 
   /**
    * Publishes the record of this director, unless the directory has it already. Retries until that succeeds or the
-   * directory is closed, because a director that starts may have to wait for the others. Of several records the last one
-   * counts, however long the earlier ones take.
+   * directory is closed, because a director that starts may have to wait for the others. Of several records the last
+   * one wins, however long the earlier ones take.
    */
   async publish(self: DirectorRecord): Promise<void> {
     const { metadata, reconnect, clock, random, logger } = this.deps;
@@ -124,8 +124,8 @@ export class DirectorDirectory {
   }
 
   /**
-   * Deletes the record of a director that was removed from the cluster. For its own record it does not wait: a removed director
-   * may hear of no leader any more, and the next one cleans up.
+   * Deletes the record of a director that was removed from the cluster. For its own record it does not wait: a removed
+   * director may never reach a leader again, and the next one cleans up.
    *
    * @throws RpcError as `MetadataStore.execute`
    */

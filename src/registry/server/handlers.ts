@@ -34,11 +34,11 @@ export interface RegistryHandlersDependencies extends WatchSource {
   readonly certificates: Pick<WorkerCertificates, 'seen' | 'forget'>;
   readonly logger: Logger;
   readonly leaseMs: number;
-  /** Clock time after which every live worker has had the time to register. */
+  /** Clock time by which every live worker has had time to register. */
   readonly settledAtMs: number;
-  /** In which clients get the whole registry. A client can ask for it a thousand times at once. */
+  /** Schedules full registry reads round-robin among clients. One client can request a thousand concurrently. */
   readonly turns: { take(user: string, ms: number): Promise<void> };
-  /** Aborted when the director stops serving. That ends the watches, so that clients go to another director. */
+  /** Aborted when the director stops serving. This ends the watches, so that clients move to another director. */
   readonly ending: AbortSignal;
 }
 
@@ -52,9 +52,9 @@ export function implementRegistry(deps: RegistryHandlersDependencies): Implement
       checkContact(deps.contact);
       const registration = registrationOf(request, context);
       const leaseMs = leaseFor(deps.leaseMs, request.lateMs);
-      // QUIC has validated the address that the connection comes from, and a worker connects from the socket on which it
-      // listens. Behind an address translation the two differ; then a stale record of another worker at the same address
-      // stays until its lease expires. TCP validates only the host.
+      // QUIC has validated the address that the connection comes from, and a worker connects from the socket on which
+      // it listens. Behind NAT the two differ; then a stale record of another worker at the same address stays until
+      // its lease expires. TCP validates only the host.
       const ownsAddress =
         context.protocol !== 'tcp' && sameAddress(unmappedAddress(context.remote), registration.address);
       const record = await store.register(registration, leaseMs, ownsAddress);
@@ -119,13 +119,13 @@ async function* watch(
   }
 }
 
-/** About how long the records in a message are. */
+/** Approximate size of the records in a message. */
 function bytesOf(message: WatchMessage): number {
   if (message.type === 'snapshot') return message.workers.reduce((sum, worker) => sum + recordBytes(worker), 0);
   return message.type === 'changes' ? message.changes.reduce((sum, change) => sum + changeBytes(change), 0) : 0;
 }
 
-/** Only a worker may register, and only itself: its certificate has to be good for the id of the record. */
+/** Only a worker may register, and only itself: its certificate must be valid for the id of the record. */
 function authorize({ id }: WorkerKeyRequest, { peer }: CallContext): void {
   if (peer.role !== 'worker') {
     throw RpcError.of('FORBIDDEN', `only a worker registers; ${peer.id} is a ${peer.role}`);
@@ -165,12 +165,12 @@ function leaseReply(
 }
 
 /**
- * How long the lease of a worker lasts. A worker that gets little processor time renews late, although it lives and
- * answers. Its lease lasts so long that it can be late with a renewal, and again with the next one. The length is doubled
- * as often as needed, so that it rarely changes: each change is a new record of the worker.
+ * The lease duration of a worker. A CPU-starved worker renews late, although it is alive and responding. Its lease is
+ * long enough for two late renewals in a row. The duration is doubled as often as needed, so that it rarely changes:
+ * each change is a new record of the worker.
  *
  * @param leaseMs the option `lease.ttlMs`
- * @param lateMs how late the timers of the worker have been lately
+ * @param lateMs the worker's recent timer lag
  */
 export function leaseFor(leaseMs: number, lateMs = 0): number {
   let longer = leaseMs;
@@ -178,7 +178,7 @@ export function leaseFor(leaseMs: number, lateMs = 0): number {
   return longer;
 }
 
-/** The key that seals the TLS session tickets of one node, with an id by which the node says which key it has. */
+/** The key that encrypts the TLS session tickets of one node, with an id by which the node reports which key it has. */
 export interface TicketKey {
   readonly id: string;
   /** 48 bytes, as BoringSSL expects them. */
@@ -190,20 +190,20 @@ export interface WorkerTicketKeys {
   /** The `id` of the current keys; `undefined` until there are any. */
   readonly currentId: string | undefined;
   /**
-   * The key of one worker, which cannot open the tickets of other nodes; `undefined` until there are keys.
+   * The key of one worker, which cannot decrypt the tickets of other nodes; `undefined` until there are keys.
    *
-   * @param certificate the id in the worker's certificate. With a certificate that several share, nobody gets the key that a worker
-   * has with one of its own.
+   * @param certificate the id in the worker's certificate. A shared certificate never yields the key of a worker with a
+   * dedicated certificate.
    */
   forWorker(id: NodeId, certificate: NodeId): TicketKey | undefined;
 }
 
-/** A client that comes back needs no snapshot if the history reaches back to the last revision that it was told. */
+/** A client that reconnects needs no snapshot if the history reaches back to the last revision that it received. */
 const REPORT_MS = 30_000;
-/** About how fast records are encoded for a client. Short changes are sent without waiting for a turn. */
+/** Approximate rate at which records are encoded for a client. Small changes bypass the scheduler. */
 const BYTES_PER_MS = 128 * 1024;
 const SHORT_BYTES = 16 * 1024;
-/** What a turn for reading the history counts. */
+/** The cost that the scheduler charges for reading the history. */
 const HISTORY_MS = 1;
 /** A worker renews after a third of its lease, so two thirds are left for two delays and some time to spare. */
 const LATE_RENEWALS = 4;

@@ -7,26 +7,26 @@ import type { LeasedWorker } from './worker-codec.js';
 export interface IdGuardDependencies {
   readonly metadata: Pick<MetadataStore, 'machine'>;
   /**
-   * Calls a worker at its registered address. Resolves to the instance that answers, to an empty text when it does not tell
-   * its instance, and to `undefined` when there is no answer within `timeoutMs`.
+   * Calls a worker at its registered address. Resolves to the instance that answers, to an empty string when it does
+   * not report its instance, and to `undefined` when there is no answer within `timeoutMs`.
    */
   readonly answers: (worker: WorkerRecord, timeoutMs: number) => Promise<string | undefined>;
   readonly logger: Logger;
 }
 
 /**
- * Refuses a worker whose id belongs to another worker that still runs. Otherwise the two would take the registration
- * from each other for ever, and calls would fail each time.
+ * Rejects a worker whose id belongs to another worker that is still running. Otherwise the two would take the
+ * registration from each other forever, and calls would fail each time.
  *
  * A new process at the registered address is the same worker after a restart, because two processes cannot listen
  * there. At another address it may be a restart too, for example with port 0. Then the earlier process is gone, so it
  * neither answers nor renews its lease.
  *
- * A certificate that was made for the worker goes before one that it shares; see `compareCertificates`.
+ * A certificate that was issued for the worker takes precedence over a shared one; see `compareCertificates`.
  */
 export class IdGuard {
   private readonly deps: IdGuardDependencies;
-  /** The process that was refused last. It tries again and again, but one warning is enough. */
+  /** The process that was last rejected. It keeps retrying, but one warning is enough. */
   private refused = '';
 
   constructor(deps: IdGuardDependencies) {
@@ -34,8 +34,8 @@ export class IdGuard {
   }
 
   /**
-   * @param ownsAddress whether `claimant` is known to be at the address that it claims. Two workers behind an address
-   * translation may both claim one by mistake.
+   * @param ownsAddress whether `claimant` is known to be at the address that it claims. Two workers behind NAT may both
+   * claim one by mistake.
    * @throws RpcError `WORKER_ID_IN_USE` when another process with the id of `claimant` runs
    */
   async check({ record, lease }: LeasedWorker, claimant: WorkerRegistration, ownsAddress: boolean): Promise<void> {
@@ -50,9 +50,10 @@ export class IdGuard {
     const { metadata, answers, logger } = this.deps;
     const { machine } = metadata;
     const expiryMs = machine.leaseExpiryMs(lease) ?? Number.POSITIVE_INFINITY;
-    // A worker that cannot be reached from here may still renew at another director. It does so several times a lease.
+    // A worker that cannot be reached from here may still renew at another director. It does so several times per
+    // lease.
     const timeoutMs = Math.min(record.leaseMs / 2, ANSWER_MS_MAX);
-    // If this director stands still during the first question, the answer waits in its socket when the time is over.
+    // If this director is paused during the first probe, the reply is still unread in its socket at the timeout.
     const first = await answers(record, timeoutMs * FIRST_SHARE);
     const instance = first ?? (await answers(record, timeoutMs * (1 - FIRST_SHARE)));
     const isAnswering = instance === record.instance || (instance === '' && !isSamePlace);
@@ -72,5 +73,5 @@ export class IdGuard {
 
 /** Workers wait two seconds for the answer to their first registration. */
 const ANSWER_MS_MAX = 1_500;
-/** The part of that time which the first question has. */
+/** The fraction of that time that the first probe gets. */
 const FIRST_SHARE = 0.8;

@@ -31,7 +31,7 @@ export class LeaderContact {
     return this.isLost;
   }
 
-  /** Calls `listener` whenever contact is lost. Returns a function that stops that. */
+  /** Calls `listener` whenever contact is lost. Returns a function that removes it. */
   onLost(listener: () => void): () => void {
     return this.listeners.add(listener);
   }

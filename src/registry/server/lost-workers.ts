@@ -10,8 +10,8 @@ export interface LostWorker {
 }
 
 /**
- * Remembers for ten minutes which workers have ended or hang without having left. After their leases, nothing else in the
- * registry tells that they were there.
+ * Remembers for ten minutes which workers exited or hung without deregistering. Once their leases expire, the registry
+ * has no other trace of them.
  */
 export class LostWorkers {
   private readonly clock: Pick<Clock, 'nowMs'>;
@@ -49,8 +49,8 @@ export class LostWorkers {
 }
 
 /**
- * Remembers when the certificates of workers end. A worker whose certificate has expired cannot connect any more to tell it, so
- * its registration simply ends; this says why.
+ * Remembers when the certificates of workers expire. A worker whose certificate has expired cannot connect any more to
+ * report that, so its registration simply ends; this records why.
  */
 export class WorkerCertificates {
   private readonly clock: Pick<Clock, 'wallMs'>;
@@ -75,7 +75,7 @@ export class WorkerCertificates {
     this.ends.delete(worker);
   }
 
-  /** Workers that are not registered any more, and whose certificates ended within the last day. */
+  /** Workers that are not registered any more, and whose certificates expired within the last day. */
   expired(registered: readonly { readonly id: NodeId }[]): NodeId[] {
     const wallMs = this.clock.wallMs();
     const isPast = (endMs: number): boolean => endMs <= wallMs && endMs > wallMs - EXPIRY_SHOWN_MS;

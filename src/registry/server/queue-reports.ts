@@ -4,7 +4,9 @@ import type { WorkerRecord } from '../worker-record.js';
 
 type Queues = NonNullable<ClientReport['queues']>;
 
-/** The clients' queues as one director knows them: from the clients that follow it, and as sums from the other directors. */
+/**
+ * The clients' queues as one director knows them: from the clients that watch it, and as sums from the other directors.
+ */
 export class QueueReports {
   private readonly clock: Pick<Clock, 'nowMs'>;
   /** The latest report of each sender, the oldest first. */

@@ -50,8 +50,8 @@ export class RegisteredWorkers {
   }
 
   /**
-   * The changes after a revision. If the history does not reach back that far, the revision after which it begins. If it would
-   * take long to read, the present revision.
+   * The changes after a revision. If the history does not reach back that far, the revision after which it begins. If
+   * it would take long to read, the current revision.
    */
   history(afterRevision: number): readonly RegistryChange[] | number {
     const watch = this.metadata.watch(optionsFrom(afterRevision + 1), () => undefined);
@@ -95,7 +95,7 @@ export class RegisteredWorkers {
   }
 
   /**
-   * A restored snapshot has replaced the state, and the history does not tell what has changed. So listeners are called
+   * A restored snapshot has replaced the state, and the history does not show what has changed. So listeners are called
    * for the differences.
    */
   private onStateReplaced(): void {
@@ -182,6 +182,6 @@ function readChanges(events: readonly WatchEvent[]): LeasedChange[] {
 }
 
 const EVENTS_PER_POLL = 1_000;
-/** To skip so many changes of all keys, or to decode so many bytes of records, takes about ten milliseconds. */
+/** Skipping this many changes of all keys, or decoding this many bytes of records, takes about ten milliseconds. */
 const HISTORY_CHANGES_MAX = 50_000;
 const HISTORY_BYTES_MAX = 1024 * 1024;

@@ -23,7 +23,7 @@ import { type LeasedWorker, REGISTRY_PREFIX, workerKeyOf } from './worker-codec.
  */
 export const CAUSE_KEY = `${REGISTRY_PREFIX}!cause`;
 
-/** The operations that delete the records of some workers and write down why. */
+/** The operations that delete the records of some workers and record the cause. */
 export function removalOps(workers: readonly LeasedWorker[], cause: Exclude<RemovalCause, 'expired'>): TxnOp[] {
   if (workers.length === 0) return [];
   const ops: TxnOp[] = workers.map(({ record }) => {
@@ -39,8 +39,8 @@ export function causeOf(item: KeyValue | undefined): RemovalCause {
 }
 
 /**
- * Revokes the leases of workers whose records are deleted. The leases would expire by themselves, but this way a
- * process that still renews one learns at once that its registration has ended.
+ * Revokes the leases of workers whose records are deleted. The leases would expire anyway, but this way a process that
+ * still renews one learns immediately that its registration has ended.
  */
 export function revokeLeases(
   metadata: Pick<MetadataStore, 'execute'>,

@@ -19,7 +19,7 @@ export interface RegistryStoreDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'range' | 'watch' | 'machine' | 'group'>;
   readonly clusterId: string;
   readonly clock: Clock;
-  /** Finds out whether a worker still runs when another one claims its id. */
+  /** Checks whether a worker is still running when another one claims its id. */
   readonly answers: IdGuardDependencies['answers'];
   /** Gets a warning from the leader when a worker has not renewed its lease. Default: none. */
   readonly logger?: Logger | undefined;
@@ -40,8 +40,8 @@ export type RegistryWatch =
  * Writes go through the leader. Reads are answered from this director's copy. Revisions are those of the metadata: they
  * grow with every change, have gaps, and changes of one transaction share one.
  *
- * The record of a worker belongs to a lease of the metadata. So a worker can renew at any director, and no lease gets
- * older while there is no leader. `registration-end.ts` says how a registration ends.
+ * The record of a worker belongs to a lease of the metadata. So a worker can renew at any director, and leases do not
+ * expire while there is no leader. `registration-end.ts` says how a registration ends.
  */
 export class RegistryStore {
   /** The cluster's id. Revisions of the same epoch are comparable, also between directors. */
@@ -60,13 +60,13 @@ export class RegistryStore {
     this.workers.onChange((change) => warnOfExpiry(change, metadata, logger));
   }
 
-  /** All changes up to this revision are in {@link snapshot}, and watches have been told of them. */
+  /** All changes up to this revision are in {@link snapshot}, and watches have been notified of them. */
   get revision(): number {
     return this.workers.revision;
   }
 
   /**
-   * Resolves when this director's copy is as recent as anything that any director has told anyone before.
+   * Resolves when this director's copy is at least as recent as any earlier reply of any director.
    *
    * @throws RpcError `NO_LEADER`
    */
@@ -87,7 +87,8 @@ export class RegistryStore {
     const { id } = registration;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
       const present = await this.latest(id);
-      // The request may have waited at a director that stood still, and the worker may have got a longer lease elsewhere since.
+      // The request may have waited at a director that was paused, and the worker may have got a longer lease elsewhere
+      // since.
       const heldMs = present?.record.instance === registration.instance ? present.record.leaseMs : 0;
       const worker = { ...registration, state: 'active', leaseMs: Math.max(leaseMs, heldMs) } as const;
       if (present !== undefined) await this.idGuard.check(present, registration, ownsAddress);
@@ -108,13 +109,14 @@ export class RegistryStore {
   }
 
   /**
-   * Renews the lease of a worker. This does not change its record, and makes no revision.
+   * Renews the lease of a worker. This does not change its record, and creates no revision.
    *
    * @param leaseMs how long the lease should last; by default as long as before. Another length makes a new record.
-   * @param heldMs how long it lasts as the worker knows it. A worker that has got another length since would renew a shorter lease too
-   * late. Default: as long as it lasts
+   * @param heldMs how long it lasts as the worker knows it. A worker that has got another length since would renew a
+   * shorter lease too late. Default: as long as it lasts
    * @returns how long the lease lasts from now on, in milliseconds
-   * @throws RpcError `LEASE_UNKNOWN` when this process of the worker has no lease: it has to register again; `FORBIDDEN`
+   * @throws RpcError `LEASE_UNKNOWN` when this process of the worker has no lease: it has to register again;
+   * `FORBIDDEN`
    */
   async renew(key: WorkerKey, leaseMs?: number, heldMs?: number): Promise<number> {
     const known = this.workers.get(key.id);

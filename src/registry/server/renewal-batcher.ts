@@ -60,7 +60,7 @@ export class RenewalBatcher {
     for (const renewal of this.proposed) if (renewal.deadlineMs > nowMs) void this.propose(renewal);
   }
 
-  /** The first answer counts. An error only counts when no other attempt is under way. */
+  /** The first answer counts. An error only counts when no other attempt is in progress. */
   private async propose(renewal: Renewal): Promise<void> {
     const { lease, deadlineMs, resolve, reject } = renewal;
     const timeoutMs = deadlineMs - this.clock.nowMs();
@@ -83,7 +83,7 @@ export class RenewalBatcher {
 interface Renewal extends Settle<number | undefined> {
   readonly lease: number;
   readonly deadlineMs: number;
-  /** Number of attempts under way. */
+  /** Number of attempts in flight. */
   attempts: number;
 }
 

@@ -11,13 +11,13 @@ import type { WorkerLiveness } from './worker-liveness.js';
 export interface WatchSource {
   readonly store: RegistryStore;
   readonly clock: Clock;
-  /** The longest time, in milliseconds, in which the client hears nothing from this director. */
+  /** The longest time, in milliseconds, without a message to the client from this director. */
   readonly heartbeatMs: number;
-  /** Number of watches in progress. */
+  /** Number of open watches. */
   readonly watchers: { count: number };
-  /** The directors that clients are told about. Default: none. */
+  /** The directors that are advertised to clients. Default: none. */
   readonly directors?: Pick<DirectorDirectory, 'addresses' | 'onChange'> | undefined;
-  /** The workers that gossip doubts. Default: none. */
+  /** The workers that gossip considers suspected or failed. Default: none. */
   readonly liveness?: Pick<WorkerLiveness, 'doubted' | 'onChange'> | undefined;
   /** Whether this director is in contact with the leader. Default: always. */
   readonly contact?: Pick<LeaderContact, 'lost' | 'onLost' | 'graceMs'> | undefined;
@@ -25,12 +25,15 @@ export interface WatchSource {
 
 export interface WatchOptions extends WatchSource {
   /**
-   * After how many milliseconds without news the watch tells the client its revision. Default `heartbeatMs`. It may be longer
-   * when the connection shows that this director is alive.
+   * After how many milliseconds without changes the watch sends the client its revision. Default `heartbeatMs`. It may
+   * be longer when the connection shows that this director is alive.
    */
   readonly reportMs?: number | undefined;
   readonly settledInMs: number;
-  /** Resolves when the client may read the history. It can ask for that a thousand times at once. Default: at once. */
+  /**
+   * Resolves when the client may read the history. One client can request that a thousand times concurrently. Default:
+   * immediately.
+   */
   readonly takeTurn?: (() => Promise<void> | undefined) | undefined;
   readonly request: WatchRequest;
   readonly signal: AbortSignal;
@@ -42,10 +45,9 @@ export interface WatchOptions extends WatchSource {
  * slowly gets a snapshot instead of a growing backlog.
  *
  * The watch begins when this director's copy is up to date, so that no client sees an older state than before. That
- * takes a leader. Without one, a client that knows nothing yet gets the copy as it is; then the watch ends with an
- * error.
+ * requires a leader. Without one, a client without any state gets the copy as it is; then the watch ends with an error.
  *
- * @throws RpcError `NO_LEADER` when this director has lost contact to the leader, because another one may have it
+ * @throws RpcError `NO_LEADER` when this director has lost contact with the leader, because another one may have it
  */
 export async function* watchRegistry(options: WatchOptions): AsyncGenerator<WatchMessage, void, undefined> {
   const { store, request, signal, watchers } = options;
@@ -73,13 +75,13 @@ export async function* watchRegistry(options: WatchOptions): AsyncGenerator<Watc
   }
 }
 
-/** @throws RpcError `NO_LEADER` when this director has lost contact to the leader */
+/** @throws RpcError `NO_LEADER` when this director has lost contact with the leader */
 export function checkContact(contact: Pick<LeaderContact, 'lost' | 'graceMs'> | undefined): void {
   if (contact?.lost !== true) return;
   throw RpcError.of('NO_LEADER', `this director has known no leader for more than ${contact.graceMs} ms`);
 }
 
-/** The field by which messages name all directors, if they are known. */
+/** The field in which messages list all directors, if they are known. */
 export function directorsField(directors: Pick<DirectorDirectory, 'addresses'> | undefined): {
   readonly directors?: readonly string[];
 } {
@@ -113,7 +115,7 @@ class ChangeFeed {
   constructor(options: WatchOptions) {
     this.options = options;
     const { signal, directors, contact, liveness } = options;
-    // A client that comes from another director may doubt workers that this one does not doubt.
+    // A client that comes from another director may suspect workers that this director considers alive.
     this.livenessChanged = liveness !== undefined;
     const onAbort = (): void => this.wake();
     signal.addEventListener('abort', onAbort);
@@ -152,7 +154,7 @@ class ChangeFeed {
     } while (at < workers.length);
   }
 
-  /** Resolves when there is something to send. After a while without news, that is the revision. */
+  /** Resolves when there is something to send. After a while without changes, that is the revision. */
   async wait(): Promise<void> {
     const { clock, heartbeatMs, reportMs = heartbeatMs, signal } = this.options;
     if (signal.aborted || this.hasNews) return;
@@ -201,7 +203,8 @@ class ChangeFeed {
   }
 
   /**
-   * How many changes to send at once. A client continues after a revision, so it needs all changes of that revision.
+   * How many changes to send in one message. A client continues after a revision, so it needs all changes of that
+   * revision.
    */
   private wholeRevisions(): number {
     const { unsent } = this;
@@ -215,7 +218,7 @@ class ChangeFeed {
   }
 }
 
-/** The items up to the one with which a message is full. */
+/** The items up to and including the one that fills a message. */
 function firstPart<Item>(items: readonly Item[], bytesOf: (item: Item) => number): readonly Item[] {
   let count = 0;
   for (let bytes = 0; count < items.length && bytes < MESSAGE_BYTES; count += 1) bytes += bytesOf(items[count] as Item);
@@ -230,7 +233,7 @@ function startOf({ store, settledInMs, heartbeatMs, directors }: WatchOptions, r
   return { epoch: store.epoch, revision, settledInMs, heartbeatMs, ...directorsField(directors) };
 }
 
-/** A message ends with the record that reaches this size. With the longest one it stays below the message limit. */
+/** A message ends with the record that reaches this size. With the largest record it stays below the message limit. */
 const MESSAGE_BYTES = 1024 * 1024;
 /** Maximum number of workers in a message. */
 const SNAPSHOT_WORKERS_MAX = 500;

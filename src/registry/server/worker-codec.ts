@@ -38,7 +38,7 @@ export function decodeWorker(item: KeyValue): LeasedWorker | undefined {
 
 type Described = Pick<WorkerRegistration, 'methods' | 'tags'>;
 
-/** About how many bytes the record of a worker takes in a message, rather more. Methods and tags are what makes it long. */
+/** Approximate size of a worker's record in a message, rounded up. Methods and tags are what makes it large. */
 export function recordBytes(worker: Described): number {
   let bytes = known.get(worker);
   if (bytes === undefined) {

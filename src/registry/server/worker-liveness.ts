@@ -9,17 +9,20 @@ interface Registered {
   readonly address: SocketAddress;
 }
 
-/** The workers whose leases have not expired, but which gossip doubts. */
+/** The workers whose leases have not expired, but which gossip considers suspected or failed. */
 export interface Doubted {
   readonly suspected: readonly NodeId[];
   readonly failed: readonly NodeId[];
-  /** Workers whose event loop a handler blocks; missing when there are none. They count as suspected, and never as failed. */
+  /**
+   * Workers whose event loop is blocked by a handler; missing when there are none. They count as suspected, and never
+   * as failed.
+   */
   readonly busy?: readonly { readonly id: NodeId; readonly methods: readonly number[] }[];
 }
 
 /**
- * What gossip says about the workers, and which of them are busy. Clients learn it by their watches, and avoid doubted workers even while their
- * leases hold. Without gossip no worker is doubted.
+ * The gossip state of the workers, and which of them are busy. Clients receive it through their watches, and avoid
+ * suspected or failed workers even while their leases are valid. Without gossip, no worker is suspected.
  */
 export class WorkerLiveness {
   private readonly registrations = new Map<NodeId, Registered>();
@@ -50,7 +53,7 @@ export class WorkerLiveness {
     this.publish();
   }
 
-  /** Follows this member of the gossip from now on, instead of the one before. */
+  /** Follows this gossip member from now on, instead of the previous one. */
   follow(gossip: Gossip): void {
     this.stopListening();
     this.gossip = gossip;
@@ -69,7 +72,7 @@ export class WorkerLiveness {
     });
   }
 
-  /** Called when a worker has registered. Doubts about an earlier process of the worker do not apply to this one. */
+  /** Called when a worker has registered. Suspicion of an earlier process of the worker does not apply to this one. */
   registered({ id, instance, address }: Registered & { readonly id: NodeId }): void {
     const before = this.registrations.get(id);
     this.registrations.set(id, { instance, address });
@@ -83,7 +86,7 @@ export class WorkerLiveness {
     this.forget(id);
   }
 
-  /** Calls `listener` after each change. Returns a function that stops that. */
+  /** Calls `listener` after each change. Returns a function that removes it. */
   onChange(listener: () => void): () => void {
     return this.listeners.add(listener);
   }
@@ -102,7 +105,7 @@ export class WorkerLiveness {
     const registered = this.registrations.get(id)?.address;
     // Only registered workers count: gossip remembers others for a day, and any member can invent thousands.
     if (role !== 'worker' || registered === undefined) return;
-    // Gossip has not heard of the worker's new address yet, so what it says is about the process before.
+    // Gossip does not know the worker's new address yet, so its state refers to the previous process.
     if (!sameAddress(registered, address)) return;
     if (state === 'suspect') this.setDoubt(id, 'suspected');
     else this.setDoubt(id, state === 'dead' ? 'failed' : undefined);

@@ -14,9 +14,10 @@ export interface LockOptions {
 }
 
 /**
- * Locks a data directory for this process. The kernel holds the lock, on the file `LOCK.kernel`, so it ends with the process and is
- * the same in all containers. The file `LOCK` names the process. It excludes those whom the kernel's lock does not reach: releases up to
- * 0.2.0, installations and file systems without such locks, and other machines.
+ * Locks a data directory for this process. The kernel holds the lock, on the file `LOCK.kernel`, so it is released when
+ * the process exits and works across containers. The file `LOCK` names the process. It excludes processes that the
+ * kernel lock does not cover: releases up to 0.2.0, installations and file systems without such locks, and other
+ * machines.
  */
 export class DataDirLock {
   private readonly files: FileSystem;
@@ -62,7 +63,10 @@ export async function dataDirUser(files: Pick<FileSystem, 'read' | 'path'>): Pro
 
 export type DataDirUser = Pick<ProcessName, 'pid' | 'host'>;
 
-/** Returns `undefined` where the kernel has no lock to offer. It retries, because {@link dataDirUser} takes the lock for a moment. */
+/**
+ * Returns `undefined` where kernel locks are unsupported. It retries, because {@link dataDirUser} takes the lock
+ * briefly.
+ */
 async function lockInKernel(files: FileSystem, clock: Clock): Promise<KernelLock | undefined> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
     const lock = await takeKernelLock(join(files.path, KERNEL_LOCK_NAME)).catch((error: unknown) => {
@@ -91,7 +95,7 @@ async function lockByFile(files: FileSystem, processes: ProcessTable, { clock, r
     const found = await readText(files, LOCK_NAME);
     if (found === undefined) continue;
     const holder = parseHolder(found);
-    // A running process has written all of its lock. What cannot be read was left by a power failure.
+    // A running process has written its whole lock file. An unreadable one was left by a power failure.
     if (holder !== undefined && (await processes.isRunning(holder))) throw locked(files.path, holder);
     await removeStale(files, found, `${LOCK_NAME}.${newNonce()}`);
   }

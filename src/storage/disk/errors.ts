@@ -1,6 +1,6 @@
 import { FlotillaError, messageOf } from '../../base/index.js';
 
-/** Whether an error means that the disk is full. This can pass, unlike other disk errors. */
+/** Whether an error means that the disk is full. Unlike other disk errors, this one is transient. */
 export function isDiskFull(error: unknown): boolean {
   const code = (error as NodeJS.ErrnoException | undefined)?.code;
   return code === 'ENOSPC' || code === 'EDQUOT';

@@ -1,6 +1,6 @@
 /**
- * A file lock that the kernel holds, and releases when the process ends in any way. Node.js has no function for it: macOS and Windows
- * take it with a flag of `open`, and on Linux the optional package `koffi` calls `flock`.
+ * A file lock that the kernel holds, and releases when the process exits in any way. Node.js has no function for it:
+ * macOS and Windows take it with a flag of `open`, and on Linux the optional package `koffi` calls `flock`.
  */
 import { closeSync, constants, fstatSync, openSync, rmSync, statSync } from 'node:fs';
 import { constants as os } from 'node:os';
@@ -10,13 +10,13 @@ export interface KernelLock {
   release(): void;
 }
 
-/** `busy`: somebody else has the lock. `unsupported`: this installation or file system has no such locks. */
+/** `busy`: the lock is already held. `unsupported`: this installation or file system has no such locks. */
 export type NotLocked = 'busy' | 'unsupported';
 
 /** Creates the file and locks it, without waiting. @throws the errors of `open` */
 export async function takeKernelLock(path: string): Promise<KernelLock | NotLocked> {
   const fd = await openLocked(path, constants.O_RDWR | constants.O_CREAT);
-  // Only a holder removes the file: another process may be able to lock it although this one is not.
+  // Only a holder removes the file: another process may be able to lock it although this one cannot.
   if (typeof fd === 'string') return fd;
   // The previous holder may have removed the file between `open` and `flock`, and the lock of a removed file excludes nobody.
   if (!IS_WINDOWS && !isFileAt(path, fd)) {
@@ -33,14 +33,14 @@ export async function takeKernelLock(path: string): Promise<KernelLock | NotLock
       try {
         if (IS_WINDOWS || isFileAt(path, fd)) rmSync(path, { force: true });
       } catch {
-        // A file that stays behind locks nothing.
+        // A file that is left behind locks nothing.
       }
       if (!IS_WINDOWS) closeSync(fd);
     },
   };
 }
 
-/** Finds out whether somebody has the lock, by taking it for a moment. It writes nothing. */
+/** Checks whether the lock is held, by taking it briefly. It writes nothing. */
 export async function probeKernelLock(path: string): Promise<'free' | NotLocked> {
   try {
     const fd = await openLocked(path, constants.O_RDONLY);
@@ -53,8 +53,8 @@ export async function probeKernelLock(path: string): Promise<'free' | NotLocked>
 }
 
 /**
- * Whether any process of this kernel, in any container, has the file open; `undefined` if that cannot be found out. Linux grants a
- * write lease only for a file that nobody else has open.
+ * Whether any process of this kernel, in any container, has the file open; `undefined` if that cannot be determined.
+ * Linux grants a write lease only for a file that nobody else has open.
  */
 export async function isOpenElsewhere(path: string): Promise<boolean | undefined> {
   const libc = await loadLibc();
@@ -62,7 +62,8 @@ export async function isOpenElsewhere(path: string): Promise<boolean | undefined
   let fd: number | undefined;
   try {
     fd = openSync(path, 'r');
-    // If somebody opens the file during the lease, the kernel sends SIGIO, which ends the process. SIGURG is ignored.
+    // If another process opens the file during the lease, the kernel sends SIGIO, which kills the process. SIGURG is
+    // ignored.
     if (libc.fcntl(fd, F_SETSIG, os.signals.SIGURG) !== 0) return undefined;
     if (libc.fcntl(fd, F_SETLEASE, F_WRLCK) === 0) return false;
     return libc.errno() === os.errno.EAGAIN ? true : undefined;

@@ -3,11 +3,11 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isOpenElsewhere } from './kernel-lock.js';
 
-/** Tells whether the holder of a lock runs. A simulation has its own. */
+/** Checks whether the holder of a lock is running. A simulation has its own implementation. */
 export interface ProcessTable {
   /** Returns the name of this process. */
   self(): Promise<ProcessName>;
-  /** Whether a process runs, as far as can be known: a process on another machine may always run. */
+  /** Whether a process is running, as far as can be known: one on another machine may always be running. */
   isRunning(process: ProcessName): Promise<boolean>;
 }
 
@@ -21,14 +21,14 @@ export interface ProcessName {
   readonly started: string;
   /** The namespace of process ids. Each container has its own. */
   readonly namespace: string;
-  /** Whether the process holds the kernel's lock for as long as it runs. */
+  /** Whether the process holds the kernel lock for as long as it runs. */
   readonly hasKernelLock?: boolean;
 }
 
 /**
  * The processes of the operating system that may use a data directory.
  *
- * @param hasKernelLock whether this process holds the kernel's lock of the directory, or has found it free
+ * @param hasKernelLock whether this process holds the kernel lock of the directory, or has found it free
  */
 export function systemProcesses(directory: string, hasKernelLock: boolean): ProcessTable {
   return {
@@ -61,7 +61,7 @@ async function thisProcess(): Promise<ProcessName> {
   return { pid: process.pid, host: hostname(), boot: boot.trim(), started: await startTime(process.pid), namespace };
 }
 
-/** Process ids are used again, so a process is also identified by its start time. */
+/** Process ids are reused, so a process is also identified by its start time. */
 async function isAlive({ pid, started }: ProcessName): Promise<boolean> {
   try {
     process.kill(pid, 0);
@@ -78,8 +78,9 @@ async function startTime(pid: number): Promise<string> {
 }
 
 /**
- * Judges a process in another container, which cannot be seen from here, without the kernel's lock. A director keeps a segment of the
- * metadata's log open, except in the first moments after it has written `LOCK`. In doubt the process counts as running.
+ * Checks a process in another container, which is invisible from here, without the kernel lock. A director keeps a
+ * segment of the metadata log open, except in the first moments after it has written `LOCK`. In doubt the process
+ * counts as running.
  */
 async function mayUseLog(directory: string): Promise<boolean> {
   try {

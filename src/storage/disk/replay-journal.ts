@@ -16,11 +16,11 @@ export interface ReplayOptions {
 }
 
 /**
- * Adds to the logs what only the journal has, and empties the journal. Call this before any log is opened. It can be repeated
- * after a crash: it writes the same bytes to the same places.
+ * Adds to the logs what only the journal has, and empties the journal. Call this before any log is opened. It is safe
+ * to run again after a crash: it writes the same bytes to the same offsets.
  *
- * Only Flotilla 0.2.0 writes a journal, with `raft.persistence.journal`. The journal has the format of a log, and its entries hold
- * acknowledged writes of several groups that may be missing from their segments after a crash.
+ * Only Flotilla 0.2.0 writes a journal, with `raft.persistence.journal`. The journal has the format of a log, and its
+ * entries hold acknowledged writes of several groups that may be missing from their segments after a crash.
  *
  * @returns whether the journal ended in an invalid write, see `StoredLog.mayLackEntries`
  * @throws FlotillaError `LOG_CORRUPT` when the journal is damaged, `FORMAT_UNSUPPORTED`
@@ -54,7 +54,7 @@ async function clearJournal(files: FileSystem): Promise<void> {
   await files.syncDirectory();
 }
 
-/** Writes records to the file of their segment, unless it has been removed or used again since. */
+/** Writes records to the file of their segment, unless it has been removed or reused since. */
 async function complete(logOf: ReplayOptions['logOf'], writes: readonly JournaledWrite[]): Promise<void> {
   const [{ place }] = writes as readonly [JournaledWrite];
   const log = await logOf(place.group);
@@ -77,7 +77,7 @@ async function isSame(file: DiskFile, { group, sequence, incarnation }: Journale
   return header.group === group && header.sequence === sequence && header.incarnation === incarnation;
 }
 
-/** Joins writes that follow each other, so that there are fewer. */
+/** Coalesces adjacent writes. */
 function joined(writes: readonly JournaledWrite[]): readonly { readonly position: number; readonly bytes: Buffer }[] {
   const runs: { position: number; end: number; parts: Buffer[] }[] = [];
   for (const { position, bytes } of writes) {

@@ -1,6 +1,6 @@
 import { FlotillaError } from '../../base/index.js';
 
-/** A `LOG_CORRUPT` error that also has the place of the damage, for `flotilla wal inspect`. */
+/** A `LOG_CORRUPT` error that also has the location of the damage, for `flotilla wal inspect`. */
 export class LogDamage extends FlotillaError {
   /** Path of the segment. */
   readonly file: string;

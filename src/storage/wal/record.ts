@@ -9,13 +9,13 @@ import { HEADER_BYTES } from './segment-header.js';
  * ```
  *
  * - `crc` covers everything after it, with the padding. Its start value is the segment's incarnation.
- * - `mark` is the record's offset XOR the segment's incarnation. Files are used again for new segments, so old records
+ * - `mark` is the record's offset XOR the segment's incarnation. Files are reused for new segments, so old records
  *   may follow the new ones, and users may store copies of records. The mark identifies both without computing a
  *   checksum.
- * - `chain` is the crc of the record before, or of the header for the first record. After a torn tail was cut off, a
+ * - `chain` is the crc of the record before, or of the header for the first record. After a torn tail was truncated, a
  *   record that had followed it does not fit into the chain.
  * - `synced` says that everything before this offset was durable when the record was written. It distinguishes damage
- *   from an unfinished write: an invalid record is damaged if a valid one behind it says that its place was durable.
+ *   from an unfinished write: an invalid record is damaged if a valid one after it shows that its offset was durable.
  */
 export const RECORD = {
   /** Consecutive log entries. The first one follows the last entry of the log. */
@@ -40,8 +40,8 @@ export function recordBytes(bodyBytes: number): number {
 }
 
 /**
- * Writes the head and the padding of a record at `at`. The caller has written the body behind `RECORD_HEAD_BYTES` of
- * room. Returns the crc.
+ * Writes the header and the padding of a record at `at`. The caller has written the body at `at + RECORD_HEAD_BYTES`.
+ * Returns the crc.
  */
 export function sealRecord(bytes: Buffer, at: number, record: RecordFields, crc32: Crc32): number {
   const end = at + recordBytes(record.bodyBytes);
@@ -77,13 +77,16 @@ export interface ReadRecord {
   readonly synced: number;
 }
 
-/** Whether a record of this incarnation begins at `at`, complete or not. `at` must leave room for a head. */
+/** Whether a record of this incarnation begins at `at`, complete or not. `at` must leave space for a header. */
 export function isRecordHead(segment: DataView, at: number, incarnation: number): boolean {
   if (segment.getUint32(at + 12, true) >>> 8 !== MAGIC) return false;
   return (segment.getUint32(at + 20, true) ^ incarnation) >>> 0 === at;
 }
 
-/** The field `chain` of what may be a record at `at`. `undefined` when the segment has no room for one there, or only zeros. */
+/**
+ * The field `chain` of what may be a record at `at`. `undefined` when the segment has no space for one there, or only
+ * zeros.
+ */
 export function chainAt(segment: Buffer, at: number): number | undefined {
   return at + RECORD_HEAD_BYTES > segment.length ? undefined : segment.readUInt32LE(at + 8) || undefined;
 }

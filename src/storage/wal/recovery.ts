@@ -29,7 +29,7 @@ export interface RecoveredLog {
   readonly tornTail: { readonly from: number; readonly to: number } | undefined;
   /**
    * The part of the last segment that no later record confirms to be durable. Write the same bytes again, durably,
-   * before the node acts on them. If an earlier sync had failed, the kernel would still return the bytes, but regard
+   * before the node acts on them. If an earlier fsync had failed, the kernel would still return the bytes, but regard
    * them as clean and never write them (Rebello et al., USENIX ATC 2020). They would then be lost in a crash of the
    * machine.
    */
@@ -40,7 +40,7 @@ export interface RecoveredLog {
  * Reads a log from its segments. Call `addSegment` for each in the order of their sequence, then `finish`.
  *
  * Only the last segment may end in an unfinished write. Any other invalid record is damage, and recovery fails. The
- * entries behind the damage may have been acknowledged, and without them this member could vote for a leader that lacks
+ * entries after the damage may have been acknowledged, and without them this member could vote for a leader that lacks
  * them (Raft dissertation, section 3.6.1).
  */
 export class LogRecovery {
@@ -65,11 +65,11 @@ export class LogRecovery {
    */
   addSegment(file: string, sequence: number, bytes: Buffer): void {
     for (const _ of this.addInSteps(file, sequence, bytes)) {
-      // all steps at once
+      // runs all steps without yielding
     }
   }
 
-  /** Like {@link addSegment}. It yields often, so that the caller can let the event loop do other work. */
+  /** Like {@link addSegment}. It yields often, so that the caller can yield to the event loop. */
   *addInSteps(file: string, sequence: number, bytes: Buffer): Generator<void, void, void> {
     const header = this.readHeader(file, sequence, bytes);
     if (this.lastSegment !== undefined) checkEnd(this.lastSegment, header);
@@ -122,7 +122,7 @@ export class LogRecovery {
     return header;
   }
 
-  /** Applies a valid record. Returns a description of the problem when its content makes no sense. */
+  /** Applies a valid record. Returns a description of the problem when its content is invalid. */
   private replay(record: ReadRecord, segment: Buffer): string | undefined {
     if (record.type === RECORD.seal) return undefined;
     const body = this.bodies.copy(segment, record.bodyStart, record.bodyEnd);

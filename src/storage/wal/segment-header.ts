@@ -16,7 +16,7 @@ export interface SegmentHeader {
   readonly previousChain: number;
   /**
    * A 32-bit number that differs for each segment of a log. It is part of the mark and the checksum of every record, so
-   * that records of an earlier segment in the same file are not taken for new ones.
+   * that records of an earlier segment in the same file are not mistaken for new ones.
    */
   readonly incarnation: number;
 }
@@ -42,7 +42,7 @@ export function encodeSegmentHeader(header: SegmentHeader, crc32: Crc32): Buffer
   return bytes;
 }
 
-/** Returns the header, or the reason why the bytes are none. */
+/** Returns the header, or the reason why the bytes are not a valid header. */
 export function decodeSegmentHeader(bytes: Buffer, crc32: Crc32): SegmentHeader | HeaderFault {
   if (bytes.length < HEADER_BYTES || bytes.toString('latin1', 0, 7) !== MAGIC) return 'notASegment';
   if (bytes.readUInt32LE(CRC_AT) !== crc32(bytes.subarray(0, CRC_AT))) return 'damaged';

@@ -10,10 +10,10 @@ export interface SegmentScan {
   readonly chain: number;
   /**
    * What follows these records:
-   * - `clean`: no record head of this segment follows. There may be zeros, records of an earlier segment in the same
-   *   file, or the remains of a write that left no head.
-   * - `torn`: an invalid write at the end, which no later record proves to have been durable. Usually a crash interrupted
-   *   it. Damage to the last durable write looks the same.
+   * - `clean`: no record header of this segment follows. There may be zeros, records of an earlier segment in the same
+   *   file, or the remains of a write that left no header.
+   * - `torn`: an invalid write at the end, which no later record proves to have been durable. Usually a crash
+   *   interrupted it. Damage to the last durable write looks the same.
    * - `damaged`: bytes that had been durable and have changed since.
    */
   readonly tail: 'clean' | 'torn' | 'damaged';
@@ -21,7 +21,7 @@ export interface SegmentScan {
   readonly syncedTo: number;
   /** Offset of the later record that proves the damage. */
   readonly proofAt: number | undefined;
-  /** End of the last record head that follows, complete record or not. Equal to `end` when there is none. */
+  /** End of the last record header that follows, complete record or not. Equal to `end` when there is none. */
   readonly tornTo: number;
 }
 
@@ -29,9 +29,10 @@ export interface SegmentScan {
  * Reads the records of a segment in order and calls `visit` for each. `visit` may throw if it finds the content
  * invalid.
  *
- * After a crash, any part of the last write may be on the disk, in any order. A valid record behind an invalid one is
- * therefore no proof of damage by itself. But a write starts only when the one before is durable, and each record says
- * how far that was. An invalid place is thus damaged exactly when a valid record behind it says that it was durable.
+ * After a crash, any part of the last write may be on the disk, in any order. A valid record after an invalid one
+ * therefore does not prove damage on its own. But a write starts only when the one before is durable, and each record
+ * stores the durable offset. An invalid region is thus damaged exactly when a later valid record shows that it was
+ * durable.
  */
 export function scanSegment(...parameters: Parameters<typeof scanInSteps>): SegmentScan {
   const steps = scanInSteps(...parameters);
@@ -41,7 +42,7 @@ export function scanSegment(...parameters: Parameters<typeof scanInSteps>): Segm
   }
 }
 
-/** Like {@link scanSegment}. It yields often, so that the caller can let the event loop do other work. */
+/** Like {@link scanSegment}. It yields often, so that the caller can yield to the event loop. */
 export function* scanInSteps(
   segment: Buffer,
   header: SegmentHeader,
@@ -65,17 +66,17 @@ export function* scanInSteps(
     yield;
   }
   const tail = yield* readTail(segment, end, incarnation, crc32);
-  // If the damage is in the mark of the last record, only its place in the chain shows that it is one.
+  // If the damage is in the mark of the last record, only its position in the chain shows that it is one.
   const isTorn = tail.tail === 'clean' && chainAt(segment, end) === chain;
   return { end, chain, syncedTo: provenTo, ...tail, ...(isTorn && { tail: 'torn', tornTo: end + RECORD_HEAD_BYTES }) };
 }
 
 /**
- * Examines the bytes behind the valid records. Only heads with the mark of this incarnation count. Old records thus
+ * Examines the bytes after the valid records. Only headers with the mark of this incarnation count. Old records thus
  * cost one comparison every 8 bytes and no checksum, and a used file of 64 MiB is read in 10 to 20 ms, about as fast as
  * zeros.
  *
- * An unfinished write that left no head is not noticed. It does no harm, because the rest of it can become valid only
+ * An unfinished write that left no header is not noticed. It does no harm, because the rest of it can become valid only
  * if the same bytes are written again.
  */
 function* readTail(
@@ -101,8 +102,8 @@ function* readTail(
 }
 
 /**
- * Returns the offset of the next record head, or the one behind this step if there is none in it. V8 optimises this
- * function after a few calls. A loop over the whole segment would take as long for each offset as at the beginning.
+ * Returns the offset of the next record header, or the end of this step if it contains none. V8 optimises this function
+ * after a few calls. A loop over the whole segment would take as long for each offset as at the beginning.
  */
 function skipToHead(view: DataView, from: number, last: number, incarnation: number): number {
   const end = Math.min(last, from + STEP_BYTES);
@@ -118,7 +119,7 @@ function provesDamage(segment: Buffer, at: number, bad: number, incarnation: num
   return readRecord(segment, at, incarnation, crc32) !== undefined;
 }
 
-/** The bytes between two pauses. Unoptimised code needs about a millisecond for them. */
+/** The bytes scanned between two yields. Unoptimised code needs about a millisecond for them. */
 const STEP_BYTES = 128 * 1024;
 
 function isKnown(type: number): boolean {

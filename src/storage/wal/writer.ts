@@ -50,7 +50,7 @@ export interface Chunk {
  *
  * ```
  *   while (writer.fits(batch)) writer.add(batch);     at any time, also while a chunk is being written
- *   chunk = writer.nextChunk()                        when the chunk before it is durable; write and sync it
+ *   chunk = writer.nextChunk()                        when the chunk before it is durable; write and fsync it
  *   writer.onChunkDurable()                           when that is done
  *   writer.roll(...)                                  when the next batch does not fit, and all chunks are durable
  * ```
@@ -104,7 +104,7 @@ export class LogWriter {
     return this.segmentBytes - this.pendingStart - this.pending.length;
   }
 
-  /** Whether the current segment has room for the batch and a seal after it. */
+  /** Whether the current segment has space for the batch and a seal after it. */
   fits(batch: LogBatch): boolean {
     const end = this.pendingStart + this.pending.length + batchBytes(batch) + RECORD_HEAD_BYTES;
     return this.segment !== undefined && end <= this.segment.sizeBytes;
@@ -121,7 +121,9 @@ export class LogWriter {
     if (hardState !== undefined) this.addHardState(hardState);
   }
 
-  /** Whether there is room for a seal. `fits` reserves room for one, but each reopening of the log may add another. */
+  /**
+   * Whether there is space for a seal. `fits` reserves space for one, but each reopening of the log may add another.
+   */
   get fitsSeal(): boolean {
     return this.pendingStart + this.pending.length + recordBytes(0) <= this.segmentBytes;
   }
@@ -138,7 +140,7 @@ export class LogWriter {
    * at a time, and its bytes stay valid until `onChunkDurable`.
    *
    * The chunk ends with zeros up to the end of a page, and the next chunk overwrites them. If it ended within a page
-   * that is not in the kernel's cache, the kernel would have to read that page first.
+   * that is not in the page cache, the kernel would have to read that page first.
    */
   nextChunk(): Chunk {
     assert(this.inFlight.length === 0, 'one chunk in writing');
@@ -166,7 +168,7 @@ export class LogWriter {
    * other content does not matter, then gives the file its final name, and only then writes chunks to it.
    *
    * @param incarnation 32 random bits for the first segment of a log. Later segments derive theirs from it, so that no
-   * two segments of a log have the same, whichever file they use again.
+   * two segments of a log have the same, whichever file they reuse.
    */
   roll(segment: { readonly group: number; readonly incarnation: number; readonly sizeBytes: number }): Buffer {
     assert(this.isIdle, 'a roll when everything is durable');

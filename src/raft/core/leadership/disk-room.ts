@@ -8,8 +8,8 @@ import type { Leadership } from './leadership.js';
 import { transferLeadership } from './transfer.js';
 
 /**
- * The room that a quorum has for new entries, and the leader too, because it writes every entry. While leadership is
- * being handed over, it does not matter.
+ * The disk space for new entries on a quorum and on the leader, which writes every entry. The leader's own disk does
+ * not count during a leadership transfer.
  */
 export function groupRoom(node: RaftNode): DiskRoom {
   const { leadership } = node;
@@ -17,7 +17,7 @@ export function groupRoom(node: RaftNode): DiskRoom {
   return Math.min(leadership.quorumRoom, node.diskRoom) as DiskRoom;
 }
 
-/** Call when the room on a disk has changed. */
+/** Call when the free space on a disk has changed. */
 export function updateQuorumRoom(node: RaftNode, leadership: Leadership): void {
   const roomOf = (id: MemberId) =>
     id === node.id ? node.diskRoom : (leadership.peers.get(id)?.diskRoom ?? DISK_ROOM.ENOUGH);
@@ -25,8 +25,8 @@ export function updateQuorumRoom(node: RaftNode, leadership: Leadership): void {
 }
 
 /**
- * Hands leadership over when the leader's own disk is full and that of another voter has more room. After an attempt,
- * the next one waits for some election timeouts: the leader accepts no commands during an attempt.
+ * Transfers leadership when the leader's disk is full and another voter has more space. Attempts are several election
+ * timeouts apart, because the leader accepts no commands during one.
  */
 export function leaveFullDisk(node: RaftNode, leadership: Leadership): void {
   if (node.diskRoom === DISK_ROOM.ENOUGH || leadership.transfer !== undefined) return;
@@ -37,7 +37,7 @@ export function leaveFullDisk(node: RaftNode, leadership: Leadership): void {
   if (transferLeadership(node, target) === undefined) node.outbox.event({ type: 'leavesFullDisk', to: target });
 }
 
-/** The voter with the most room, and among equals the one with the longest log. It has to have more than the leader. */
+/** The voter with the most disk space; the longest log breaks ties. It must have more space than the leader. */
 function roomiestVoter(node: RaftNode, leadership: Leadership): MemberId | undefined {
   let best: readonly [MemberId, Progress] | undefined;
   for (const peer of leadership.peers) {

@@ -37,8 +37,8 @@ export function startElection(node: RaftNode, isTransfer: boolean): void {
 }
 
 /**
- * The leader hands over to this member (section 3.10). No pre-vote is needed, and the voters may disregard the old
- * leader. A member that may have lost entries does not take over, because the leader may not know of the loss.
+ * The leader transfers leadership to this member (section 3.10). No pre-vote is needed, and the voters may disregard
+ * the old leader. A member that may have lost entries does not take over, because the leader may not know of the loss.
  */
 export function onTimeoutNow(node: RaftNode): void {
   if (node.role === 'follower' && node.isPromotable && !node.mayLackEntries) startElection(node, true);
@@ -79,11 +79,11 @@ function otherVoters(node: RaftNode): MemberId[] {
 }
 
 /**
- * Votes at most once per term, and only for a candidate whose log is at least as complete as this one (Raft
+ * Votes at most once per term, and only for a candidate whose log is at least as up to date as this one (Raft
  * dissertation, sections 3.4 and 3.6.1). `checkTerm` has dropped requests that arrive while a leader is alive.
  *
  * Learners vote too, and so do nodes that do not know their own membership: a learner may have been promoted without
- * having heard of it. The candidate counts only the votes of those who are voters in its own configuration.
+ * knowing it yet. The candidate counts only the votes of those who are voters in its own configuration.
  */
 export function onVoteRequest(node: RaftNode, from: MemberId, message: VoteRequest): void {
   const isFree = node.vote === from || (node.vote === undefined && node.leader === undefined);
@@ -98,8 +98,8 @@ export function onVoteRequest(node: RaftNode, from: MemberId, message: VoteReque
 /** Answers whether this member would vote for the candidate, without a change of state (section 9.6). */
 export function onPreVoteRequest(node: RaftNode, from: MemberId, message: PreVoteRequest): void {
   const isGranted = message.term > node.term && node.log.isUpToDate(message.last) && !node.mayLackEntries;
-  // A refusal tells the candidate the term of this member, so that it campaigns in a later one next time. Otherwise a
-  // member with a longer log in an older term and one with a shorter log in a newer term could refuse each other for
-  // ever.
+  // A rejection tells the candidate the term of this member, so that it campaigns in a later one next time. Otherwise a
+  // member with a longer log in an older term and one with a shorter log in a newer term could reject each other
+  // forever.
   node.outbox.now({ type: 'preVoteReply', to: from, term: isGranted ? message.term : node.term, isGranted });
 }

@@ -25,15 +25,15 @@ export function becomeLeader(node: RaftNode): void {
   node.outbox.event({ type: 'becameLeader', term: node.term });
   syncPeers(node, leadership);
   appendAsLeader(node, leadership, 'noop', NO_DATA);
-  // This entry is no sign of further work, and there may be hundreds of new leaders at once.
+  // This entry does not indicate more work, and there may be hundreds of new leaders at the same time.
   leadership.busyMs = Number.NEGATIVE_INFINITY;
   startRound(node, leadership);
 }
 
-/** Does what is due on a leader: it steps down, ends a transfer or sends heartbeats. */
+/** Runs the leader's timers: steps down, aborts a transfer or sends heartbeats. */
 export function tickLeader(node: RaftNode, leadership: Leadership): void {
   if (node.isDiskStalled) {
-    // Its heartbeats would keep it in office, although it can no longer write.
+    // Its heartbeats would keep it the leader, although it can no longer write.
     sendTimeoutNowToBest(node, leadership);
     const forMs = node.nowMs - node.persistence.oldestMs;
     becomeFollower(node, node.term, undefined, { reason: 'diskStalled', forMs });
@@ -54,8 +54,8 @@ export function tickLeader(node: RaftNode, leadership: Leadership): void {
 }
 
 /**
- * While the process stood still, the leader could send no heartbeats, so nobody could answer. It gets one heartbeat interval
- * to reach a quorum before it steps down, but only once until a quorum has answered.
+ * While the process was paused, the leader could send no heartbeats, so nobody could answer. It gets one heartbeat
+ * interval to reach a quorum before it steps down, but only once until a quorum has answered.
  */
 export function resumeLeader(node: RaftNode, leadership: Leadership): void {
   if (quorumContactMs(node, leadership) > leadership.resumedMs) leadership.resumedMs = node.nowMs;
@@ -72,7 +72,7 @@ export function leaderDeadlineMs(node: RaftNode, leadership: Leadership): number
   );
 }
 
-/** Sends heartbeats, and evaluates them at once: in a group of one, the leader is the quorum. */
+/** Sends heartbeats, and evaluates them immediately: in a group of one, the leader is the quorum. */
 function startRound(node: RaftNode, leadership: Leadership): void {
   updateQuorumRoom(node, leadership); // the members may have changed
   broadcastHeartbeat(node, leadership);

@@ -3,21 +3,21 @@ import { DISK_ROOM, type DiskRoom } from '../../log-store.js';
 import type { ReadId } from '../message.js';
 import type { Progress } from '../replication/progress.js';
 
-/** A read that waits until a quorum confirms that the leader still leads. */
+/** A read that waits until a quorum confirms that the leader is still the leader. */
 export interface WaitingRead {
   readonly id: ReadId;
-  /** The member at which the read began: the leader itself or one that asked it. */
+  /** The member where the read started: the leader itself, or one that forwarded it. */
   readonly from: MemberId;
   /** The commit index when the read arrived. */
   readonly index: LogIndex;
-  /** The first round of heartbeats that began after the read arrived. */
+  /** The first heartbeat round that began after the read arrived. */
   readonly round: number;
 }
 
 /** A leadership transfer in progress (Raft dissertation, section 3.10). */
 export interface Transfer {
   readonly to: MemberId;
-  /** The leader refuses proposals until this time. Then it gives the transfer up and leads on. */
+  /** The leader rejects proposals until this time. Then it aborts the transfer and remains the leader. */
   readonly deadlineMs: number;
   /** The target has been told to campaign. */
   isSent: boolean;
@@ -31,9 +31,9 @@ export class Leadership {
   heartbeatDueMs: number;
   /** When the leader last had anything to do besides heartbeats. */
   busyMs: number;
-  /** The first of the rounds in which the leader has asked for quiet; 0 when it has sent heartbeats or had work since. */
+  /** The first round in which the leader asked to quiesce; 0 if it has sent heartbeats or had work since. */
   quietRound = 0;
-  /** When the process of the leader last went on after it had stood still. */
+  /** When the leader's process last resumed after a pause. */
   resumedMs = Number.NEGATIVE_INFINITY;
   /** Payload bytes of entries that are not committed. */
   uncommittedBytes: number;
@@ -43,15 +43,15 @@ export class Leadership {
    * request, and the votes that follow it, may arrive at any later time.
    */
   isLeaseOff = false;
-  /** The room for entries that a quorum has on its disks, as far as the members have told. */
+  /** The disk space for entries on a quorum, as the members last reported it. */
   quorumRoom: DiskRoom = DISK_ROOM.ENOUGH;
-  /** Before this time the leader does not hand over because its disk is full. */
+  /** Before this time the leader does not transfer leadership because of a full disk. */
   leaveFullDiskMs = Number.NEGATIVE_INFINITY;
   /** A member needs a newer snapshot than the last one; see `sendSnapshot`. */
   isSnapshotWanted = false;
   /** Reads that wait until an entry of this term is committed. */
   readsHeld: Pick<WaitingRead, 'id' | 'from'>[] = [];
-  /** Reads that wait for the answers to a round of heartbeats, oldest first. */
+  /** Reads that wait for the answers to a heartbeat round, oldest first. */
   readsWaiting: WaitingRead[] = [];
 
   constructor(nowMs: number, uncommittedBytes: number) {
@@ -60,7 +60,7 @@ export class Leadership {
     this.uncommittedBytes = uncommittedBytes;
   }
 
-  /** Whether a member may be quiet, because it has not answered a heartbeat since it was asked for that. */
+  /** Whether a member may be quiesced, because it has not answered a heartbeat since it was asked to quiesce. */
   get hasQuietFollowers(): boolean {
     for (const { askedRound, ackedRound } of this.peers.values()) {
       if (askedRound > 0 && ackedRound <= askedRound) return true;
@@ -70,8 +70,8 @@ export class Leadership {
 }
 
 /**
- * Numbers the leader's heartbeats. When a quorum has answered a round, this member still led when the round began.
- * Reads and the lease rely on the time at which a round was sent, not on that of its answers.
+ * Numbers the leader's heartbeats. When a quorum has answered a round, this member was still the leader when the round
+ * began. Reads and the lease rely on the time at which a round was sent, not on that of its answers.
  */
 export class HeartbeatRounds {
   /** The last round that was sent; 0 before the first one. */
@@ -89,7 +89,7 @@ export class HeartbeatRounds {
     return this.current;
   }
 
-  /** A quorum has answered `round` or a later one. Returns false when that was known already. */
+  /** A quorum has answered `round` or a later one. Returns false when that was already known. */
   confirm(round: number): boolean {
     if (round <= this.confirmed) return false;
     this.confirmed = round;

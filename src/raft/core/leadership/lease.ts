@@ -5,9 +5,9 @@ import type { Leadership } from './leadership.js';
 
 /**
  * The end of the leader's lease: until then, no other member can have been elected (Raft dissertation, section 6.4.1).
- * Every member of a quorum has heard the leader after it SENT the last confirmed round, and votes for nobody for an
- * election timeout from then on. Its clock runs at most `clockDriftMax` times as fast as the leader's. `-Infinity` when
- * there is no lease.
+ * Every member of a quorum received a message from the leader after it SENT the last confirmed round, and votes for
+ * nobody for an election timeout from then on. Its clock runs at most `clockDriftMax` times as fast as the leader's.
+ * `-Infinity` when there is no lease.
  */
 export function leaseUntilMs(node: RaftNode, leadership: Leadership): number {
   const { electionTimeoutMs, clockDriftMax } = node.options;
@@ -22,7 +22,7 @@ export function quorumDeadlineMs(node: RaftNode, leadership: Leadership): number
   return Math.max(contactMs + electionTimeoutMs, leadership.resumedMs + heartbeatIntervalMs);
 }
 
-/** The time since which the leader has not heard of a quorum. */
+/** The time of the leader's last contact with a quorum. */
 export function quorumContactMs(node: RaftNode, leadership: Leadership): number {
   return quorumValue(node.config, (id) =>
     id === node.id ? Number.POSITIVE_INFINITY : (leadership.peers.get(id)?.activeMs ?? Number.NEGATIVE_INFINITY),

@@ -2,13 +2,13 @@ import type { AppendRequest } from '../message.js';
 import type { RaftNode } from '../node.js';
 
 /**
- * Call at the start of a member that may have lost entries which it had acknowledged. Only itself and one other member may
- * have had such an entry. Without that other one it could elect a leader that lacks the entry, and an acknowledged write
- * would be gone. So it waits until a leader has sent it everything (compare section 4.3 of "Viewstamped Replication
- * Revisited", Liskov and Cowling, 2012).
+ * Call when starting a member that may have lost acknowledged entries. Such an entry may have existed only here and on
+ * one other member. Without that member, this one could help elect a leader that lacks the entry, and an acknowledged
+ * write would be lost. So it waits until a leader has sent it everything (compare section 4.3 of "Viewstamped
+ * Replication Revisited", Liskov and Cowling, 2012).
  *
- * A leader comes into office without this member unless a majority has ended at the same time. Then nobody has the lost
- * entries any more except perhaps a member of the minority. So the wait ends after some election timeouts: first this member
+ * A leader is elected without this member unless a majority crashed at the same time. In that case nobody has the lost
+ * entries, except perhaps a member of the minority. So the wait ends after some election timeouts: first this member
  * votes, so that the one with the longest log can win, and later it campaigns itself.
  */
 export function waitForEntries(node: RaftNode): void {

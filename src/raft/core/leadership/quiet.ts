@@ -13,13 +13,15 @@ import { quorumContactMs } from './lease.js';
 import { wake } from './wake.js';
 
 /**
- * A group without work is quiet: its leader sends no heartbeats, and its followers expect none. Instead they rely on the
- * leader's node. At short intervals it tells the other nodes, once for all groups, that it is alive and in which epoch. A
- * quiet follower keeps its leader for as long as that node is heard in the epoch in which the leader has asked for quiet.
- * The node begins another epoch when it stops to lead a group whose followers may be quiet, and with each restart.
+ * An idle group is quiesced: its leader sends no heartbeats, and its followers expect none. They rely on the leader's
+ * node instead, which sends the other nodes a node heartbeat with its epoch at short intervals, once for all groups. A
+ * quiesced follower keeps its leader as long as node heartbeats arrive with the epoch in which the leader asked to
+ * quiesce. The node starts a new epoch on every restart, and when it stops leading a group whose followers may be
+ * quiesced.
  *
- * The group wakes up when there is work, when a member campaigns, and when the driver reports a change of a node. The lease of a quiet leader ends as usual, an election timeout after it was last confirmed. So quiet changes when elections
- * begin, but not what a leader may answer.
+ * The group wakes up when there is work, when a member campaigns, and when the driver reports a change in a node's
+ * liveness. The lease of a quiesced leader expires as usual, an election timeout after it was last confirmed. So
+ * quiescence affects when elections start, but not which reads a leader may serve.
  */
 export function askForQuiet(node: RaftNode, leadership: Leadership): void {
   const { term, log, epoch = 0 } = node;
@@ -28,7 +30,7 @@ export function askForQuiet(node: RaftNode, leadership: Leadership): void {
   leadership.heartbeatDueMs = node.nowMs + node.options.heartbeatIntervalMs;
   for (const [to, progress] of leadership.peers) {
     const commit = minIndex(progress.match, log.commit);
-    // The log of a member that is gone may differ after its last acknowledgement, so this member must stay awake.
+    // The log of a member that is down may differ after its last acknowledgement, so this member must stay awake.
     if (commit < log.lastIndex) node.outbox.now({ type: 'heartbeat', to, term, commit, round });
     else {
       node.outbox.now({ type: 'quietRequest', to, term, commit, round, epoch });
@@ -40,12 +42,14 @@ export function askForQuiet(node: RaftNode, leadership: Leadership): void {
   becomeQuiet(node, leadership);
 }
 
-/** What a member gets instead of the request while it does not hear the leader's node in that epoch. It stays awake then. */
+/**
+ * The heartbeat that replaces the request while the leader's node is not live in that epoch. The member stays awake.
+ */
 export function heartbeatOf({ to, term, commit, round }: QuietRequest): Heartbeat {
   return { type: 'heartbeat', to, term, commit, round };
 }
 
-/** Whether all members that are not gone have the whole log, and the leader has nothing else to do. */
+/** Whether all members that are not down have the whole log, and the leader has nothing else to do. */
 export function mayBeQuiet(node: RaftNode, leadership: Leadership): boolean {
   const { log, options, nowMs, epoch } = node;
   if (epoch === undefined || nowMs - leadership.busyMs < options.quietAfterMs) return false;
@@ -64,15 +68,16 @@ export function mayBeQuiet(node: RaftNode, leadership: Leadership): boolean {
 }
 
 /**
- * The others do not stay awake for a member that is gone for long. The first sign of life of its node wakes them when it is back.
- * If that node is heard already, nothing would wake them, and a learner never campaigns. So its member does not count as gone.
+ * The group does not stay awake for a member that has been down for a long time: the first node heartbeat after its
+ * return wakes the group. If its node is already live, nothing would wake the group, and a learner never campaigns. So
+ * a member on a live node does not count as down.
  */
 function isGone(node: RaftNode, id: MemberId, { activeMs }: Progress): boolean {
   const { nowMs, options } = node;
   return nowMs - activeMs >= Math.max(options.electionTimeoutMs, options.quietAfterMs) && !node.isNodeHeard(id);
 }
 
-/** A follower agrees if it has the whole log, and has heard nothing newer from the leader. */
+/** A follower agrees if it has the whole log, and has received nothing newer from the leader. */
 export function onQuietRequest(node: RaftNode, from: MemberId, { commit, round }: QuietRequest): void {
   const { log, term } = node;
   const isNews = node.noteRound(round);
@@ -82,7 +87,7 @@ export function onQuietRequest(node: RaftNode, from: MemberId, { commit, round }
   node.outbox.now({ type: 'quietReply', to: from, term, round, isQuiet });
 }
 
-/** The leader is quiet when all members that are not gone have agreed since it sent the last heartbeat. */
+/** The leader is quiesced when all members that are not down have agreed since it sent the last heartbeat. */
 export function onQuietReply(node: RaftNode, leadership: Leadership, from: MemberId, reply: QuietReply): void {
   const { round, isQuiet } = reply;
   const progress = leadership.peers.get(from);
@@ -94,8 +99,8 @@ export function onQuietReply(node: RaftNode, leadership: Leadership, from: Membe
 }
 
 /**
- * The driver has lost sight of a node, or has found it again. The group wakes up, and goes on as if all
- * members had sent heartbeats and answers until their nodes were last heard.
+ * The driver lost or regained contact with a node. The group wakes up and continues as if all members had exchanged
+ * heartbeats until the last contact with their nodes.
  */
 export function onNodeChange(node: RaftNode, heardMs: (member: MemberId) => number): void {
   const { leadership, leader, nowMs, options } = node;

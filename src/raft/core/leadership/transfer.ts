@@ -6,17 +6,17 @@ import type { Leadership } from './leadership.js';
 import { wake } from './wake.js';
 
 /**
- * Why a transfer of leadership was refused:
+ * Why a leadership transfer was rejected:
  *
- * - `TRANSFER_NOT_LEADER`: this member does not lead
+ * - `TRANSFER_NOT_LEADER`: this member is not the leader
  * - `TRANSFER_TARGET`: the target is the leader itself, a learner or not a member
  * - `TRANSFER_BUSY`: another transfer is in progress
  */
 export type TransferRefusal = 'TRANSFER_NOT_LEADER' | 'TRANSFER_TARGET' | 'TRANSFER_BUSY';
 
 /**
- * Hands leadership over to another voter (Raft dissertation, section 3.10). The leader refuses new proposals and sends
- * the rest of its log; then the target starts an election at once. The leader gives the transfer up after an election
+ * Transfers leadership to another voter (Raft dissertation, section 3.10). The leader rejects new proposals and sends
+ * the rest of its log; then the target starts an election immediately. The leader aborts the transfer after an election
  * timeout. It uses no lease for the rest of the term.
  */
 export function transferLeadership(node: RaftNode, to: MemberId): TransferRefusal | undefined {
@@ -42,7 +42,9 @@ export function sendTimeoutNowWhenReady(node: RaftNode, leadership: Leadership):
   node.outbox.now({ type: 'timeoutNow', to: transfer.to, term: node.term });
 }
 
-/** Gives a transfer up, because the target did not take over in time or is no longer a voter. The leader leads on. */
+/**
+ * Aborts a transfer because the target did not take over in time or is no longer a voter. The leader keeps its role.
+ */
 export function abortTransfer(node: RaftNode, leadership: Leadership): void {
   if (leadership.transfer === undefined) return;
   node.outbox.event({ type: 'transferAborted', to: leadership.transfer.to });
@@ -50,8 +52,8 @@ export function abortTransfer(node: RaftNode, leadership: Leadership): void {
 }
 
 /**
- * Asks the voter with the longest log to start an election at once. A leader that steps down for good does this, so
- * that the group does not have to wait for an election timeout.
+ * Asks the voter with the longest log to start an election immediately. A leader that steps down permanently does this,
+ * so that the group does not have to wait for an election timeout.
  */
 export function sendTimeoutNowToBest(node: RaftNode, leadership: Leadership): void {
   let best: readonly [MemberId, Progress] | undefined;

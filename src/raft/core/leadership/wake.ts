@@ -3,7 +3,7 @@ import type { RaftMessage } from '../message.js';
 import type { RaftNode } from '../node.js';
 
 /**
- * Call when there is work for the group, or when a member may have lost sight of its leader. See `quiet.ts`.
+ * Call when there is work for the group, or when a member may have lost contact with its leader. See `quiet.ts`.
  *
  * @param isAppending whether an entry follows. It wakes the other members, so that they need no heartbeat for that
  */
@@ -14,16 +14,17 @@ export function wake(node: RaftNode, isAppending = false): void {
     leadership.quietRound = 0;
   }
   if (!node.isQuiet) return;
-  node.resetElectionTimer(); // this also ends the quiet
+  node.resetElectionTimer(); // this also ends quiescence
   if (leadership === undefined) return;
-  // The other members had nothing to answer. From now on they have an election timeout for it.
+  // The other members had nothing to reply to while quiesced, so their election timeout for a reply starts now.
   for (const peer of leadership.peers.values()) peer.activeMs = nowMs;
   leadership.heartbeatDueMs = isAppending ? nowMs + node.options.heartbeatIntervalMs : nowMs;
 }
 
 /**
- * Wakes the group if the message shows that its sender expects heartbeats: it campaigns, or it answers none. A quiet follower
- * leaves other members to the leader, but a leader that campaigns leads no longer.
+ * Wakes the group if the message shows that its sender expects heartbeats: it campaigns, or sends a heartbeat reply
+ * that answers no round. A quiesced follower leaves other members to the leader, but a leader that campaigns is no
+ * longer the leader.
  */
 export function heedWakeCall(node: RaftNode, from: MemberId, message: RaftMessage): void {
   const { leadership, leader, isQuiet } = node;

@@ -9,7 +9,8 @@ export interface LogPosition {
 }
 
 /**
- * The entries in memory. Those up to `base` have been compacted: they were applied, and the disk has them or a snapshot.
+ * The entries in memory. Those up to `base` have been compacted: they were applied, and the disk has them or a
+ * snapshot.
  *
  * ```
  *    base            applied   durable      commit        last
@@ -17,8 +18,8 @@ export interface LogPosition {
  *     firstIndex = base + 1
  * ```
  *
- * `applied` is the last entry that was handed out to be applied, so `applied <= min(durable, commit)`. `durable` may be
- * before or after `commit`: a quorum can commit entries that this member has not stored yet.
+ * `applied` is the last entry that was released to the state machine, so `applied <= min(durable, commit)`. `durable`
+ * may be before or after `commit`: a quorum can commit entries that this member has not stored yet.
  */
 export class RaftLog {
   private base: LogPosition;
@@ -26,7 +27,7 @@ export class RaftLog {
   private committed: LogIndex;
   /** The last entry that is on this member's disk. */
   durable: LogIndex;
-  /** The last entry that was handed out to be applied. */
+  /** The last entry that was released to the state machine. */
   applied: LogIndex;
   /** Payload bytes of the entries in memory. */
   bytes = 0;
@@ -69,7 +70,7 @@ export class RaftLog {
     return this.termAt(index) === wanted;
   }
 
-  /** Whether a log whose last entry is `other` is at least as complete as this one (section 3.6.1). */
+  /** Whether a log whose last entry is `other` is at least as up to date as this one (section 3.6.1). */
   isUpToDate(other: LogPosition): boolean {
     const last = this.last;
     return other.term > last.term || (other.term === last.term && other.index >= last.index);
@@ -81,7 +82,10 @@ export class RaftLog {
     this.bytes += entry.data.length;
   }
 
-  /** Like `append` for the entries of an empty log, of which there may be millions. The array belongs to the log then. */
+  /**
+   * Like `append` for the entries of an empty log, of which there may be millions. The log takes ownership of the
+   * array.
+   */
   appendAll(entries: LogEntry[]): void {
     assert(this.entries.length === 0, 'an empty log');
     assert(entries.length === 0 || entries[0]?.index === this.lastIndex + 1, 'entries that follow the last one');
@@ -127,8 +131,8 @@ export class RaftLog {
 
   /**
    * The last position up to which another log may be equal to this one, when that log has an entry of term `termMax` at
-   * `index`. It is the last one at or before `index` whose term is at most `termMax`, so whole terms are skipped at
-   * once (section 3.5).
+   * `index`. It is the last one at or before `index` whose term is at most `termMax`, so whole terms are skipped in one
+   * step (section 3.5).
    */
   agreementHint(index: LogIndex, termMax: Term): LogPosition {
     let at = minIndex(index, this.lastIndex);

@@ -14,7 +14,8 @@ export interface Durable {
  *
  * Each write has a number. The index and term of its last entry would not identify it: an entry with index 5 and term 2
  * may be written, overwritten by one of term 3, and written again. When the first of these writes finishes, the third
- * one need not be durable (the ABA problem). A truncation therefore shortens what the unfinished writes count for.
+ * one need not be durable (the ABA problem). A truncation therefore lowers the index that the unfinished writes make
+ * durable.
  */
 export class Persistence {
   /** The index of the first entry that no write includes yet. */

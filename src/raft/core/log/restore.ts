@@ -14,7 +14,7 @@ import { Persistence } from './persistence.js';
  * the initial state machine, as if the entries 1 to n had added the n `nodes`, and makes them voters with the ids 1 to
  * n.
  *
- * @param nodes the founding members, in the same order on each of them
+ * @param nodes the initial members, in the same order on each of them
  */
 export function bootstrap(nodes: readonly NodeId[]): Restored & { readonly snapshot: SnapshotMeta } {
   const members = nodes.map((node, at) => ({ id: memberId(at + 1), node }));
@@ -46,7 +46,7 @@ export function joining(): Restored {
  *
  * @param snapshot the newest snapshot that is not damaged
  * @throws FlotillaError `SNAPSHOT_CORRUPT` when entries are missing between `snapshot` and the log, because the log
- * continues a newer snapshot that is damaged. This member has acknowledged those entries, so it must not take part
+ * continues a newer snapshot that is damaged. This member has acknowledged those entries, so it must not participate
  * without them.
  */
 export function restored(stored: StoredLog, snapshot: SnapshotMeta | undefined): Restored {

@@ -27,7 +27,7 @@ export interface ClusterConfig {
   readonly learnersNext: readonly MemberId[];
 }
 
-/** The configuration of a node that has not received one yet. It can only wait for the log of a leader. */
+/** The configuration of a node that has not received one yet. It can only wait for a leader's log. */
 export const EMPTY_CONFIG: ClusterConfig = { members: [], voters: [], outgoing: [], learners: [], learnersNext: [] };
 
 export function isJoint(config: ClusterConfig): boolean {

@@ -9,7 +9,7 @@ export type MemberChange =
    * entry is committed, because until then the entry of another leader may take the same index and add another node.
    */
   | { readonly type: 'addLearner'; readonly node: NodeId }
-  /** Makes a learner a voter. The leader refuses it until the learner has caught up. */
+  /** Makes a learner a voter. The leader rejects it until the learner has caught up. */
   | { readonly type: 'promote'; readonly id: MemberId }
   /** Makes a voter a learner. */
   | { readonly type: 'demote'; readonly id: MemberId }
@@ -21,7 +21,7 @@ export type MemberChange =
  * - `CONFIG_EMPTY`: the change is empty, or would leave no voter
  * - `CONFIG_TWO_JOIN`: it would add more than one node, and both would get the same id
  * - `CONFIG_MEMBER_UNKNOWN`: it names a member that does not exist
- * - `CONFIG_MEMBER_TWICE`: it names a member twice, or adds a node that is a member already
+ * - `CONFIG_MEMBER_TWICE`: it names a member twice, or adds a node that is already a member
  * - `CONFIG_ROLE`: it promotes a member that is not a learner, or demotes one that is not a voter
  * - `CONFIG_TOO_LARGE`: the group would have more than 64 members
  */

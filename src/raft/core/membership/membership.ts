@@ -13,7 +13,7 @@ import { type ConfigRefusal, enterJoint, leaveJoint, type MemberChange } from '.
 import { encodeConfig } from './config-codec.js';
 
 /**
- * Starts a membership change by appending the joint configuration, which is in force at once (Raft dissertation,
+ * Starts a membership change by appending the joint configuration, which is in force immediately (Raft dissertation,
  * section 4.3). When it is committed, whichever member leads then appends the final configuration.
  */
 export function proposeChange(

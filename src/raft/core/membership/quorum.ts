@@ -20,7 +20,7 @@ export function quorumValue(electorate: Electorate, reachedBy: (id: MemberId) =>
 /** The greatest value that a majority of `ids` has reached. */
 export function majorityValue(ids: readonly MemberId[], reachedBy: (id: MemberId) => number): number {
   if (ids.length === 0) return Number.NEGATIVE_INFINITY;
-  // Leaders ask this after each message. An insertion sort of a few numbers is several times as fast as `sort`.
+  // Leaders call this after each message. For a few numbers, insertion sort is several times as fast as `sort`.
   const values: number[] = [];
   for (const id of ids) {
     const value = reachedBy(id);

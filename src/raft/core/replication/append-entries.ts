@@ -86,7 +86,7 @@ function reject(node: RaftNode, to: MemberId, { previous }: AppendRequest): void
   node.outbox.afterPersist({ type: 'appendReject', to, term: node.term, rejected: previous.index, hint });
 }
 
-/** What no correct leader would send; `undefined` when the message is right. */
+/** Describes what no correct leader would send; `undefined` for a valid message. */
 function faultOf({ previous, entries, term }: AppendRequest): string | undefined {
   let index: number = previous.index;
   let last: number = previous.term;
@@ -119,8 +119,8 @@ export function onAppendAccept(node: RaftNode, leadership: Leadership, from: Mem
 /**
  * A member does not have the entry at `rejected`. Its hint is the last position up to which the logs may be equal, as
  * far as the member can tell. The leader compares that with its own log: it skips all entries whose term is above the
- * hint's, since the member has no such terms up to there. So finding the place takes one probe for each term at most,
- * not one for each entry (section 3.5).
+ * hint's, since the member has no such terms up to there. So finding the match point takes one probe for each term at
+ * most, not one for each entry (section 3.5).
  */
 export function onAppendReject(
   node: RaftNode,
@@ -140,6 +140,7 @@ export function onAppendReject(
 function resumeReplication(node: RaftNode, progress: Progress): void {
   if (progress.state === 'replicate') progress.inFlights.freeTo(progress.match);
   else if (progress.state === 'probe') progress.becomeReplicate();
-  // The member may have installed another snapshot than the one sent. The leader's log only has to continue from there.
+  // The member may have installed a different snapshot from the one sent. The leader's log only has to continue from
+  // there.
   else if (logIndex(progress.match + 1) >= node.log.firstIndex) progress.becomeReplicate();
 }

@@ -4,7 +4,7 @@ import type { Leadership } from '../leadership/leadership.js';
 import type { Heartbeat } from '../message.js';
 import type { RaftNode } from '../node.js';
 
-/** Starts a round of heartbeats to all other members, including learners. */
+/** Starts a heartbeat round to all other members, including learners. */
 export function broadcastHeartbeat(node: RaftNode, leadership: Leadership): void {
   const round = leadership.rounds.begin(node.nowMs);
   leadership.quietRound = 0;
@@ -29,7 +29,7 @@ export function onHeartbeat(node: RaftNode, from: MemberId, { commit, round }: H
   node.outbox.now({ type: 'heartbeatReply', to: from, term, round, isBehind, diskRoom });
 }
 
-/** Tells the leader at once that the room on this disk has changed. Round 0 answers no heartbeat. */
+/** Tells the leader immediately that the free space on this disk has changed. Round 0 answers no heartbeat. */
 export function tellDiskRoom({ leader, term, diskRoom, outbox }: RaftNode): void {
   if (leader !== undefined)
     outbox.now({ type: 'heartbeatReply', to: leader, term, round: 0, isBehind: false, diskRoom });

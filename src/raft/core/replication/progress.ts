@@ -23,27 +23,27 @@ export class Progress {
   pendingSnapshot = logIndex(0);
   /** The time of the member's last answer in this term. */
   activeMs: number;
-  /** The room on the member's disk; `undefined` until it has answered a heartbeat. */
+  /** The free space on the member's disk; `undefined` until it has answered a heartbeat. */
   diskRoom: DiskRoom | undefined;
   /** In state `probe`: an append was sent. The next one waits until the member answers it or a heartbeat. */
   isPaused = false;
   /** An append without entries is due, to find out whether earlier ones were lost. */
   isPingDue = false;
-  /** The last round of heartbeats that the member has answered. */
+  /** The last heartbeat round that the member has answered. */
   ackedRound = 0;
-  /** The last round in which the member was asked to be quiet; 0 when it never was. */
+  /** The last round in which the member was asked to quiesce; 0 when it never was. */
   askedRound = 0;
-  /** The last round in which the member has agreed to be quiet. */
+  /** The last round in which the member has agreed to quiesce. */
   quietRound = 0;
   readonly inFlights: InFlights;
-  /** The round of heartbeats during which the last append was sent. */
+  /** The heartbeat round during which the last append was sent. */
   private sentRound = 0;
   /** The highest commit index that the member was told. */
   private sentCommit = logIndex(0);
-  /** The last entry of the current round of catching up, as the dissertation calls it. */
+  /** The last entry of the current catch-up round, as the dissertation calls it. */
   private catchUpTarget: LogIndex;
   private catchUpStartMs: number;
-  /** The last round of catching up took less than an election timeout. */
+  /** The last catch-up round took less than an election timeout. */
   private wasCatchUpFast = false;
   private readonly electionTimeoutMs: number;
 
@@ -134,7 +134,7 @@ export class Progress {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** The member has stored the log up to `index`. Returns false when that was known already. */
+  /** The member has stored the log up to `index`. Returns false when that was already known. */
   accepted(index: LogIndex): boolean {
     const isNews = index > this.match || (index === this.match && this.state === 'probe');
     if (index > this.match) {
@@ -151,7 +151,7 @@ export class Progress {
    * change nothing.
    *
    * `match` decreases when the member has lost entries that it had acknowledged, in a crash with `memFirst` or by a
-   * damaged disk. This is safe, because the leader's commit index stays as it is. Without it, the member would refuse
+   * damaged disk. This is safe, because the leader's commit index stays as it is. Without it, the member would reject
    * every further append, and could never catch up.
    */
   rejected(rejected: LogIndex, agreement: LogIndex): void {
@@ -167,9 +167,9 @@ export class Progress {
   }
 
   /**
-   * The member acknowledged new entries. A round of catching up ends when the member has all entries that the log had
-   * when the round began. A member that has the whole log has caught up, however long that took. Its next round begins
-   * with the next new entry.
+   * The member acknowledged new entries. A catch-up round ends when the member has all entries that the log had when
+   * the round began. A member that has the whole log has caught up, however long that took. Its next round begins with
+   * the next new entry.
    */
   noteCatchUp(nowMs: number, lastIndex: LogIndex): void {
     if (this.match < this.catchUpTarget) return;

@@ -21,7 +21,7 @@ export function mayNeedAppend(node: RaftNode, progress: Progress): boolean {
   return !isStopped(progress) && (progress.next <= node.log.lastIndex || isEmptyDue(node, progress));
 }
 
-/** Sends one message, if one is due. Returns whether another one may follow at once. */
+/** Sends one message, if one is due. Returns whether another one may follow immediately. */
 function sendAppend(node: RaftNode, leadership: Leadership, to: MemberId, progress: Progress): boolean {
   if (isStopped(progress)) return false;
   const { log, options } = node;
@@ -50,8 +50,9 @@ function isEmptyDue(node: RaftNode, progress: Progress): boolean {
 }
 
 /**
- * Sends the snapshot only to a member that has answered lately, since the transfer to a dead one would be wasted. When entries after
- * the snapshot are no longer in memory, the member could not go on after it, so a newer one is needed first.
+ * Sends the snapshot only to a member that has answered recently, since the transfer to a dead one would be wasted.
+ * When entries after the snapshot are no longer in memory, the member could not continue after it, so a newer one is
+ * needed first.
  */
 function sendSnapshot(node: RaftNode, leadership: Leadership, to: MemberId, progress: Progress): void {
   const { snapshot, log } = node;

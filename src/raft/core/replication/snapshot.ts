@@ -10,8 +10,8 @@ import { reportConfigChange, reportViolation } from '../transitions.js';
  * Installs a complete and verified snapshot of the leader (Raft dissertation, section 5.3):
  *
  * - When this member has committed the snapshot's last entry already, it ignores the snapshot and its configuration.
- * - When the log has the snapshot's last entry, the log is right up to there. The member commits that entry, and keeps
- *   those after it.
+ * - When the log has the snapshot's last entry, the log is correct up to there. The member commits that entry, and
+ *   keeps those after it.
  * - Otherwise the snapshot replaces the whole log, because entries after the snapshot may conflict with the leader's.
  */
 export function onInstallSnapshot(node: RaftNode, from: MemberId, { meta }: InstallSnapshot): void {
@@ -33,11 +33,11 @@ export function onInstallSnapshot(node: RaftNode, from: MemberId, { meta }: Inst
   node.outbox.afterPersist({ type: 'appendAccept', to: from, term: node.term, match: log.commit });
 }
 
-/** The last entry that all members have which answer, so that the leader need not keep it in memory for them. */
+/** The last entry that all responsive members have, so the leader need not keep it in memory for them. */
 export function sharedIndex(node: RaftNode, leadership: Leadership): LogIndex {
   let shared = node.log.lastIndex;
   for (const progress of leadership.peers.values()) {
-    // A member goes on after the snapshot that it is getting.
+    // A member continues after the snapshot that it is receiving.
     const has = progress.state === 'snapshot' ? progress.pendingSnapshot : progress.match;
     if (progress.isAnswering(node.nowMs)) shared = minIndex(shared, has);
   }

@@ -12,7 +12,7 @@ import type { PendingBatch, Replies } from './pending-batch.js';
 /**
  * Proposes commands, many in one log entry, and answers each command when this member has applied its entry.
  *
- * When no entry is in flight, all waiting commands are proposed at once. Otherwise they wait until a threshold of
+ * When no entry is in flight, all waiting commands are proposed immediately. Otherwise they wait until a threshold of
  * {@link BatchOptions} is reached. So entries become larger under load, and a single writer never waits.
  *
  * The outcome of a command is known when this member applies an entry with its index. If that entry has the same term,
@@ -24,9 +24,9 @@ export class BatchProposer {
   private readonly machine: Pick<StateMachine, 'mayUseReserve' | 'whyFull'>;
   private readonly queue = new CommandQueue();
   private readonly low = new LowPriorityCommands();
-  /** The next batch, which the core has refused because too many bytes are uncommitted. */
+  /** The next batch, which the core has rejected because too many bytes are uncommitted. */
   private held: PendingBatch | undefined;
-  /** Batches that this member has proposed in the present term, by ascending index. */
+  /** Batches that this member has proposed in the current term, by ascending index. */
   private readonly inFlight = new FixedQueue<PendingBatch>();
   /** Batches that it has proposed in earlier terms. */
   private orphans: PendingBatch[] = [];
@@ -56,14 +56,14 @@ export class BatchProposer {
   }
 
   /**
-   * How long commands wait for others while an entry is in flight. Each entry takes time from the other groups of the node, so busy
-   * groups share the time threshold: together they begin about one such entry in that time.
+   * The batching delay while an entry is in flight. Each entry takes time from the node's other groups, so busy groups
+   * share the time threshold: together they start about one such entry per threshold.
    */
   private get waitMs(): number {
     return this.host.options.batch.timeThresholdMs * this.host.busyGroups;
   }
 
-  /** Adds a command, or a list of `listed` commands, to the queue, or rejects it at once. */
+  /** Adds a command, or a list of `listed` commands, to the queue, or rejects it immediately. */
   submit(
     bytes: Uint8Array,
     listed: number | undefined,
@@ -126,7 +126,7 @@ export class BatchProposer {
     return found;
   }
 
-  /** Entries up to `index` have been applied. Lets those commands go on that have waited for that. */
+  /** Entries up to `index` have been applied. Releases the commands that waited for this. */
   private proposeAfter(index: LogIndex): void {
     this.low.applied(index, this.host.nowMs());
     const isWaiting = this.inFlight.length === 0 ? this.queuedCount > 0 : this.low.queue.length > 0;
@@ -194,7 +194,9 @@ export class BatchProposer {
     this.deadlineMs = next;
   }
 
-  /** Rejects all commands, because the group ends. Those that it has not proposed can be sent to the next leader. */
+  /**
+   * Rejects all commands, because the group is stopping. Those that it has not proposed can be sent to the next leader.
+   */
   stop(): void {
     const unknown = RpcError.of('PROPOSAL_UNKNOWN', 'the director stopped before the command was committed');
     this.rejectQueued(RpcError.of('NOT_LEADER', 'this director stopped before the command was proposed'));
@@ -334,7 +336,7 @@ class LowPriorityCommands {
     return this.isInFlight || this.queue.length === 0 ? Number.POSITIVE_INFINITY : this.pausedUntilMs;
   }
 
-  /** Removes the commands of the next entry from the queue. Returns `undefined` when it is not their turn. */
+  /** Removes the commands of the next entry from the queue. Returns `undefined` when they are not due. */
   nextBatch(batch: BatchOptions, nowMs: number): PendingBatch | undefined {
     if (nowMs < this.dueMs) return undefined;
     this.proposedMs = nowMs;
@@ -357,6 +359,6 @@ class LowPriorityCommands {
 
 /** Bytes of an entry. Other commands may have to wait until it is written and sent. */
 const ENTRY_BYTES = 64 * 1024;
-/** Others write as long as their last command is not older than this. */
+/** Other writers count as active while their last command is at most this old. */
 const OTHERS_MS = 1_000;
 const PAUSE_MS = 100;

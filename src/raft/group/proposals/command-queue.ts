@@ -3,7 +3,9 @@ import type { CommandPriority } from '../../replicated-group.js';
 import type { BatchOptions } from '../options.js';
 import { PendingBatch, type PendingCommand } from './pending-batch.js';
 
-/** Why an entry is proposed while others are in flight: enough commands, one that must not wait, or the time of one is over. */
+/**
+ * Why an entry is proposed while others are in flight: the size threshold, an urgent command, or the time threshold.
+ */
 export type BatchReason = 'full' | 'urgent' | 'late';
 
 /** The commands that have not been proposed yet, by priority; those with the same priority keep their order. */
@@ -77,7 +79,7 @@ export class CommandQueue {
     return next;
   }
 
-  /** The queue whose turn it is. */
+  /** The queue to take from next. */
   private front(): FixedQueue<PendingCommand> {
     if (this.urgent.length > 0) return this.urgent;
     return this.high.length > 0 ? this.high : this.normal;
@@ -118,7 +120,7 @@ function rotate<T>(queue: FixedQueue<T>, keeps: (item: T) => boolean): void {
   }
 }
 
-/** The bytes of memory that a waiting command is counted with. */
+/** The memory in bytes that is charged for a waiting command. */
 export function costOf(command: Pick<PendingCommand, 'bytes'>): number {
   return command.bytes.length + COMMAND_OVERHEAD_BYTES;
 }

@@ -16,8 +16,7 @@ export interface RouterParts extends Pick<RaftGroupParts, 'id' | 'node' | 'netwo
 
 /**
  * Sends each command to the leader, which may be this member or another node. A command that was certainly not executed
- * is sent again until its time has run out, each time to the leader of that moment. A command that may have been
- * executed is not repeated.
+ * is retried at the current leader until it times out. A command that may have been executed is not retried.
  */
 export class CommandRouter {
   private readonly parts: RouterParts;
@@ -46,7 +45,7 @@ export class CommandRouter {
     });
   }
 
-  /** This member was the leader and has refused the command, which the next leader may accept. */
+  /** This member was the leader and has rejected the command, which the next leader may accept. */
   private async retryElsewhere(
     error: RpcError,
     command: Uint8Array,
@@ -108,7 +107,7 @@ export class CommandRouter {
     return this.forwarded.answerOf(leader, network.forward(leader, id, command, left));
   }
 
-  /** Throws unless the command may be sent again. */
+  /** Throws unless the command may be retried. */
   private assertRepeatable(error: unknown, deadlineMs: number): void {
     if (!(error instanceof RpcError) || error.maybeExecuted || !isTransient(error, AT_LEADER)) throw error;
     if (this.parts.clock.nowMs() >= deadlineMs)
@@ -131,8 +130,8 @@ export class CommandRouter {
 }
 
 /**
- * `GROUP_UNKNOWN` comes from a former leader that was restarted without the group in its options; another member will lead. Overload
- * and a lost entry are reported to the caller, who decides whether the command is still wanted.
+ * `GROUP_UNKNOWN` comes from a former leader that was restarted without the group in its options; another member will
+ * lead. Overload and a lost entry are reported to the caller, who decides whether the command should be retried.
  */
 const AT_LEADER: RetryExceptions = {
   GROUP_UNKNOWN: true,
@@ -150,7 +149,7 @@ interface Forwarded {
 }
 
 /**
- * The commands that wait for answers of a leader on another node. When another leader appears, they wait no longer,
+ * The commands that wait for answers of a leader on another node. When another leader appears, they are rejected,
  * because the former one may be gone and never answer.
  */
 export class ForwardedCommands {

@@ -22,13 +22,13 @@ export const threadedDeflate: ChunkDeflate = {
 /** The native checksum of Node.js 20.15 and 22.2 or newer, or else the one in TypeScript. */
 export const nativeCrc32: Crc32 = (zlib as { readonly crc32?: Crc32 }).crc32 ?? tableCrc32;
 
-/** Makes the chunks of one transfer. Each has a checksum, and is compressed if that saves a fifth. */
+/** Builds the chunks of one transfer. Each has a checksum, and is compressed if that saves 20%. */
 export class ChunkPacker {
   private readonly zip: ChunkDeflate;
   private readonly aboveBytes: number;
   /** The number of next chunks that are sent as they are, because an earlier one could hardly be compressed. */
   private skipping = 0;
-  /** Doubles with each attempt in vain, which takes as long as sending twenty chunks. */
+  /** Doubles with each unsuccessful attempt, which takes as long as sending twenty chunks. */
   private nextSkip = SKIPPED_CHUNKS_MIN;
 
   constructor(zip: ChunkDeflate, aboveBytes: number) {
@@ -54,7 +54,9 @@ export class ChunkPacker {
     return { ...chunk, isCompressed: false, bytes: plain };
   }
 
-  /** After an attempt in vain, the beginning of a long chunk has to shrink before all of it is tried. */
+  /**
+   * After an unsuccessful attempt, a sample from the start of a large chunk must compress before the whole is tried.
+   */
   private async isPromising(plain: Uint8Array): Promise<boolean> {
     if (this.nextSkip === SKIPPED_CHUNKS_MIN || plain.length < 2 * SAMPLE_BYTES) return true;
     return (await this.zip.deflate(plain.subarray(0, SAMPLE_BYTES))).length <= SAMPLE_BYTES * WORTHWHILE;
@@ -132,5 +134,5 @@ const WORTHWHILE = 0.8;
 const SAMPLE_BYTES = 16 * 1024;
 const SKIPPED_CHUNKS_MIN = 15;
 const SKIPPED_CHUNKS_MAX = 240;
-/** The longest chunk that is decompressed for a peer. Twice the largest value of `raft.snapshot.chunkBytes`. */
+/** Maximum size of a chunk that is decompressed for a peer. Twice the largest value of `raft.snapshot.chunkBytes`. */
 const CHUNK_BYTES_MAX = 2 * 1024 * 1024;

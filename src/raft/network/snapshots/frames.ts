@@ -58,7 +58,7 @@ export function encodeBegin({ clusterId, group, from, message }: TransferBegin):
   return bytes;
 }
 
-/** @param spare an earlier frame that nobody needs any more; its memory is used if it is long enough */
+/** @param spare an earlier frame that nobody needs any more; its memory is used if it is large enough */
 export function encodeChunk(chunk: TransferChunk, spare?: Buffer): Buffer {
   const size = CHUNK_HEAD_BYTES + chunk.bytes.length;
   const bytes = spare !== undefined && spare.length >= size ? spare.subarray(0, size) : Buffer.allocUnsafe(size);

@@ -47,9 +47,9 @@ export interface SnapshotJob {
 export class SnapshotSender {
   private readonly host: SnapshotSenderHost;
   private job: SnapshotJob;
-  /** Aborted when the transfer is given up. */
+  /** Aborted when the transfer is abandoned. */
   private readonly ending = new AbortController();
-  /** Aborted when a newer message replaces the one of the present attempt. */
+  /** Aborted when a newer message replaces the one of the current attempt. */
   private renewal = new AbortController();
   /** The bytes that the receiver has confirmed. */
   private receivedBytes = 0;
@@ -105,7 +105,7 @@ export class SnapshotSender {
     this.renewal.abort(RpcError.of('CANCELLED_BY_CALLER', 'a newer snapshot is sent instead'));
   }
 
-  /** Gives up the transfer. */
+  /** Aborts the transfer. */
   stop(error: RpcError): void {
     this.ending.abort(error);
   }
@@ -128,7 +128,7 @@ export class SnapshotSender {
     if (channel === undefined) throw RpcError.of('NOT_CONNECTED', `the address of ${job.to} is not known`);
     const stalled = new AbortController();
     const signal = AbortSignal.any([ending.signal, this.renewal.signal, stalled.signal]);
-    /** Where to begin, as the receiver says; `undefined` when the attempt ends before that. */
+    /** The start offset from the receiver; `undefined` when the attempt ends before that. */
     const start = deferred<number | undefined>();
     // The idle timeout of QUIC only notices a dead connection, but not a peer that stores nothing.
     const idle = new IdleTimer(host.clock, host.transfer.stallMs, () =>
@@ -136,7 +136,7 @@ export class SnapshotSender {
         RpcError.of('CONNECTION_LOST', `the transfer has made no progress for ${host.transfer.stallMs} ms`),
       ),
     );
-    // The receiver says at once where to begin.
+    // The receiver sends the start offset immediately.
     const first = watchAnswer(channel, host.clock);
     const frames = this.frames(stored, start.promise, idle);
     try {
@@ -178,8 +178,8 @@ export class SnapshotSender {
     // With a low limit on bytes per second, a large chunk would take so long that the transfer seemed to make no
     // progress.
     const chunkBytes = Math.max(CHUNK_BYTES_MIN, Math.min(host.transfer.chunkBytes, host.transfer.bytesPerSecond / 4));
-    // The channel copies a frame before it asks for the next. New memory for each would start the garbage collector, which
-    // stops the leader for a millisecond or two, twenty times a second.
+    // The channel copies a frame before it asks for the next. Allocating each frame would trigger garbage collection,
+    // which pauses the leader for a millisecond or two, twenty times a second.
     let longest: Buffer | undefined;
     for await (const { bytes: plain, checksum } of inChunks(this.read(stored, offset), Math.floor(chunkBytes))) {
       const chunk = await packer.pack(plain, offset, checksum);
@@ -214,7 +214,7 @@ export class SnapshotSender {
 export class Throttle {
   private readonly clock: Clock;
   private readonly bytesPerSecond: number;
-  /** The time at which all reserved bytes are through. */
+  /** The time at which all reserved bytes have been sent. */
   private freeMs = 0;
 
   /** @param bytesPerSecond `Infinity` for no limit */
@@ -224,7 +224,7 @@ export class Throttle {
   }
 
   /**
-   * Reserves time for `bytes`, which may be sent at once. Returns how long to wait before the next ones, in
+   * Reserves time for `bytes`, which may be sent immediately. Returns how long to wait before the next ones, in
    * milliseconds.
    */
   reserve(bytes: number): number {

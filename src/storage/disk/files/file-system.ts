@@ -1,6 +1,6 @@
 /**
  * The file operations in one directory that the stores need. `NodeFileSystem` works on the real disk; `SimulatedDisk`
- * (in `testing`) can lose, tear, delay and refuse writes. Names are file names without a path. Errors have the codes of
+ * (in `testing`) can lose, tear, delay and reject writes. Names are file names without a path. Errors have the codes of
  * Node.js, such as `ENOSPC`, `ENOENT` or `EIO`.
  */
 export interface FileSystem {
@@ -42,8 +42,8 @@ export interface DiskFile {
   /** Writes all of `bytes`, which must not change until `done`. They are not yet durable then. */
   write(bytes: Uint8Array, position: number, done: Done): void;
   /**
-   * Writes all of `bytes` durably, on Linux in one step of the thread pool instead of two. After an error, any part of
-   * them may be on the disk or not.
+   * Writes all of `bytes` durably, on Linux in one thread-pool task instead of two. After an error, any part of them
+   * may be on the disk or not.
    */
   writeDurably(bytes: Uint8Array, position: number, done: Done): void;
   /** Makes all earlier writes durable. */

@@ -8,7 +8,7 @@ import type { DiskFile, Done, FileSystem, ReadableDirectory, ReadableFile } from
 /**
  * A directory on the real disk.
  *
- * On Linux, durable writes use a second file descriptor with `O_DSYNC`, so that one step of the thread pool writes and
+ * On Linux, durable writes use a second file descriptor with `O_DSYNC`, so that one thread-pool task writes and
  * flushes. A batch of 16 KiB takes 0.10 ms in this way, and 0.13 ms with a write and `fdatasync`. A dedicated worker
  * thread is no faster and costs a message in each direction.
  *

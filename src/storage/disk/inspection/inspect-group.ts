@@ -35,9 +35,9 @@ export interface SegmentInspection {
 /** A problem in the files of a Raft group. */
 export interface LogProblem {
   /**
-   * - `torn`: an unfinished write. The node cuts it off when it starts.
+   * - `torn`: an unfinished write. The node truncates it when it starts.
    * - `bypassed`: a damaged file that the node does not need.
-   * - `damaged`: the node refuses to start.
+   * - `damaged`: the node fails to start.
    */
   readonly kind: 'torn' | 'bypassed' | 'damaged';
   readonly file: string;
@@ -176,7 +176,7 @@ class SegmentWalk {
     else this.addOwnDamage(file, report);
   }
 
-  /** The log as the node would recover it, or `undefined` when it would refuse to start. */
+  /** The log as the node would recover it, or `undefined` when it would fail to start. */
   finish() {
     if (this.isDamaged) return { recovered: undefined };
     const recovered = this.recovery?.finish();
@@ -240,7 +240,7 @@ export interface SnapshotInspection {
   readonly term: number;
   /** Size of the state in the snapshot. For an unfinished or damaged one, size of the file. */
   readonly sizeBytes: number;
-  /** `good`: all checksums are correct. `unfinished`: it is being written or received, or was when the node ended. */
+  /** `good`: all checksums are correct. `unfinished`: it is being written or received, or was when the node stopped. */
   readonly state: 'good' | 'damaged' | 'unfinished';
   /** Description of the damage; only for `damaged`. */
   readonly what?: string;

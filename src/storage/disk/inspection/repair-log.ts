@@ -29,7 +29,7 @@ export interface GroupRepair {
   readonly directory: string;
   /**
    * - `none`: The group needed no repair.
-   * - `cut`: An unfinished write was cut off the end of the log, as the node does when it starts.
+   * - `cut`: An unfinished write was truncated at the end of the log, as the node does when it starts.
    * - `discarded`: This group or another one was damaged. All data is now in `movedTo`.
    * - `refused`: The group is damaged and was left as it is.
    */

@@ -35,7 +35,10 @@ export interface DiskLogStoreOptions extends LogSource {
   readonly segmentBytes: number;
   /** Pause before the next attempt while the disk is full, in milliseconds. Default 1,000. */
   readonly retryMs?: number;
-  /** Whether an invalid write was cut off the end of the journal, which may have had records of this log. Default false. */
+  /**
+   * Whether an invalid write was truncated at the end of the journal, which may have had records of this log. Default
+   * false.
+   */
   readonly wasJournalCut?: boolean;
 }
 
@@ -54,16 +57,16 @@ export interface LogStoreCounters {
 }
 
 /**
- * The write-ahead log on a disk, with group commit: only one write is under way at a time, and the batches that arrive
- * meanwhile go into the next one together.
+ * The write-ahead log on a disk, with group commit: only one write is in progress at a time, and the batches that
+ * arrive meanwhile go into the next one together.
  *
- * After a failed write or sync, all writes fail with `DISK_FAILED`. The kernel may have dropped the failed pages, and
- * may report success when the sync is repeated (Rebello et al., "Can applications recover from fsync failures?", USENIX
+ * After a failed write or fsync, all writes fail with `DISK_FAILED`. The kernel may have dropped the failed pages, and
+ * may report success when the fsync is retried (Rebello et al., "Can applications recover from fsync failures?", USENIX
  * ATC 2020).
  *
- * A full disk is only a temporary error. The file of the next segment is allocated by the first write that ends in the
+ * A full disk is only a transient error. The file of the next segment is allocated by the first write that ends in the
  * second half of the current one. If that fails, the rest of the current segment is the reserve (see `room`). When that
- * is used up too, batches wait. The allocation is repeated until it succeeds.
+ * is used up too, batches wait. The allocation is retried until it succeeds.
  */
 export class DiskLogStore implements LogStore {
   readonly counters: LogStoreCounters = { batches: 0, writes: 0, bytes: 0, segments: 0, recycled: 0 };
@@ -110,8 +113,8 @@ export class DiskLogStore implements LogStore {
   }
 
   /**
-   * The room on the disk. When another segment cannot be allocated, the rest of the current one is the reserve. Its end
-   * is kept for votes and accepted entries, so that the disk cannot stop elections.
+   * The free space on the disk. When another segment cannot be allocated, the rest of the current one is the reserve.
+   * Its end is kept for votes and accepted entries, so that the disk cannot stop elections.
    */
   get room(): DiskRoom {
     if (!this.full) return DISK_ROOM.ENOUGH;
@@ -177,7 +180,7 @@ export class DiskLogStore implements LogStore {
     return this.recycled.removeFiles().catch(nothing);
   }
 
-  /** Closes the log after all batches are written, or at once when the disk is full or has failed. */
+  /** Closes the log after all batches are written, or immediately when the disk is full or has failed. */
   async close(): Promise<void> {
     await this.settle();
     this.retryTimer?.cancel();
@@ -203,7 +206,10 @@ export class DiskLogStore implements LogStore {
     }
   }
 
-  /** Confirms the last write. A write that is under way does that too, and a full disk needs its reserve for other things. */
+  /**
+   * Writes a seal record, which proves the last write durable. A write that is in progress does that too, and a full
+   * disk needs its reserve for other things.
+   */
   private seal(): void {
     const { writer } = this;
     if (writer === undefined || this.failure !== undefined || this.isRolling || this.full) return;
@@ -212,7 +218,7 @@ export class DiskLogStore implements LogStore {
     this.flush(writer);
   }
 
-  /** Moves queued batches to the next chunk, and starts the next write if none is under way. */
+  /** Moves queued batches to the next chunk, and starts the next write if none is in progress. */
   private pump(): void {
     const { writer, failure } = this;
     if (writer === undefined || failure !== undefined || this.isRolling) return;
@@ -396,11 +402,11 @@ function nothing(): undefined {
 }
 
 /**
- * Says when a log is to be sealed: half a second to a second after its last write.
+ * Decides when to seal a log: half a second to a second after its last write.
  *
- * Only a later record proves that a write was durable. Without one, recovery takes damage to the last write for an unfinished
- * write and removes it, although it may have been acknowledged (Alagappan et al., "Protocol-Aware Recovery for Consensus-Based
- * Storage", FAST 2018). The last write of an idle log would stay in that danger for ever.
+ * Only a later record proves that a write was durable. Without one, recovery mistakes damage to the last write for an
+ * unfinished write and removes it, although it may have been acknowledged (Alagappan et al., "Protocol-Aware Recovery
+ * for Consensus-Based Storage", FAST 2018). The last write of an idle log would stay at risk forever.
  */
 class SealTimer {
   private readonly clock: Clock;
@@ -413,7 +419,7 @@ class SealTimer {
     this.seal = seal;
   }
 
-  /** Call this after each write that is no seal. A busy log sets two timers a second. */
+  /** Call this after each write that is not a seal. A busy log sets two timers a second. */
   noteWrite(): void {
     if (this.timer !== undefined) this.wasWritten = true;
     else this.timer = this.clock.setTimer(IDLE_MS, this.look, { unref: true });
@@ -436,7 +442,7 @@ class SealTimer {
 const EMPTY_BATCH: LogBatch = { snapshot: undefined, entries: [], hardState: undefined };
 const RETRY_MS = 1_000;
 const FIRST_SEGMENT_BYTES = 256 * 1024;
-/** The last 1/8 of a segment is not for commands. */
+/** The last 1/8 of a segment is not available to commands. */
 const LAST_PART = 8;
 
 const IDLE_MS = 500;

@@ -7,7 +7,7 @@ import { type DiskFile, type FileSystem, toPromise } from '../files/file-system.
 export interface LogSource {
   /** The directory of the log. It must not contain anything else. */
   readonly files: FileSystem;
-  /** The Raft group. A log of another group is refused with `DATA_DIR_FOREIGN`. */
+  /** The Raft group. A log of another group is rejected with `DATA_DIR_FOREIGN`. */
   readonly group: number;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -15,7 +15,7 @@ export interface LogSource {
 
 /**
  * Reads the segments of a log, oldest first. The event loop can do other work meanwhile: a group may be added to a
- * director that runs.
+ * running director.
  *
  * @throws FlotillaError `LOG_CORRUPT`, `DATA_DIR_FOREIGN`
  */
@@ -39,7 +39,7 @@ export async function readSegments(
   return recovery.finish();
 }
 
-/** Reads a file into `buffer` if it has the same size. Allocating 64 MiB stops the event loop for 20 to 50 ms. */
+/** Reads a file into `buffer` if it has the same size. Allocating 64 MiB blocks the event loop for 20 to 50 ms. */
 async function readInto(buffer: Buffer, files: FileSystem, name: string): Promise<Buffer> {
   const file = await files.openToRead(name);
   try {
@@ -52,8 +52,8 @@ async function readInto(buffer: Buffer, files: FileSystem, name: string): Promis
 }
 
 /**
- * Opens the last segment of a log for writing. Carries out the two repairs that {@link RecoveredLog} describes, and makes all
- * that was read durable.
+ * Opens the last segment of a log for writing. Performs the two repairs that {@link RecoveredLog} describes, and makes
+ * all that was read durable.
  */
 export async function reopenSegment(
   name: string,
@@ -70,7 +70,7 @@ export async function reopenSegment(
       await toPromise((done) => file.writeDurably(unconfirmed.bytes, unconfirmed.from, done));
     }
     await toPromise((done) => file.sync(done));
-    await files.syncDirectory(); // the earlier process may have ended before the name was durable
+    await files.syncDirectory(); // the previous process may have exited before the name was durable
     return file;
   } catch (error) {
     await file.close();
@@ -79,8 +79,8 @@ export async function reopenSegment(
 }
 
 /**
- * Cuts an unfinished write off the end of a log: overwrites the bytes from `from` to `to` with zeros, durably.
- * `LogRecovery` finds out where such a write begins, and {@link RecoveredLog.tornTail} says why it must go.
+ * Truncates an unfinished write at the end of a log: overwrites the bytes from `from` to `to` with zeros, durably.
+ * `LogRecovery` finds out where such a write begins, and {@link RecoveredLog.tornTail} says why it must be removed.
  */
 export function cutTornTail(
   file: DiskFile,

@@ -31,12 +31,12 @@ export class SpareSegment {
   }
 
   /**
-   * Prepares a file of at least `sizeBytes`, or waits for a preparation that is under way. Rejects with the error of
+   * Prepares a file of at least `sizeBytes`, or waits for a preparation that is in progress. Rejects with the error of
    * the disk. When the disk is full, the unfinished file is removed, so that it does not use up the last space.
    */
   async prepare(sizeBytes: number): Promise<void> {
-    // There must be no `await` between this check and the next preparation. Two preparations at once would write zeros
-    // to the same file, even after it has become a segment.
+    // There must be no `await` between this check and the next preparation. Two concurrent preparations would write
+    // zeros to the same file, even after it has become a segment.
     while (this.preparing !== undefined) await this.preparing;
     if (this.sizeBytes >= sizeBytes) return;
     this.preparing = this.make(sizeBytes);
@@ -88,7 +88,7 @@ export class SpareSegment {
     try {
       const lastAt = Math.max(0, sizeBytes - ZEROS.length);
       for (let at = 0; at < lastAt; at += ZEROS.length) {
-        // Each part is synced by itself. One sync at the end would delay the log's own writes twice as long.
+        // Each part is fsynced separately. A single fsync at the end would delay the log's own writes twice as long.
         await toPromise((done) => file.writeDurably(ZEROS, at, done));
       }
       await toPromise((done) => file.write(ZEROS.subarray(0, sizeBytes - lastAt), lastAt, done));
@@ -144,7 +144,7 @@ interface ReadyFile {
  * old segment could reappear under its old name with the content of a new one.
  *
  * There are at most {@link RECYCLED_MAX} files, and all are removed when none was used for {@link IDLE_MS}. The files
- * stay when the process ends, so that the next one can use them. They may be deleted by hand while no process runs.
+ * stay when the process exits, so that the next one can use them. They may be deleted by hand while no process runs.
  */
 export class RecycledSegments {
   private readonly options: RecycledSegmentsOptions;
@@ -160,7 +160,7 @@ export class RecycledSegments {
   private readonly renamed: string[] = [];
   private timer: Timer | undefined;
   private wasUsed = false;
-  /** Changes of names run one after another. Otherwise a crash could leave a gap among the segments. */
+  /** Renames and removals are serialized. Otherwise a crash could leave a gap among the segments. */
   private lastChange: Promise<void> = Promise.resolve();
   private isClosed = false;
 
@@ -177,11 +177,11 @@ export class RecycledSegments {
     for (const name of names) {
       if (!isRecycledName(name)) continue;
       const sizeBytes = await this.sizeOf(name);
-      if (sizeBytes === undefined) continue; // somebody has deleted it
+      if (sizeBytes === undefined) continue; // it was deleted externally
       if (this.names.length < RECYCLED_MAX && sizeBytes === this.options.segmentBytes) this.names.push(name);
       else await this.options.files.remove(name);
     }
-    // The earlier process may have ended before it had made the names durable.
+    // The previous process may have exited before it had made the names durable.
     if (this.names.length > 0) await this.options.files.syncDirectory();
     this.scheduleIdleCheck();
   }
@@ -205,7 +205,7 @@ export class RecycledSegments {
       try {
         return { file: await files.open(name), name, sizeBytes: segmentBytes };
       } catch (error) {
-        if (!isMissing(error)) throw error; // somebody has deleted it
+        if (!isMissing(error)) throw error; // it was deleted externally
       }
     }
     return undefined;
@@ -221,7 +221,7 @@ export class RecycledSegments {
     return this.enqueue(() => this.removeAll());
   }
 
-  /** Waits for changes that are under way, and starts no others. The files stay. */
+  /** Waits for changes that are in progress, and starts no others. The files stay. */
   async close(): Promise<void> {
     this.isClosed = true;
     await this.lastChange.catch(ignore);

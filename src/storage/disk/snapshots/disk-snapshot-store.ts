@@ -16,7 +16,7 @@ import { damaged, parseSnapshotName, snapshotName } from './format.js';
 export interface DiskSnapshotStoreOptions {
   /** The directory of the snapshots. It must not contain anything else. */
   readonly files: FileSystem;
-  /** The Raft group. A snapshot of another group is refused with `DATA_DIR_FOREIGN`. */
+  /** The Raft group. A snapshot of another group is rejected with `DATA_DIR_FOREIGN`. */
   readonly group: number;
   readonly logger: Logger;
 }
@@ -39,10 +39,10 @@ export class DiskSnapshotStore implements SnapshotStore {
     this.logger = options.logger;
   }
 
-  /** @throws FlotillaError `SNAPSHOT_CORRUPT` when there are snapshots and none of them verifies */
+  /** @throws FlotillaError `SNAPSHOT_CORRUPT` when there are snapshots and all of them are corrupt */
   async latest(check: 'whole' | 'ends' = 'whole'): Promise<StoredSnapshot | undefined> {
     const names = (await this.namesOf('snap')).reverse();
-    // An earlier process may have ended before it had made the names durable.
+    // A previous process may have exited before it had made the names durable.
     if (names.length > 0) await this.syncNames();
     for (const name of names) {
       const stored = await this.verified(name, check).catch((error: unknown) => this.logDamage(name, error));
@@ -161,7 +161,7 @@ export class DiskSnapshotStore implements SnapshotStore {
     return undefined;
   }
 
-  /** Continues a file that was received in part. Returns `undefined` when it is of another snapshot or damaged. */
+  /** Continues a file that was partly received. Returns `undefined` when it belongs to another snapshot or damaged. */
   private async resume(
     file: DiskFile,
     name: string,

@@ -38,7 +38,7 @@ export class SnapshotFileWriter {
   /** CRC-32 of the payload of all complete frames. */
   private checksum = 0;
   private unsyncedBytes = 0;
-  /** The last sync in the background. It resolves with its error. */
+  /** The last background fsync. It resolves with its error. */
   private syncing: Promise<Error | undefined> = Promise.resolve(undefined);
 
   private constructor(file: DiskFile, headSize: number, crc32: Crc32) {
@@ -56,7 +56,7 @@ export class SnapshotFileWriter {
 
   /**
    * Continues a file that {@link begin} started, after its last valid frame of the full size. The valid frames are
-   * written again. If an earlier sync had failed, the kernel would regard their pages as clean, and the sync at the end
+   * written again. If an earlier fsync had failed, the kernel would regard their pages as clean, and the final fsync
    * would not write them.
    */
   static async resume(file: DiskFile, group: number, meta: SnapshotMeta, crc32: Crc32): Promise<SnapshotFileWriter> {
@@ -80,7 +80,7 @@ export class SnapshotFileWriter {
     const known = this.frameBytes === 0 && FRAME_BYTES === CRC_FRAME_BYTES ? checksums : [];
     let at = 0;
     while (at < chunk.length) {
-      // A full block is written at the next call, not when it gets full. If its write fails, the next call thus repeats
+      // A full block is written at the next call, not when it gets full. If its write fails, the next call thus retries
       // it.
       if (this.finishedBytes === BLOCK_BYTES) await this.flush();
       at += this.copyIntoFrame(chunk, at, known[at / FRAME_BYTES]);
@@ -92,7 +92,7 @@ export class SnapshotFileWriter {
     this.unsyncedBytes += this.finishedBytes;
     await this.writeFrames();
     if (this.unsyncedBytes < SYNC_BYTES) return;
-    // Otherwise the kernel writes everything at the end, which takes seconds, in which the syncs of the logs wait as well.
+    // Otherwise the kernel writes everything at the end, which takes seconds, and delays the fsyncs of the logs.
     await this.synced();
     this.unsyncedBytes = 0;
     this.syncing = new Promise((resolve) => this.file.sync(resolve));
@@ -103,7 +103,7 @@ export class SnapshotFileWriter {
     await this.syncing;
   }
 
-  /** The kernel reports a failed write to one sync only, so this error stays. */
+  /** The kernel reports a failed write to one fsync only, so this error is sticky. */
   private async synced(): Promise<void> {
     const error = await this.syncing;
     if (error !== undefined) throw error;
@@ -154,7 +154,7 @@ export class SnapshotFileWriter {
     const bytes = this.block.subarray(0, await this.file.readInto(this.block, this.position));
     for (; this.finishedBytes < BLOCK_BYTES; this.finishedBytes += FRAME_STRIDE) {
       const frame = decodeFrame(bytes, this.finishedBytes, this.crc32);
-      // A shorter frame was the last one of a finished file. Its payload comes again.
+      // A shorter frame was the last one of a finished file. Its payload is received again.
       if (frame?.payload.length !== FRAME_BYTES) break;
       this.checksum = combineCrc32(this.checksum, frame.payload, frame.checksum, this.crc32);
       this.payloadBytes += FRAME_BYTES;
@@ -208,7 +208,7 @@ export class SnapshotFileReader {
     for await (const { bytes } of this.partsFrom(fromBytes, (at) => this.makeBlock(at))) yield bytes;
   }
 
-  /** The same with the checksums of the frames, and without new memory. Each part is valid until the next is asked for. */
+  /** Like `read`, with the frame checksums and without allocation. Each part is valid until the next is requested. */
   readParts(fromBytes: number): AsyncGenerator<SnapshotPart> {
     return this.partsFrom(fromBytes, this.twoBlocks());
   }
@@ -255,7 +255,7 @@ export class SnapshotFileReader {
     }
   }
 
-  /** Returns two buffers in turn: one is read into while the other is in use. */
+  /** Alternates between two buffers: one is read into while the other is in use. */
   private twoBlocks(): (at: number) => Buffer {
     const blocks: Buffer[] = [];
     return (at) => (blocks[Math.floor(at / BLOCK_PAYLOAD_BYTES) % 2] ??= this.makeBlock(at));
@@ -303,5 +303,5 @@ function endOfFrames(headSize: number, sizeBytes: number): number {
 
 /** Size of the payload in a full block. */
 const BLOCK_PAYLOAD_BYTES = (BLOCK_BYTES / FRAME_STRIDE) * FRAME_BYTES;
-/** A long file is synced in the background after so many bytes. */
+/** A large file is fsynced in the background after this many bytes. */
 const SYNC_BYTES = 8 * 1024 * 1024;

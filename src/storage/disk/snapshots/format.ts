@@ -2,7 +2,7 @@ import { type Crc32, FlotillaError, unsupportedFormat } from '../../../base/inde
 import type { LogIndex, SnapshotMeta, Term } from '../../../raft/index.js';
 
 /**
- * Encodes the head of a snapshot file. The whole file, little-endian:
+ * Encodes the header of a snapshot file. The whole file, little-endian:
  *
  * ```
  *   head    "FLTLSNP" · u8 version · u32 group · u32 configuration bytes · f64 index · f64 term · configuration ·
@@ -11,8 +11,8 @@ import type { LogIndex, SnapshotMeta, Term } from '../../../raft/index.js';
  *   foot    u32 FFFFFFFF · u32 crc of all payload · f64 payload bytes · u32 crc of the 16 bytes before
  * ```
  *
- * Because all frames but the last have the same size, any offset of the payload can be found without an index. The foot
- * shows that the file is complete.
+ * Because all frames but the last have the same size, any offset of the payload can be found without an index. The
+ * footer shows that the file is complete.
  */
 export function encodeHead(group: number, meta: SnapshotMeta, crc32: Crc32): Buffer {
   const head = Buffer.alloc(HEAD_BYTES + meta.config.length + 4);
@@ -27,7 +27,7 @@ export function encodeHead(group: number, meta: SnapshotMeta, crc32: Crc32): Buf
   return head;
 }
 
-/** Size of the head that begins with these {@link HEAD_BYTES}, or 0 when they do not belong to a snapshot. */
+/** Size of the header that begins with these {@link HEAD_BYTES}, or 0 when they do not belong to a snapshot. */
 export function headBytes(start: Buffer): number {
   if (start.length < HEAD_BYTES || start.toString('latin1', 0, 7) !== MAGIC) return 0;
   const configBytes = start.readUInt32LE(12);
@@ -51,7 +51,7 @@ export function decodeHead(head: Buffer, group: number, file: string, crc32: Crc
   };
 }
 
-/** Writes the head of a frame at `at`. Its payload follows in `block`. */
+/** Writes the header of a frame at `at`. Its payload follows in `block`. */
 export function writeFrameHead(block: Buffer, at: number, payloadBytes: number, checksum: number): void {
   block.writeUInt32LE(payloadBytes, at);
   block.writeUInt32LE(checksum, at + 4);
@@ -97,7 +97,7 @@ export function decodeFoot(bytes: Buffer, crc32: Crc32): SnapshotFoot | undefine
   return { sizeBytes: bytes.readDoubleLE(8), checksum: bytes.readUInt32LE(4) };
 }
 
-/** Position in the file of the frame with the payload byte `offset`. `headSize` is the size of the file's head. */
+/** Position in the file of the frame with the payload byte `offset`. `headSize` is the size of the file's header. */
 export function frameStart(headSize: number, offset: number): number {
   return headSize + Math.floor(offset / FRAME_BYTES) * FRAME_STRIDE;
 }
@@ -124,7 +124,7 @@ export const FRAME_HEAD_BYTES = 8;
 export const FRAME_STRIDE = FRAME_HEAD_BYTES + FRAME_BYTES;
 /**
  * Size of one write or read of a snapshot file, in whole frames. A larger value means fewer calls, but more memory, and
- * longer runs of encoding before the event loop turns to other work.
+ * longer runs of encoding without yielding to the event loop.
  */
 export const BLOCK_BYTES = 8 * FRAME_STRIDE;
 export const HEAD_BYTES = 32;
