@@ -104,7 +104,8 @@ describe('the watches of one client', () => {
     const audited: unknown[] = [];
     const access = {
       version: 0,
-      may: (_peer: unknown, right: string) => !denied.has(right),
+      // A permission for the exact range of a key would allow its watch as well.
+      may: (_peer: unknown, right: string) => !denied.has(right) && !right.startsWith('watch-range:'),
       onForbidden: ({ error }: ForbiddenCall) => void audited.push(error.details),
     };
     const { metadata } = start({ access });
