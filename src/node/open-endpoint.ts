@@ -58,6 +58,12 @@ async function openOnce(options: OpenEndpointOptions, mayRetry: boolean): Promis
       logger.warn({ error: whyNoTcp }, NO_TCP_PORT);
       return { quic, endpoint: new FallbackEndpoint({ quic, tcp: () => tcpWith(false), whyNoTcp, clock, logger }) };
     }
+    if (!isPortProblem && typeof quic !== 'string') {
+      // OpenSSL may reject what the QUIC engine accepts, for example under the TLS settings of this process.
+      const whyNoTcp = messageOf(error);
+      logger.warn({ error: whyNoTcp }, 'this node cannot use TLS over TCP, so it has only QUIC');
+      return { quic, endpoint: new FallbackEndpoint({ quic, whyNoTcp, clock, logger }) };
+    }
     await udp.close();
     if (isPortProblem && mayRetry) return undefined;
     throw error;

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { connect, createServer } from 'node:net';
+import tls from 'node:tls';
 import { expect } from 'chai';
 import { fallbacksOf, formatTransports } from '../../../../src/admin/index.js';
 import { freePorts } from '../../../../src/cli/supervise/free-ports.js';
@@ -91,6 +92,18 @@ describe('nodes with the TCP fallback', () => {
     expect(warnings.filter((text) => text.includes('cannot listen on TCP'))).to.have.length(1);
     const admin = kept(await connectDirectors({ ...(await common('client', 'c1', 'auto')), directors: listen }));
     expect((await admin.status(listen, PATIENT)).transport?.whyNoTcp).to.contain(listen);
+  });
+
+  it('warn and go on when node:tls fails, unless they have no QUIC', async () => {
+    const curves = tls.DEFAULT_ECDH_CURVE;
+    kept({ close: () => Object.assign(tls, { DEFAULT_ECDH_CURVE: curves }) });
+    // An unknown name would leave an error in OpenSSL's queue, which fails later calls.
+    Object.assign(tls, { DEFAULT_ECDH_CURVE: 1 });
+    expect((await failureOf(startDirector('tcp'))).message).to.match(/curve/i);
+    const directors = formatAddress((await startDirector('auto')).address);
+    expect(warnings.filter((text) => text.includes('cannot use TLS over TCP'))).to.have.length(1);
+    const admin = kept(await connectDirectors({ ...(await common('client', 'c1', 'auto')), directors }));
+    expect((await admin.status(directors, PATIENT)).transport?.whyNoTcp).to.match(/curve/i);
   });
 
   it('leave the TCP port to the HTTP endpoint when both have one number', async () => {
