@@ -9,7 +9,6 @@ import {
   pollUntil,
   type Random,
   type SocketAddress,
-  type Timer,
 } from '../../base/index.js';
 import { closedHere } from '../close-reasons.js';
 import type { Connection, ConnectionHandler } from '../connection.js';
@@ -70,8 +69,6 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
   private readonly listener: Listener;
   private readonly timers: EndpointTimers;
   private readonly housekeeping: Housekeeping<TcpConnection | Listener>;
-  /** Keeps the process alive, as a bound socket does. */
-  private readonly presence: Timer;
   private readonly live = new Set<TcpConnection>();
   /** What housekeeping looks after: the connections, and the listener while it has handshakes. */
   private readonly kept = new Set<TcpConnection | Listener>();
@@ -98,7 +95,6 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
     this.housekeeping = new Housekeeping(this.clock, this.timers, intervalMs, this.kept, this.housekeep);
     this.timers.every(certificateCheckMs, () => this.checkCertificates());
     if (tls.reloadIntervalMs > 0) this.timers.every(tls.reloadIntervalMs, () => void this.reloadTls());
-    this.presence = this.clock.setTimer(Number.MAX_SAFE_INTEGER, () => {});
   }
 
   /** The identity in this node's certificate. */
@@ -237,7 +233,6 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
 
   private async shutDown(reason: string): Promise<void> {
     this.timers.cancel();
-    this.presence.cancel();
     // The port is free when this returns. The callback would wait for the accepted sockets.
     if (this.tls.server.listening) this.tls.server.close();
     this.listener.endHandshakes(Number.POSITIVE_INFINITY);

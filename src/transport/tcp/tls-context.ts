@@ -90,6 +90,7 @@ export class TcpTls extends Credentials {
       cert,
       key,
       minVersion: 'TLSv1.3',
+      maxVersion: 'TLSv1.3',
       sessionIdContext: ALPN,
       sessionTimeout: SESSION_S,
     } as const;
@@ -165,7 +166,7 @@ function shakeHands({ ca, cert, key, identity }: TlsMaterial, secureContext: tls
       .connect({ socket: near, secureContext, servername, rejectUnauthorized: identity.role !== 'client' })
       .on('error', fail);
     tls
-      .createServer({ ca, cert, key, requestCert: true, rejectUnauthorized: false })
+      .createServer({ ca, cert, key, maxVersion: 'TLSv1.3', requestCert: true, rejectUnauthorized: false })
       .on('secureConnection', (server) =>
         resolve({ asServer: problem(client), asClient: problem(server.on('error', fail)) }),
       )
