@@ -93,7 +93,7 @@ export function addDirector(program: Command, finish: Finish): void {
     .option('--http <HOST:PORT>', `${HTTP}, with the dashboard at /`, httpAddress)
     .option('--http-token <FILE>', HTTP_TOKEN)
     .addOption(httpMetadata())
-    .option('--no-auto-compact', 'keep the history of the metadata until a client compacts it, as Kubernetes does')
+    .option('--no-auto-compact', 'keep the history of the metadata until a client compacts it, as Kubernetes does (default: the leader compacts it)')
     .option(
       '--operators <ID,...>',
       'ids of the client certificates that administer the cluster, unless a rule of `flotilla access` says otherwise; give every director the same list (default: operator)',

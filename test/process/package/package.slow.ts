@@ -289,7 +289,7 @@ describe('the npm package', () => {
     }
   });
 
-  it('can be bundled with esbuild, and says what to do when its addon is missing', async () => {
+  it('can be bundled with esbuild, and says what to do for QUIC when its addon is missing', async () => {
     installed.write('required.cjs', "module.exports = require('flotilla-rpc').RpcError;");
     installed.write('app.mjs', `import required from './required.cjs';${MODULE}console.log(required === RpcError);`);
     const bundle = (outfile: string, external: string[]) =>
@@ -305,7 +305,7 @@ describe('the npm package', () => {
       });
     await bundle('bundle.mjs', ['@matrixai/quic']);
     expect(await installed.node('bundle.mjs')).to.equal('hello\ntrue\n');
-    const elsewhere = new Project();
+    const elsewhere = new Project({ FLOTILLA_PROTOCOL: 'quic' });
     await bundle(join(elsewhere.folder, 'bundle.mjs'), []);
     expect(await elsewhere.node('bundle.mjs').catch(String)).to.match(/keep @matrixai\/quic external/);
   });

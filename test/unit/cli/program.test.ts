@@ -53,6 +53,7 @@ describe('the command line', () => {
       'status',
       'doctor',
       'members',
+      'schedules',
       'top',
       'member add',
       'member promote',

@@ -10,10 +10,10 @@ const BINARY = /\.(?:png|ico|gif|jpe?g|woff2?|bin)$/;
 const sources = filesBelow(join(PROJECT_ROOT, 'src')).filter((path) => path.endsWith('.ts'));
 const tests = filesBelow(join(PROJECT_ROOT, 'test')).filter((path) => path.endsWith('.ts'));
 
-/** The modules of `src`. Each file of `src/entries` is an entry point itself. */
+/** The modules of `src`. Each file of `src/entries` is an entry point itself, and `src/engine` is a Rust crate. */
 function rooms(): string[] {
   return readdirSync(join(PROJECT_ROOT, 'src'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && entry.name !== 'entries')
+    .filter((entry) => entry.isDirectory() && !['entries', 'engine'].includes(entry.name))
     .map((entry) => `src/${entry.name}`);
 }
 
