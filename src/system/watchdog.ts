@@ -116,7 +116,8 @@ class WatchdogThread {
   }
 
   private start(): Worker {
-    const worker = new Worker(new URL(`./watchdog-thread${import.meta.url.slice(-3)}`, import.meta.url), {
+    const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'));
+    const worker = new Worker(new URL(`./watchdog-thread${extension}`, import.meta.url), {
       workerData: { heartbeat: this.heartbeat, transportMark } satisfies WatchdogThreadData,
       // The thread needs 6 MB. V8 ends it at the limit, so that is far away.
       resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2 },
