@@ -1,5 +1,5 @@
-import { actorsSuite } from './actors.js';
 import type { Suite } from '../harness/suite.js';
+import { actorsSuite } from './actors.js';
 import { backupSuite } from './backup.js';
 import { clusterSuite } from './cluster.js';
 import { codecSuite } from './codec.js';

@@ -93,7 +93,10 @@ export function addDirector(program: Command, finish: Finish): void {
     .option('--http <HOST:PORT>', `${HTTP}, with the dashboard at /`, httpAddress)
     .option('--http-token <FILE>', HTTP_TOKEN)
     .addOption(httpMetadata())
-    .option('--no-auto-compact', 'keep the history of the metadata until a client compacts it, as Kubernetes does (default: the leader compacts it)')
+    .option(
+      '--no-auto-compact',
+      'keep the history of the metadata until a client compacts it, as Kubernetes does (default: the leader compacts it)',
+    )
     .option(
       '--operators <ID,...>',
       'ids of the client certificates that administer the cluster, unless a rule of `flotilla access` says otherwise; give every director the same list (default: operator)',
@@ -107,7 +110,7 @@ function addEtcdFlags(command: Command): Command {
     .option('--etcd <HOST:PORT>', ETCD, etcdAddress)
     .option('--etcd-http-writes', ETCD_HTTP_WRITES)
     .option('--etcd-cert-file <FILE>', "certificate that etcd clients are shown (default: the director's)")
-    .option('--etcd-key-file <FILE>', 'key of --etcd-cert-file')
+    .option('--etcd-key-file <FILE>', 'key of --etcd-cert-file (default: the key of the director)')
     .option(
       '--etcd-client-ca-file <FILE>',
       'further authorities for etcd clients; the common name of such a certificate is the etcd user (default: none)',

@@ -89,7 +89,12 @@ describe('the HTTP gateway with other software', () => {
       const plain = { useBinaryFormat: false, interceptors: [], acceptCompression: [], sendCompression: null };
       const httpClient: UniversalClientFn = async ({ url, header, body }) => {
         const response = await post(url, body, Object.fromEntries(header));
-        return { status: response.status, header: response.headers, body: chunksOf(response.body), trailer: new Headers() };
+        return {
+          status: response.status,
+          header: response.headers,
+          body: chunksOf(response.body),
+          trailer: new Headers(),
+        };
       };
       const client = createConnectClient(describeWeb(), createTransport({ baseUrl, httpClient, ...limits, ...plain }));
       async function* inputs() {

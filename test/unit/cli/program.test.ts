@@ -49,6 +49,7 @@ describe('the command line', () => {
       'up',
       'director',
       'worker',
+      'gateway',
       'call',
       'status',
       'doctor',
@@ -107,7 +108,7 @@ describe('the command line', () => {
     for (const [name, command] of commands) {
       const flags = command.options.map((option) => option.long);
       const asks =
-        /^(?:certs deny|certs denied|call|status|doctor|members|top|loadtest|backup|tune|(?:member|kv|keys|access) \w+)$/.test(
+        /^(?:certs deny|certs denied|gateway|call|status|doctor|members|schedules|top|loadtest|backup|tune|(?:member|kv|keys|access) \w+)$/.test(
           name,
         );
       expect(flags.includes('--connect'), name).to.equal(asks);

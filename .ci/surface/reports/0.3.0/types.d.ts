@@ -1,8 +1,5 @@
-import type { Config } from '@matrixai/quic/native/index.js';
-import type { Connection as Connection_2 } from '@matrixai/quic/native/index.js';
 import { IncomingMessage } from 'node:http';
 import { KeyObject } from 'node:crypto';
-import type { Quiche as Quiche_2 } from '@matrixai/quic/native/index.js';
 import { ServerResponse } from 'node:http';
 import type { StandardSchemaV1 } from '@standard-schema/spec';
 import * as v from 'valibot';
@@ -103,6 +100,13 @@ const activitySchema: v.ObjectSchema<{
     }, undefined>;
     readonly startedWallMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
     readonly certificateNotAfterMs: v.OptionalSchema<v.NumberSchema<undefined>, undefined>;
+    readonly transport: v.OptionalSchema<v.ObjectSchema<{
+        readonly engine: v.OptionalSchema<v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>, undefined>;
+        readonly whyNoQuic: v.OptionalSchema<v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 4096, undefined>]>, undefined>;
+        readonly whyNoTcp: v.OptionalSchema<v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 4096, undefined>]>, undefined>;
+        readonly tcpConnections: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
+        readonly tcpPeers: v.SchemaWithPipe<readonly [v.ArraySchema<v.SchemaWithPipe<readonly [v.StringSchema<undefined>, v.MaxLengthAction<string, 64, undefined>]>, undefined>, v.MaxLengthAction<string[], 64, undefined>, v.ReadonlyAction<string[]>]>;
+    }, undefined>, undefined>;
     readonly history: v.ObjectSchema<{
         readonly stepMs: v.SchemaWithPipe<readonly [v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>, v.MinValueAction<number, 1, undefined>]>;
         readonly ageMs: v.SchemaWithPipe<readonly [v.NumberSchema<undefined>, v.FiniteAction<number, undefined>, v.MinValueAction<number, 0, undefined>]>;
@@ -170,6 +174,74 @@ const activitySchema: v.ObjectSchema<{
         missed: number;
     }[]>]>;
 }, undefined>;
+
+interface Actor<State> {
+    clear(): Promise<void>;
+    readonly fencingToken: number;
+    readonly key: string;
+    save(state: State): Promise<void>;
+    readonly state: State;
+}
+
+interface ActorCaller {
+    service(service: never): unknown;
+}
+
+type ActorHandlers<M extends ActorMethods, State> = {
+    readonly [Name in keyof M]: (actor: M[Name]['kind'] extends 'unary' ? Actor<State> : ActorView<State>, input: InputOf<M[Name]>, context: CallContext) => ReturnType<Handler<M[Name]>>;
+};
+
+type ActorMethods = Readonly<Record<string, MethodDefinition<'unary' | 'serverStream'>>>;
+
+interface ActorOptions<M extends ActorMethods, State> {
+    readonly actorsMax?: number | undefined;
+    readonly handlers: ActorHandlers<M, NoInfer<State>>;
+    readonly handlerTimeoutMs?: Duration | undefined;
+    readonly idleMs?: Duration | undefined;
+    readonly leaseMs?: Duration | undefined;
+    readonly mailboxMax?: number | undefined;
+    readonly state: (key: string) => State;
+    readonly store?: ActorStore | undefined;
+}
+
+declare namespace actors {
+    export {
+        Actor,
+        ActorHandlers,
+        ActorOptions,
+        ActorView,
+        ActorCaller,
+        ActorMethods,
+        ActorType,
+        ActorTypeOptions,
+        defineActor,
+        KeyedInput,
+        implementActor,
+        ActorStore
+    }
+}
+export { actors }
+
+interface ActorStore {
+    load(key: string, token: number): Promise<Uint8Array | undefined>;
+    save(key: string, state: Uint8Array | undefined, token: number): Promise<boolean>;
+}
+
+interface ActorType<M extends ActorMethods = ActorMethods> extends Service<KeyedMethods<M>> {
+    at(client: ActorCaller, key: string): ServiceClient<M, ClusterCallOptions>;
+}
+
+interface ActorTypeOptions<M extends ActorMethods> {
+    readonly resume?: {
+        readonly [Name in keyof M]?: (input: SentInput<M[Name]>, last: OutputOf<M[Name]>) => SentInput<M[Name]>;
+    };
+}
+
+interface ActorView<State> {
+    changes(): AsyncIterable<State>;
+    readonly key: string;
+    readonly state: State;
+}
 
 function addToDenyList(dir: string, fingerprint: string, note?: string): boolean;
 
@@ -264,6 +336,20 @@ type AskedConsistency = Consistency | 'default';
 
 type AskOptions = Pick<CallOptions, 'timeoutMs' | 'signal'>;
 
+interface AttachedImplementation extends Implementation {
+    attach(host: WorkerHost): Attachment;
+    readonly rights: readonly string[];
+}
+
+interface Attachment {
+    close(): void | Promise<void>;
+    drain(timeoutMs: number): Promise<void>;
+    readonly handlers?: Implementation['handlers'];
+    ready?(): Promise<void>;
+    readonly servesWhileDraining?: boolean;
+    start(): void;
+}
+
 interface AuditEntry {
     readonly fingerprint: string;
     readonly from: string;
@@ -333,6 +419,40 @@ type Brand<T, Name extends string> = T & {
     readonly __brand: Name;
 };
 
+declare namespace browser {
+    export {
+        defineActor,
+        BrowserCallOptions,
+        BrowserClient,
+        BrowserClientOptions,
+        createClient,
+        GatewayError,
+        parseMessage,
+        stringifyMessage,
+        bidiStream,
+        clientStream,
+        defineService,
+        serverStream,
+        unary
+    }
+}
+export { browser }
+
+interface BrowserCallOptions {
+    readonly headers?: Readonly<Record<string, string>> | undefined;
+    readonly signal?: AbortSignal | undefined;
+    readonly timeoutMs?: number | undefined;
+}
+
+interface BrowserClient {
+    service<M extends Methods>(service: Service<M>): ServiceClient<M, BrowserCallOptions>;
+}
+
+interface BrowserClientOptions extends BrowserCallOptions {
+    readonly fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
+    readonly url?: string | undefined;
+}
+
 class BufferAccount {
     constructor(budget: BufferBudget, owner: BufferOwner, onClose: () => void);
     bytes: number;
@@ -392,6 +512,7 @@ interface CallContext {
     heartbeat(intervalMs: number): boolean;
     readonly method: string;
     readonly peer: CallPeer;
+    readonly protocol?: 'quic' | 'tcp' | undefined;
     remainingMs(): number | undefined;
     readonly remote: SocketAddress;
     setHeader(name: string, value: string): void;
@@ -844,6 +965,7 @@ interface ClusterStatus {
         readonly watchers: number;
     };
     readonly segmentation?: string | undefined;
+    readonly transport?: NodeActivity['transport'];
     readonly uptimeMs: number;
     readonly version: string;
     readonly waitingGroups?: readonly WaitingGroup[] | undefined;
@@ -930,6 +1052,7 @@ interface Connection {
         readonly unidirectional?: boolean;
     }): Stream | undefined;
     readonly peer: PeerIdentity | undefined;
+    readonly protocol?: 'quic' | 'tcp';
     readonly remote: SocketAddress;
     readonly resumed: boolean;
     rttMs(): number;
@@ -948,6 +1071,8 @@ interface ConnectionHandler {
 
 interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext, PathContext {
     accept(connection: QuicConnection): ConnectionHandler | undefined;
+    readonly address: SocketAddress;
+    readonly backdatesPackets: boolean;
     readonly buffers: BufferBudget;
     ended(connection: QuicConnection): void;
     forget(connection: QuicConnection): void;
@@ -999,13 +1124,45 @@ class CostAccount {
     end(startMs: number, bytes: number): boolean;
 }
 
+function createClient(options?: BrowserClientOptions): BrowserClient;
+
+function createEndpoint(options: EndpointOptions): Promise<NodeEndpoint & {
+    readonly identity: PeerIdentity;
+    reloadTls(): Promise<boolean>;
+}>;
+
 function createFileSessionStore(file: string, options: FileSessionStoreOptions): FileSessionStore;
+
+function createGateway(client: ClusterClient, options: GatewayOptions): FetchHandler;
 
 function createMemoryNetwork(options?: Partial<MemoryNetworkOptions>): MemoryNetwork;
 
 function createMemorySessionStore(): SessionStore;
 
 function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint>;
+
+abstract class Credentials {
+    protected constructor(source: TlsOptions, clock: Clock, logger: Logger, material: TlsMaterial, ticketKey: Uint8Array);
+    protected abstract adopt(material: TlsMaterial): Promise<void>;
+    denyAlso(fingerprints: readonly string[]): void;
+    protected effectiveTicketKey(material: TlsMaterial): Uint8Array;
+    get identity(): PeerIdentity;
+    protected readonly logger: Logger;
+    protected material: TlsMaterial;
+    reload(): Promise<boolean>;
+    readonly reloadIntervalMs: number;
+    protected abstract sealTicketsWith(key: Uint8Array): void;
+    get sessionOwner(): string;
+    setTicketKey(key: Uint8Array): void;
+    get trust(): PeerTrust;
+    protected use(material: TlsMaterial): void;
+}
+
+interface CredentialTexts {
+    readonly ca: string;
+    readonly cert: string;
+    readonly key: string;
+}
 
 type DataDirUser = Pick<ProcessName, 'pid' | 'host'>;
 
@@ -1061,6 +1218,8 @@ class DatagramSocket {
 type DeepReadonly<T> = unknown extends T ? T : T extends (...parameters: never[]) => unknown ? T : {
     readonly [Key in keyof T]: DeepReadonly<T[Key]>;
 };
+
+function defineActor<const M extends ActorMethods>(name: string, methods: M, options?: ActorTypeOptions<M>): ActorType<M>;
 
 function defineService<const M extends Methods>(name: string, methods: M): Service<M>;
 
@@ -1204,6 +1363,7 @@ interface DirectorOptions extends Options {
     readonly dataDir?: string | undefined;
     readonly etcd?: string | undefined;
     readonly etcdHttpWrites?: boolean | undefined;
+    readonly etcdTls?: EtcdTlsOptions | undefined;
     readonly groups?: readonly UserGroup[] | undefined;
     readonly heartbeatMs?: number | undefined;
     readonly http?: DirectorHttpOption | undefined;
@@ -1311,10 +1471,25 @@ interface EndpointNetwork extends PacketNetwork {
     resolve(address: SocketAddress): SocketAddress;
 }
 
+interface EndpointOptions extends Omit<QuicEndpointOptions, 'transport'> {
+    readonly transport?: (TransportOptions_2 & {
+        readonly protocol?: 'auto' | 'quic' | 'tcp';
+    }) | undefined;
+}
+
 interface EndpointProcess extends Clock {
     defer(run: () => void): void;
     receive(run: () => void): void;
 }
+
+interface Engine {
+    readonly backdatesPackets: boolean;
+    configure(settings: NativeSettings): NativeConfig;
+    readonly name: EngineName;
+    retry(scid: Uint8Array, dcid: Uint8Array, newId: Uint8Array, token: Uint8Array, out: Buffer): number;
+}
+
+type EngineName = 'addon' | 'matrixai';
 
 function ensureNodeCertificate(options: NodeCertificateOptions): Promise<NodeCertificateFiles>;
 
@@ -1323,6 +1498,21 @@ interface EntryRange {
     readonly firstTerm: number;
     readonly lastIndex: number;
     readonly lastTerm: number;
+}
+
+interface ErrorFields {
+    readonly details?: unknown;
+    readonly maybeExecuted: boolean;
+    readonly reason: RpcReason;
+    readonly retryable: boolean;
+    readonly retryAfterMs?: number | undefined;
+}
+
+interface EtcdTlsOptions {
+    readonly allowsAnonymous?: boolean | undefined;
+    readonly certFile?: string | undefined;
+    readonly clientCaFile?: string | undefined;
+    readonly keyFile?: string | undefined;
 }
 
 type EventOf<T extends MembershipEventType> = MembershipEvent extends infer E ? E extends {
@@ -1342,12 +1532,16 @@ class EventTrace {
     tail(): string[];
 }
 
+type Exposed = Service | string;
+
 interface FailedAttempt {
     readonly maybeExecuted: boolean;
     readonly message: string;
     readonly node: string | undefined;
     readonly reason: RpcReason;
 }
+
+type FetchHandler = (request: Request) => Promise<Response>;
 
 interface FieldMetadata extends FieldText {
     readonly allowed: string;
@@ -1484,6 +1678,30 @@ type Frame =
     readonly message: string;
     readonly reason: Reason;
 };
+
+class GatewayError extends Error {
+    constructor(code: RpcCode, message: string, fields: ErrorFields, options?: ErrorOptions);
+    readonly code: RpcCode;
+    readonly details?: unknown;
+    readonly maybeExecuted: boolean;
+    readonly name = "GatewayError";
+    readonly reason: RpcReason;
+    readonly retryable: boolean;
+    readonly retryAfterMs?: number | undefined;
+}
+
+interface GatewayOptions {
+    readonly authenticate?: ((request: Request, method: string) => User | Promise<User>) | undefined;
+    readonly hosts?: readonly string[] | undefined;
+    readonly logger?: Logger | undefined;
+    readonly messageBytesMax?: Size | undefined;
+    readonly origins?: readonly string[] | undefined;
+    readonly prefix?: string | undefined;
+    readonly requestHeaders?: readonly string[] | undefined;
+    readonly responseHeaders?: readonly string[] | undefined;
+    readonly services: readonly Exposed[];
+    readonly uploadBytesMax?: Size | undefined;
+}
 
 class GossipNode {
     constructor(init: GossipNodeOptions);
@@ -1702,6 +1920,18 @@ interface Holder {
     readonly role: NodeRole;
 }
 
+declare namespace http {
+    export {
+        Exposed,
+        createGateway,
+        FetchHandler,
+        userOf,
+        toNodeListener,
+        GatewayOptions
+    }
+}
+export { http }
+
 interface HttpAccess {
     readonly host: string;
     readonly isDenied?: ((fingerprint: string) => boolean) | undefined;
@@ -1729,6 +1959,8 @@ interface HttpPages {
 }
 
 function implement<M extends Methods>(service: Service<M>, handlers: Handlers<M>): Implementation;
+
+function implementActor<M extends ActorMethods, State>(type: ActorType<M>, options: ActorOptions<M, State>): AttachedImplementation;
 
 interface Implementation {
     readonly handlers: Readonly<Record<string, UntypedHandler>>;
@@ -1794,6 +2026,7 @@ declare namespace index {
         ContextClient,
         WorkerResult,
         WorkerStats,
+        EtcdTlsOptions,
         HttpOption,
         VERSION,
         formatMetrics,
@@ -2048,6 +2281,17 @@ interface IssueOptions {
     readonly role: NodeRole;
 }
 
+interface JobContext {
+    readonly attempt: number;
+    readonly client: ClusterClient;
+    readonly fencingToken: number;
+    readonly key: string;
+    readonly scheduledAt: Date;
+    readonly signal: AbortSignal;
+}
+
+type JobHandler = (context: JobContext) => unknown;
+
 class JoinedDatagrams {
     end(message: Buffer, start: number): number;
     foreignPrefixBytes: number;
@@ -2057,6 +2301,15 @@ interface JoinOptions {
     readonly signal?: AbortSignal | undefined;
     readonly timeoutMs?: number | undefined;
 }
+
+interface KeyedInput<In = unknown> {
+    readonly input: In;
+    readonly key: string;
+}
+
+type KeyedMethods<M extends ActorMethods> = {
+    readonly [Name in keyof M]: M[Name] extends MethodDefinition<infer Kind, infer _In, infer Out> ? MethodDefinition<Kind, KeyedInput<SentInput<M[Name]>>, Out> : never;
+};
 
 interface KeyLimitUse {
     readonly bytes: number;
@@ -2295,6 +2548,8 @@ interface LinkOptions {
     readonly queueBytesMax: number;
     readonly reorderRate: number;
 }
+
+function listSchedules(metadata: Metadata): Promise<ScheduleStatus[]>;
 
 type Liveness = 'alive' | 'suspected' | 'failed';
 
@@ -2733,9 +2988,97 @@ interface Metric {
     readonly type: 'counter' | 'gauge' | 'histogram';
 }
 
-type NativeConfig = Config;
+interface NativeConfig {
+    accept(id: Uint8Array, originalId?: Uint8Array, resetToken?: Buffer): NativeConnection;
+    connect(serverName: string, id: Uint8Array): NativeConnection;
+    setTicketKey(key: Uint8Array): void;
+}
 
-type NativeConnection = Connection_2;
+interface NativeConnection {
+    close(code: number, reason: Buffer): void;
+    destinationId(): Uint8Array;
+    dgramMaxWritableLen(): number;
+    dgramPurgeOutgoing(): void;
+    dgramRecv(): Buffer | null;
+    dgramSend(data: Buffer): void;
+    dgramSendQueueLen(): number;
+    discoveredBytes(): number;
+    free(): void;
+    isClosed(): boolean;
+    isDgramSendQueueFull(): boolean;
+    isDraining(): boolean;
+    isEstablished(): boolean;
+    isInEarlyData(): boolean;
+    readonly isPaced: boolean;
+    isReadable(): boolean;
+    isResumed(): boolean;
+    isTimedOut(): boolean;
+    localError(): NativeConnectionError | null;
+    maxSendUdpPayloadSize(): number;
+    onTimeout(): boolean;
+    pathStats(): NativePathStats | null;
+    peerCertChain(): Uint8Array[];
+    peerError(): NativeConnectionError | null;
+    peerStreamsLeftBidi(): number;
+    peerStreamsLeftUni(): number;
+    readonly probedBytesMax: number;
+    readable(): number[];
+    recv(datagram: Buffer): void;
+    send(out: Buffer): number;
+    sendAckEliciting(): void;
+    session(): Uint8Array | null;
+    setSession(session: Uint8Array): void;
+    stats(): NativeStats;
+    streamCapacity(id: number): number;
+    streamEnd(id: number): boolean;
+    streamFinished(id: number): boolean;
+    streamPriority(id: number, urgency: number, incremental: boolean): void;
+    streamReadable(id: number): boolean;
+    streamRecv(id: number, out: Buffer): number;
+    streamSend(id: number, data: Uint8Array, fin: boolean): number;
+    streamShutdown(id: number, direction: typeof SHUTDOWN_READ | typeof SHUTDOWN_WRITE, code: number): void;
+    timeout(): number | null;
+    readonly wasFin: boolean;
+}
+
+interface NativeConnectionError {
+    readonly errorCode: number;
+    readonly isApp: boolean;
+    readonly reason: Uint8Array | string;
+}
+
+interface NativePathStats {
+    readonly cwnd: number;
+    readonly pmtu: number;
+    readonly rtt: number;
+}
+
+interface NativeSettings {
+    readonly alpn: string;
+    readonly ca: string;
+    readonly cert: string;
+    readonly congestionControl: 'cubic' | 'reno' | 'bbr';
+    readonly connectionWindowBytes: number;
+    readonly datagramQueueLength: number;
+    readonly discoversSize: boolean;
+    readonly earlyData: boolean;
+    readonly idleTimeoutMs: number;
+    readonly key: string;
+    readonly packetBytes: number;
+    readonly signatureAlgorithms: string;
+    readonly streamsMax: number;
+    readonly streamWindowBytes: number;
+    readonly verifiesPeer: boolean;
+}
+
+interface NativeStats {
+    readonly lost: number;
+    readonly lostBytes: number;
+    readonly peerInitialMaxStreamsBidi: number;
+    readonly peerInitialMaxStreamsUni: number;
+    readonly recv: number;
+    readonly sent: number;
+}
 
 class NewAddress {
     constructor(address: SocketAddress, random: Random, nowMs: number);
@@ -2803,6 +3146,7 @@ type NodeChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'close
 interface NodeEndpoint extends Endpoint {
     readonly counters: Readonly<EndpointCounters>;
     denyCertificates(fingerprints: readonly string[]): void;
+    transportStatus?(): TransportStatus;
     readonly trust: {
         readonly denied: ReadonlySet<string>;
     };
@@ -2818,7 +3162,7 @@ interface NodePlace {
 }
 
 interface NodeReport {
-    readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs'>;
+    readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'transport'>;
     readonly member: Pick<ClusterMember_2, 'id' | 'role' | 'liveness'>;
 }
 
@@ -2881,6 +3225,22 @@ type Options = v.InferInput<typeof optionsSchema>;
 
 const optionsSchema: v.StrictObjectSchema<{
     readonly transport: v.OptionalSchema<v.StrictObjectSchema<{
+        readonly protocol: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"auto" | "quic" | "tcp", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"auto" | "quic" | "tcp", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, undefined>;
+        readonly engine: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"addon" | "auto" | "matrixai", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"addon" | "auto" | "matrixai", {
+            what: string;
+            larger?: string;
+            smaller?: string;
+            defaultText?: string;
+            kind: "choice";
+            allowed: string;
+        }>]>, undefined>;
         readonly congestionControl: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"bbr" | "cubic" | "reno", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"bbr" | "cubic" | "reno", {
             what: string;
             larger?: string;
@@ -2961,14 +3321,14 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "flag";
             allowed: string;
         }>]>, true>;
-        readonly longPackets: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"all" | "bulk" | "directors" | "off", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"all" | "bulk" | "directors" | "off", {
+        readonly longPackets: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"all" | "auto" | "bulk" | "directors" | "off", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"all" | "auto" | "bulk" | "directors" | "off", {
             what: string;
             larger?: string;
             smaller?: string;
             defaultText?: string;
             kind: "choice";
             allowed: string;
-        }>]>, "directors">;
+        }>]>, "auto">;
         readonly collectAfterBytes: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
             what: string;
             larger?: string;
@@ -3750,6 +4110,14 @@ const optionsSchema: v.StrictObjectSchema<{
             }>]>, 0>;
         }, undefined>, {}>;
         readonly history: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly autoCompact: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<boolean, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<boolean, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "flag";
+                allowed: string;
+            }>]>, true>;
             readonly ageMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
                 what: string;
                 larger?: string;
@@ -4021,6 +4389,32 @@ const optionsSchema: v.StrictObjectSchema<{
             kind: "size";
             allowed: string;
         }>]>, "auto">;
+        readonly etcd: v.OptionalSchema<v.StrictObjectSchema<{
+            readonly requestBytesMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Size, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Size, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, number>;
+            readonly txnOpsMax: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<number, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<number, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 128>;
+            readonly progressIntervalMs: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<Duration, v.ErrorMessage<v.CustomIssue> | undefined>, v.TransformAction<Duration, number>, v.MetadataAction<number, {
+                what: string;
+                larger?: string;
+                smaller?: string;
+                defaultText?: string;
+                kind: "duration" | "integer" | "ratio" | "size";
+                allowed: string;
+            }>]>, 5000>;
+        }, undefined>, {}>;
     }, undefined>, {}>;
     readonly backup: v.OptionalSchema<v.StrictObjectSchema<{
         readonly folder: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<string, v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<string, {
@@ -4098,6 +4492,8 @@ function parseConfig(text: string, path: string): ConfigFile;
 
 function parseFilter(text: string): Filter;
 
+function parseMessage(text: string): unknown;
+
 interface PartitionEvent {
     readonly atMs: number;
     readonly missing: readonly NodeId[];
@@ -4117,10 +4513,6 @@ class Path {
     constructor(context: PathContext, remote: SocketAddress, isClient: boolean);
     accepts(bytes: number, host: string, port: number, outlet: Outlet, isConfirmed: boolean): boolean;
     acceptsReset(host: string, port: number): boolean;
-    readonly addresses: {
-        from: SocketAddress;
-        readonly to: SocketAddress;
-    };
     mayMove(native: NativeConnection): boolean;
     get newAddress(): NewAddress | undefined;
     onResponse(native: NativeConnection, first: number, second: number): void;
@@ -4141,7 +4533,6 @@ class Path_2 {
 }
 
 interface PathContext extends Outlet {
-    readonly address: SocketAddress;
     readonly clock: Clock;
     readonly counters: EndpointCounters;
     readonly random: Random;
@@ -4362,9 +4753,10 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
 }
 
 class QuicEndpoint implements NodeEndpoint, ConnectionHost {
-    constructor(given: QuicEndpointOptions_2, quiche: Quiche, tls: TlsContext, socket: DatagramSocket);
+    constructor(given: QuicEndpointOptions_2, engine: Engine, tls: TlsContext, socket: DatagramSocket);
     accept(connection: Connection): ConnectionHandler | undefined;
     readonly address: SocketAddress;
+    readonly backdatesPackets: boolean;
     readonly batch: DatagramBatch;
     readonly budget: LoopBudget;
     readonly buffers: BufferBudget;
@@ -4378,6 +4770,7 @@ class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     datagrams(receive: DatagramReceiver, options: DatagramOptions): DatagramChannel;
     denyCertificates(fingerprints: readonly string[]): void;
     ended(connection: QuicConnection): void;
+    readonly engine: EngineName;
     forget(connection: QuicConnection): void;
     readonly garbage: YoungGarbage | undefined;
     get identity(): PeerIdentity;
@@ -4385,6 +4778,7 @@ class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     readonly lateAcks: LateAcks;
     listen(accept: (connection: Connection) => ConnectionHandler): void;
     readonly logger: Logger;
+    readonly longPackets: Exclude<TransportOptions['longPackets'], 'auto'>;
     readonly options: TransportOptions;
     readonly peerCosts: PeerCosts;
     readonly random: Random;
@@ -4422,8 +4816,6 @@ interface QuicEndpointOptions_2 {
     readonly transport: TransportOptions;
 }
 
-type Quiche = Quiche_2;
-
 interface Random {
     bytes(size: number): Uint8Array;
     float(): number;
@@ -4442,6 +4834,7 @@ interface RangeOp {
     readonly limit: number;
     readonly range: KeyRange;
     readonly revision: number;
+    readonly skippedMax?: number;
     readonly type: 'range';
 }
 
@@ -4449,6 +4842,7 @@ interface RangeReply {
     readonly count: number;
     readonly items: readonly KeyValue[];
     readonly more: boolean;
+    readonly next?: string;
     readonly type: 'range';
 }
 
@@ -5246,6 +5640,36 @@ const RPC_REASONS: {
         readonly meaning: 'the client, worker or director was closed';
         readonly remedy: 'do not use it after close()';
     };
+    readonly ACTOR_MOVED: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: false;
+        readonly arrived: 'atNode';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the worker does not own the actor; `details.worker` names the owner, if there is one';
+        readonly remedy: 'nothing: the client calls the owner, or waits for one';
+    };
+    readonly ACTOR_LOST: {
+        readonly code: 'UNAVAILABLE';
+        readonly retryable: true;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'yes';
+        readonly meaning: 'the actor was deactivated during the call, which may have saved its change';
+        readonly remedy: 'open a stream again; retry a call only if it is idempotent';
+    };
+    readonly ACTOR_CYCLE: {
+        readonly code: 'FAILED_PRECONDITION';
+        readonly retryable: false;
+        readonly maybeExecuted: true;
+        readonly arrived: 'atHandler';
+        readonly againstPeer: false;
+        readonly passing: 'no';
+        readonly meaning: 'an actor called itself, directly or through others, so the call would wait forever';
+        readonly remedy: 'pass the data along with the call instead of calling back';
+    };
 };
 
 class RpcChannel extends RpcChannel_2 {
@@ -5368,16 +5792,62 @@ class RpcServer_2 {
 
 type RunCommand = <Command extends KvCommand>(command: Command, timeoutMs: number) => Promise<ReplyTo<Command>>;
 
+interface RunStatus {
+    readonly attempt: number;
+    readonly endedAtMs?: number | undefined;
+    readonly outcome: 'running' | 'succeeded' | 'failed' | 'interrupted';
+    readonly scheduledAtMs: number;
+    readonly startedAtMs: number;
+    readonly worker: string;
+}
+
 interface Sample {
     readonly labels?: Readonly<Record<string, string>> | undefined;
     readonly part?: 'bucket' | 'sum' | 'count';
     readonly value: number;
 }
 
+declare namespace schedule {
+    export {
+        JobContext,
+        JobHandler,
+        ScheduleOptions,
+        schedule_2 as schedule,
+        listSchedules,
+        RunStatus,
+        ScheduleStatus
+    }
+}
+export { schedule }
+
+function schedule_2(name: string, options: ScheduleOptions, handler: JobHandler): Implementation;
+
+interface ScheduleOptions {
+    readonly cron?: string | undefined;
+    readonly every?: Duration | undefined;
+    readonly graceMs?: Duration | undefined;
+    readonly interrupted?: 'skip' | 'retry' | undefined;
+    readonly leaseMs?: Duration | undefined;
+    readonly missed?: 'latest' | 'all' | 'skip' | undefined;
+    readonly timeoutMs?: Duration | undefined;
+    readonly timeZone?: string | undefined;
+}
+
 interface SchedulerOptions {
     readonly bulkQuantumBytes: number;
     readonly controlReserveBytes: number;
     readonly streamQuantumBytes: number;
+}
+
+interface ScheduleStatus {
+    readonly lastError?: {
+        readonly scheduledAtMs: number;
+        readonly message: string;
+    } | undefined;
+    readonly lastRun?: RunStatus | undefined;
+    readonly name: string;
+    readonly nextAtMs?: number | undefined;
+    readonly timetable: string;
 }
 
 interface SegmentInspection {
@@ -5445,6 +5915,8 @@ interface SendScheduler {
 }
 
 type SendSchedulerFactory = () => SendScheduler;
+
+type SentInput<D> = D extends MethodDefinition<infer _Kind, infer _In, infer _Out, infer Raw> ? Accepted<Raw, InputOf<D>> : never;
 
 interface SequentialModel<State, Input, Output> {
     readonly initial: State;
@@ -5595,6 +6067,7 @@ const SETUP_REASONS: {
     readonly JOIN_FAILED: ReasonRow;
     readonly EVENTS_MISSED: ReasonRow;
     readonly BACKUP_CORRUPT: ReasonRow;
+    readonly IMPORT_UNSUPPORTED: ReasonRow;
     readonly INTERNAL_LIMIT: ReasonRow;
 };
 
@@ -5606,6 +6079,10 @@ interface SharedPut extends CommandSettle {
     resolveFrom(replies: Uint8Array, from: number, to: number): void;
     write(to: ByteWriter): void;
 }
+
+const SHUTDOWN_READ = 0;
+
+const SHUTDOWN_WRITE = 1;
 
 type Silence = 'cut' | 'standstill' | 'gone';
 
@@ -5763,6 +6240,7 @@ function startWatchdog(input: WatchdogOptions): () => void;
 
 interface StateMachine {
     apply(index: LogIndex, commands: readonly Uint8Array[], repliesWanted?: boolean): readonly Uint8Array[];
+    applyInSteps?(index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array | Iterator<void, Uint8Array, void>;
     applyList?(index: LogIndex, commands: Uint8Array, repliesWanted: boolean): Uint8Array;
     mayUseReserve?(command: Uint8Array): boolean;
     restore(chunks: AsyncIterable<Uint8Array>): Promise<void>;
@@ -5908,6 +6386,7 @@ interface StreamEndpoint {
     connections(): Iterable<Connection>;
     readonly counters: Readonly<Omit<EndpointCounters, OptionalCounter> & Partial<EndpointCounters>>;
     denyCertificates?(fingerprints: readonly string[]): void;
+    readonly engine?: 'addon' | 'matrixai' | undefined;
     readonly identity?: PeerIdentity;
     listen(accept: (connection: Connection) => ConnectionHandler): void;
     readonly segmentation?: string;
@@ -5927,6 +6406,8 @@ interface StreamsLeft {
     readonly bidirectional: number;
     readonly unidirectional: number;
 }
+
+function stringifyMessage(message: unknown): string;
 
 interface SubjectName {
     readonly type: 'dns' | 'uri' | 'ip';
@@ -6021,17 +6502,12 @@ interface Timer {
     cancel(): void;
 }
 
-class TlsContext {
+class TlsContext extends Credentials {
+    protected adopt(material: TlsMaterial): Promise<void>;
     configFor(packetBytes: number): NativeConfig;
-    denyAlso(fingerprints: readonly string[]): void;
-    get identity(): PeerIdentity;
-    static load(quiche: Quiche, options: TransportOptions, source: TlsOptions, clock: Clock, logger: Logger, ticketKey: Uint8Array): Promise<TlsContext>;
+    static load(engine: Engine, options: TransportOptions, source: TlsOptions, clock: Clock, logger: Logger, ticketKey: Uint8Array): Promise<TlsContext>;
     get privateKey(): string;
-    reload(): Promise<boolean>;
-    readonly reloadIntervalMs: number;
-    get sessionOwner(): string;
-    setTicketKey(key: Uint8Array): void;
-    get trust(): PeerTrust;
+    protected sealTicketsWith(key: Uint8Array): void;
 }
 
 interface TlsFiles {
@@ -6039,6 +6515,20 @@ interface TlsFiles {
     readonly certFile: string;
     readonly denyFile?: string;
     readonly keyFile: string;
+}
+
+interface TlsMaterial {
+    readonly authorities: readonly X509Certificate[];
+    readonly authoritiesDigest: string;
+    readonly ca: string;
+    readonly cert: string;
+    readonly denied: ReadonlySet<string>;
+    readonly distrust: string | undefined;
+    readonly identity: PeerIdentity;
+    readonly key: string;
+    readonly names: CredentialTexts;
+    readonly source: CredentialTexts;
+    readonly usage: UsageProblems;
 }
 
 type TlsOptions = (TlsFiles | TlsPem) & {
@@ -6051,6 +6541,8 @@ interface TlsPem {
     readonly deny?: readonly string[];
     readonly key: string;
 }
+
+function toNodeListener(handler: FetchHandler): (request: IncomingMessage, response: ServerResponse) => void;
 
 interface Tracing {
     (next: ClientInvoke<ClusterCallOptions>): ClientInvoke<ClusterCallOptions>;
@@ -6090,7 +6582,9 @@ declare namespace transport {
         LatencySummary,
         ChannelOptions,
         ClassScheduler,
+        createEndpoint,
         createQuicEndpoint,
+        EndpointOptions,
         QuicEndpointOptions,
         RpcChannel,
         RpcServer,
@@ -6106,8 +6600,10 @@ declare namespace transport {
         createFileSessionStore,
         createMemorySessionStore,
         Endpoint,
+        NodeEndpoint,
         SchedulerOptions,
-        SessionStore
+        SessionStore,
+        TransportStatus
     }
 }
 export { transport }
@@ -6128,11 +6624,12 @@ interface TransportOptions {
     readonly connectionWindowBytes: number;
     readonly datagramBytesMax: 'auto' | number;
     readonly earlyData: boolean;
+    readonly engine?: 'auto' | 'addon' | 'matrixai';
     readonly halfOpenMax: number;
     readonly handshakeTimeoutMs: number;
     readonly idleTimeoutMs: number;
     readonly keepAliveMs: number;
-    readonly longPackets: 'off' | 'bulk' | 'directors' | 'all';
+    readonly longPackets: 'auto' | 'off' | 'bulk' | 'directors' | 'all';
     readonly retryAboveHalfOpen: number;
     readonly segmentation: boolean;
     readonly socketBufferBytes: number;
@@ -6153,6 +6650,14 @@ interface TransportPair {
     readonly serverIdentity: PeerIdentity;
     readonly streamsMax: number;
     readonly streamWindowBytes: number;
+}
+
+interface TransportStatus {
+    readonly engine?: string | undefined;
+    readonly tcpConnections: number;
+    readonly tcpPeers: readonly string[];
+    readonly whyNoQuic?: string | undefined;
+    readonly whyNoTcp?: string | undefined;
 }
 
 interface TxnCommand {
@@ -6278,11 +6783,20 @@ type UntypedHandler = (input: unknown, context: CallContext) => unknown;
 
 type Usability = 0 | 1 | 2;
 
+interface UsageProblems {
+    readonly asClient: string | undefined;
+    readonly asServer: string | undefined;
+}
+
+type User = string | null | undefined;
+
 interface UserGroup {
     readonly id: number;
     readonly machine: StateMachine;
     readonly name?: string | undefined;
 }
+
+function userOf(input: Pick<CallContext, 'headers'>): string | undefined;
 
 function verifyBackup(bytes: Buffer): BackupHeader;
 
@@ -6401,6 +6915,15 @@ interface WorkerCounters {
 interface WorkerGroups extends Omit<Options, 'raft' | 'metadata' | 'backup'> {
     // @deprecated (undocumented)
     raft?: Options['raft'];
+}
+
+interface WorkerHost {
+    client(): Promise<ClusterClient>;
+    readonly clock: Clock;
+    readonly id: NodeId;
+    readonly instance: string;
+    readonly logger: Logger;
+    readonly random: Random;
 }
 
 interface WorkerKey {
