@@ -6,7 +6,7 @@ import { publicError, Rejection } from './errors.js';
 /** The lifetime of one request: it ends with its response, at its deadline, or when the HTTP client leaves. */
 export class Exchange {
   /** The headers of the response. */
-  readonly headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
+  readonly headers: Headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
   /** Those of the handler's headers that the HTTP client may receive. */
   readonly replyHeaders = new Map<string, string>();
   private readonly request: Request;

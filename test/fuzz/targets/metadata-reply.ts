@@ -44,6 +44,5 @@ export function fuzz(data: Buffer): void {
   const message = decoded(['MESSAGE_UNDECODABLE'], () => decodeWatchMessage(data));
   if (message === undefined) return;
   const [encoded = data] = encodeWatchMessage(message);
-  // Only the encoder itself makes messages partial, when it splits one.
-  deepStrictEqual(decodeWatchMessage(encoded), message.type === 'events' ? { ...message, isPartial: false } : message);
+  deepStrictEqual(decodeWatchMessage(encoded), message);
 }
