@@ -26,6 +26,7 @@ describe('base: limits', () => {
       [{ outstandingCallsMax: 65_537 }, /outstandingCallsMax <= 65,536/],
       [{ kvCommandBytesMax: LIMITS.kvValueBytesMax }, /a key and a value fit into a command/],
       [{ kvReplyBytesMax: LIMITS.kvValueBytesMax }, /a key and a value fit into a reply/],
+      [{ kvReplyBytesMax: LIMITS.kvLargeValueBytesMax }, /a key and a large value fit into a reply/],
       [{ walFlushBytes: LIMITS.walRecordBytesMax }, /walFlushBytes < walRecordBytesMax/],
     ];
     for (const [changed, rule] of contradictions) {
