@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'chai';
 import { transform } from 'esbuild';
@@ -22,10 +22,11 @@ describe('the package with the addon', () => {
 
   for (const [transport, env] of [
     ['the addon', ADDON_ONLY],
-    ['TCP, where only @matrixai/quic is allowed', { FLOTILLA_ENGINE: 'matrixai' }],
+    ['TCP, where the addon is not built', { FLOTILLA_ENGINE: 'auto' }],
   ] as const) {
     it(`runs the README's program in a worker thread, on ${transport}`, async () => {
       const project = await projectWith(env);
+      if (env !== ADDON_ONLY) rmSync(join(project.folder, 'node_modules/flotilla-rpc/lib/engine'), { recursive: true });
       project.write('main.mjs', "import { Worker } from 'node:worker_threads';new Worker('./readme.mjs');");
       expect(await project.node('main.mjs')).to.equal(PRINTED);
     });
