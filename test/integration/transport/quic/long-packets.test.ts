@@ -63,7 +63,7 @@ describe('Long packets', () => {
     });
   }
 
-  it('are by default for two directors whose path has short datagrams, and for no other pair', async () => {
+  it('are by default for two directors whose path has short datagrams, unless they use the addon, and for no other pair', async () => {
     const hasLong = async (from: NodeRole, to: NodeRole, datagramBytesMax: 1_350 | 'auto') => {
       const client = await endpoint(from, 'a', { transport: { datagramBytesMax } });
       const server = await endpoint(to, 'b', { transport: { datagramBytesMax } });
@@ -75,7 +75,8 @@ describe('Long packets', () => {
       await until('everything to come back', () => stream.size === 200_000);
       return client.counters.fragmentsSent + server.counters.fragmentsSent > 0;
     };
-    expect(await hasLong('director', 'director', 1_350)).to.equal(true);
+    const { engine } = await endpoint('director', 'c');
+    expect(await hasLong('director', 'director', 1_350)).to.equal(engine === 'matrixai');
     expect(await hasLong('director', 'director', 'auto')).to.equal(false);
     expect(await hasLong('client', 'director', 1_350)).to.equal(false);
     expect(await hasLong('director', 'worker', 1_350)).to.equal(false);
