@@ -1,4 +1,4 @@
-import { type ChildProcess, fork } from 'node:child_process';
+import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { profileArguments } from './profile.js';
 
 /** A program with its arguments that runs Node.js in its place, such as `nsenter`. Empty for none. */
@@ -17,14 +17,26 @@ export class Child {
   private stopping = false;
 
   /**
-   * @param entry the module to run, with the extension `.js`, relative to `base`
+   * @param entry the module to run, with the extension `.js`, relative to `base`; or a native program, which exchanges the
+   * messages as JSON lines on descriptor 3 and exits when that is closed
    * @param base the `import.meta.url` of the caller
    */
-  constructor(name: string, entry: string, base: string, args: readonly string[] = [], launcher: Launcher = []) {
+  constructor(
+    name: string,
+    entry: string | { readonly program: string },
+    base: string,
+    args: readonly string[] = [],
+    launcher: Launcher = [],
+  ) {
     this.name = name;
-    const file = new URL(base.endsWith('.ts') ? entry.replace(/\.js$/, '.ts') : entry, base);
-    const [execPath, ...execArgv] = [...launcher, process.execPath, ...process.execArgv, ...profileArguments(name)];
-    this.process = fork(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], execPath, execArgv });
+    if (typeof entry === 'string') {
+      const file = new URL(base.endsWith('.ts') ? entry.replace(/\.js$/, '.ts') : entry, base);
+      const [execPath, ...execArgv] = [...launcher, process.execPath, ...process.execArgv, ...profileArguments(name)];
+      this.process = fork(file, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'], execPath, execArgv });
+    } else {
+      const [program = '', ...rest] = [...launcher, entry.program, ...args];
+      this.process = spawn(program, rest, { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] });
+    }
     this.process.on('message', (message) => this.onMessage(message as ChildMessage));
     this.process.on('error', (error) => this.onEnd(error.message));
     this.process.on('exit', (code, signal) => this.onEnd(signal ?? `exit code ${code}`));

@@ -35,7 +35,7 @@ function judge(goal: Goal, value: number, suffix: string): GoalOutcome {
   const bound =
     goal.atLeast === undefined ? `at most ${formatValue(goal.atMost)}` : `at least ${formatValue(goal.atLeast)}`;
   const peer = goal.against?.system ?? goal.against?.case;
-  const what = `${goal.case} ${goal.metric}${peer === undefined ? '' : ` / ${peer}`}`;
+  const what = `${goal.case} ${goal.metric}${goal.system === 'flotilla' ? '' : ` of ${goal.system}`}${peer === undefined ? '' : ` / ${peer}`}`;
   return {
     reached,
     text: `goal ${reached ? 'reached' : 'MISSED '}  ${what}: ${formatValue(value)}${suffix} (${bound}${suffix})`,

@@ -1,0 +1,38 @@
+/** Finds or builds the native programs of peers. Each function throws an Error with the reason for skipping the peer. */
+import { execFile, spawnSync } from 'node:child_process';
+import { homedir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+
+const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));
+const CACHE = resolve(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), 'flotilla', 'bench');
+
+/** Builds the Go program in a folder of the repository, unless it is up to date. Resolves to its path. */
+export async function goProgram(folder: string): Promise<string> {
+  const program = join(CACHE, folder.replaceAll('/', '-'));
+  await build(folder, 'go', ['build', '-trimpath', '-buildvcs=false', '-o', program, '.']);
+  return program;
+}
+
+/** Builds the Rust program `name` in a folder of the repository, unless it is up to date. Resolves to its path. */
+export async function rustProgram(folder: string, name: string): Promise<string> {
+  const target = join(CACHE, name);
+  await build(folder, 'cargo', ['build', '--release', '--locked', '--quiet', '--target-dir', target]);
+  return join(target, 'release', name);
+}
+
+/** The program in the variable `NATS_SERVER`, or else the one on PATH. */
+export function natsServer(): string {
+  const program = process.env.NATS_SERVER ?? 'nats-server';
+  if (spawnSync(program, ['--version']).status === 0) return program;
+  throw new Error(`${program} does not run; to install it: export $(.ci/tool nats)`);
+}
+
+async function build(folder: string, compiler: string, args: readonly string[]): Promise<void> {
+  try {
+    await promisify(execFile)(compiler, args, { cwd: join(ROOT, folder) });
+  } catch (error) {
+    throw (error as NodeJS.ErrnoException).code === 'ENOENT' ? new Error(`${compiler} is not on PATH`) : error;
+  }
+}
