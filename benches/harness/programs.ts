@@ -11,7 +11,7 @@ const CACHE = resolve(process.env.XDG_CACHE_HOME ?? join(homedir(), '.cache'), '
 /** Builds the Go program in a folder of the repository, unless it is up to date. Resolves to its path. */
 export async function goProgram(folder: string): Promise<string> {
   const program = join(CACHE, folder.replaceAll('/', '-'));
-  await build(folder, 'go', ['build', '-trimpath', '-buildvcs=false', '-o', program, '.']);
+  await build(folder, 'go', ['build', '-buildvcs=false', '-o', program, '.']);
   return program;
 }
 
