@@ -15,14 +15,11 @@ await using cluster = await Cluster.local({
   gossip: { profile: 'local', probeIntervalMs: 400 },
 });
 
-// ANCHOR: members
 const membership = await cluster.directors[0]?.membership();
 if (membership === undefined) throw new Error('the director was closed');
 while (membership.liveCount < 3) await pause();
 for (const { id, role, state } of membership.members().sort(byId)) console.log(`${id}: ${role}, ${state}`);
-// ANCHOR_END: members
 
-// ANCHOR: listen
 const joined = new Promise<string>((resolve) => {
   membership.on('joined', ({ member }) => resolve(`${member.id}, zone ${member.tags.zone}`));
 });
@@ -30,27 +27,21 @@ const left = new Promise<string>((resolve) => {
   membership.on('left', ({ member }) => resolve(member.id));
 });
 membership.on('partitionSuspected', ({ missing }) => console.log(`cut off from ${missing.join(' and ')}`));
-// ANCHOR_END: listen
 
-// ANCHOR: seed
 const seed = cluster.workers.find(({ id }) => id === 'w1');
 if (seed === undefined) throw new Error('there is no w1');
 const newcomer = await cluster.addWorker({ id: 'w3', join: formatAddress(seed.address), tags: { zone: 'b' } });
-// ANCHOR_END: seed
 console.log(`joined: ${await joined}`);
 console.log(`w3 joined through w1, and is ${newcomer.registered ? 'registered with the director' : 'not registered'}`);
 await newcomer.drain({ timeoutMs: 1_000 });
 console.log(`left: ${await left}`);
 
-// ANCHOR: rotate
 const client = await cluster.client();
 const [before] = membership.keyring.keys();
 await client.admin.rotateGossipKeys();
-// ANCHOR_END: rotate
 while (isSame(membership.keyring.keys()[0], before)) await pause();
 console.log(`the gossip key has changed; members: ${membership.liveCount}`);
 
-// ANCHOR: events
 const events = membership.events();
 await cluster.workers.find(({ id }) => id === 'w2')?.close(); // The other members are not informed.
 for await (const event of events) {
@@ -59,7 +50,6 @@ for await (const event of events) {
   if (event.type === 'failed') await cluster.addWorker({ id: 'w2' });
   if (event.type === 'recovered') break;
 }
-// ANCHOR_END: events
 console.log(`members: ${membership.liveCount}`);
 
 function byId(a: { readonly id: string }, b: { readonly id: string }): number {

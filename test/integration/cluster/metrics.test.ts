@@ -14,11 +14,12 @@ const OF_OTHERS = ['flotilla_raft_member_lag_entries', 'flotilla_disk_free_bytes
 const PAGES = [
   'examples/monitoring/alerts.yml',
   'examples/monitoring/dashboard.json',
-  'book/src/guide/production.md',
+  'book/src/guide/backup.md',
+  'book/src/guide/monitoring.md',
   'book/src/guide/runbook.md',
   'book/src/guide/storage.md',
+  'book/src/guide/transports.md',
   'book/src/guide/tuning.md',
-  'book/src/reference/source-documents.md',
 ];
 
 describe('the metrics of a cluster', () => {
