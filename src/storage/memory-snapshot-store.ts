@@ -101,7 +101,10 @@ class MemoryDraft implements SnapshotDraft {
       return this.store.publish(this.snapshot);
     }
     await this.discard();
-    throw new FlotillaError('SNAPSHOT_CORRUPT', `snapshot ${this.meta.index}: the bytes received are not those sent`);
+    throw new FlotillaError(
+      'SNAPSHOT_CORRUPT',
+      `snapshot ${this.meta.index}: the received bytes differ from the sent bytes`,
+    );
   }
 
   close(): Promise<void> {

@@ -135,7 +135,7 @@ export class RaftCore {
   /** The state machine has applied everything up to `index`. */
   applied(index: LogIndex): void {
     const { node } = this;
-    assert(index <= node.log.applied, 'an index that was handed out to be applied');
+    assert(index <= node.log.applied, 'an index that was returned for applying');
     node.appliedIndex = maxIndex(node.appliedIndex, index);
     if (node.appliedIndex === node.log.applied) node.applyBytes = 0;
   }

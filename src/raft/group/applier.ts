@@ -224,7 +224,7 @@ export class Applier {
   private failed(index: LogIndex, error: unknown): void {
     if (error instanceof FlotillaError) this.host.fail(error);
     else {
-      const message = `the state machine threw at entry ${index}: ${String(error)}; it must answer with an error reply instead`;
+      const message = `the state machine threw at entry ${index}: ${String(error)}; it must return an error reply instead`;
       this.host.fail(new FlotillaError('STATE_MACHINE_FAILED', message, { cause: error }));
     }
   }

@@ -345,7 +345,7 @@ export class GroupEngine implements ApplierHost {
         this.fail(
           new FlotillaError(
             'LOG_DIVERGED',
-            `entry ${event.index} was applied here, and the leader ${this.members.nodeOf(event.from)} has another one in its place`,
+            `entry ${event.index} was applied here, and the leader ${this.members.nodeOf(event.from)} has a different entry at that index`,
           ),
         );
         break;

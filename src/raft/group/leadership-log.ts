@@ -58,7 +58,7 @@ export class LeadershipLog {
 
   transferAborted(to: NodeId | undefined): void {
     this.ownReason = undefined;
-    const message = `director ${to} has not taken over within an election timeout: this director leads on`;
+    const message = `director ${to} did not take over within an election timeout: this director remains the leader`;
     this.logger.warn({ group: this.group, to }, message);
   }
 
@@ -72,7 +72,7 @@ export class LeadershipLog {
     this.ownReason = 'its disk is full';
     this.logger.warn(
       { group: this.group, to },
-      `the disk of this director is full, so it hands leadership over to ${to}: free space here`,
+      `the disk of this director is full, so it transfers leadership to ${to}: free space here`,
     );
   }
 
@@ -89,7 +89,7 @@ export class LeadershipLog {
     this.counts.lost[isHandover ? 'handover' : reason] += 1;
     const why = isHandover ? `${by} has taken over, because ${ownReason}` : STEP_DOWN[reason](Math.round(forMs), by);
     this.lastReason = why;
-    const message = `this director leads no longer: ${why}${stallText(stalledMs)}`;
+    const message = `this director stepped down as leader: ${why}${stallText(stalledMs)}`;
     this.logger[isHandover ? 'info' : 'warn']({ group: this.group, term, reason }, message);
   }
 
@@ -113,10 +113,10 @@ export class LeadershipLog {
       this.logger.info({ group, term, leader }, `director ${leader} leads the group${leader === heir ? why : ''}`);
     } else if (previous !== undefined && this.cause === undefined) {
       const forMs = Math.round(silentMs);
-      this.cause = { reason: 'silence', text: `nothing was heard of ${previous} for ${forMs} ms` };
+      this.cause = { reason: 'silence', text: `no message was received from ${previous} for ${forMs} ms` };
       this.logger.info(
         { group, term, leader: previous, silentMs: forMs },
-        `no leader is known; ${previous} was last heard of ${forMs} ms ago${stallText(stalledMs)}`,
+        `no leader is known; the last message from ${previous} arrived ${forMs} ms ago${stallText(stalledMs)}`,
       );
     }
   }
@@ -130,15 +130,15 @@ export class LeadershipLog {
 }
 
 function handover(by: NodeId, why?: string): { readonly reason: 'handover'; readonly text: string } {
-  return { reason: 'handover', text: `${by} has handed it over${why === undefined ? '' : `, because ${why}`}` };
+  return { reason: 'handover', text: `${by} transferred leadership${why === undefined ? '' : `, because ${why}`}` };
 }
 
 function stallText(stalledMs: number): string {
-  return stalledMs === 0 ? '' : ` (this process had stood still for ${Math.round(stalledMs)} ms)`;
+  return stalledMs === 0 ? '' : ` (this process was paused for ${Math.round(stalledMs)} ms)`;
 }
 
 const STEP_DOWN: Readonly<Record<StepDownReason, (forMs: number, by: NodeId | undefined) => string>> = {
-  newerTerm: (_forMs, by) => `director ${by} was elected, or asks for votes`,
+  newerTerm: (_forMs, by) => `director ${by} was elected or is requesting votes`,
   quorumLost: (forMs) => `too few voters answered for ${forMs} ms`,
   diskStalled: (forMs) => `its disk has not finished a write for ${forMs} ms (raft.diskStallMs)`,
   removed: () => 'it was removed from the group',

@@ -22,7 +22,7 @@ export class LeadershipTracker {
       try {
         listener(this.view);
       } catch (error) {
-        this.logger.error({ error: String(error) }, 'a listener for leadership threw');
+        this.logger.error({ error: String(error) }, 'a leadership listener threw');
       }
     });
   }

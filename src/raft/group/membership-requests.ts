@@ -75,7 +75,7 @@ export class MembershipRequests {
   replacedBySnapshot(index: LogIndex): void {
     const error = RpcError.of(
       'PROPOSAL_UNKNOWN',
-      'a snapshot has replaced the log entry of the membership change; look at `flotilla status`',
+      'a snapshot has replaced the log entry of the membership change; check `flotilla status`',
     );
     this.end(
       this.changes.filter((change) => change.index <= index),
@@ -100,15 +100,12 @@ export class MembershipRequests {
 
   sweep(nowMs: number): void {
     if (nowMs < this.dueMs) return;
-    const unknown = RpcError.of(
-      'PROPOSAL_UNKNOWN',
-      'the change was not committed in time, and may still be carried out',
-    );
+    const unknown = RpcError.of('PROPOSAL_UNKNOWN', 'the change was not committed in time, and may still take effect');
     this.end(
       this.changes.filter((change) => change.deadlineMs <= nowMs),
       unknown,
     );
-    const late = RpcError.of('MEMBERSHIP_BUSY', 'leadership was not taken over in time');
+    const late = RpcError.of('MEMBERSHIP_BUSY', 'the leadership transfer timed out');
     this.endTransfers((transfer) => transfer.deadlineMs <= nowMs, late);
   }
 
@@ -156,23 +153,26 @@ function configError(reason: ProposalRefusal | ConfigRefusal): RpcError {
     case 'PROPOSAL_REMOVED':
       return RpcError.of('NOT_LEADER', 'this director does not lead the group');
     case 'PROPOSAL_TRANSFERRING':
-      return RpcError.of('MEMBERSHIP_BUSY', 'leadership is being handed over');
+      return RpcError.of('MEMBERSHIP_BUSY', 'a leadership transfer is in progress');
     case 'PROPOSAL_CONFIG_PENDING':
       return RpcError.of('MEMBERSHIP_BUSY', 'another membership change is in progress');
     case 'PROPOSAL_TOO_EARLY':
       return RpcError.of('MEMBERSHIP_BUSY', 'the leader was just elected and has committed nothing yet');
     case 'PROPOSAL_NOT_CAUGHT_UP':
-      return RpcError.of('MEMBER_NOT_CAUGHT_UP', 'the learner has not caught up; check that it runs, and try again');
+      return RpcError.of(
+        'MEMBER_NOT_CAUGHT_UP',
+        'the learner has not caught up; check that it is running, and try again',
+      );
     case 'PROPOSAL_TAIL_FULL':
-      return RpcError.of('PROPOSALS_FULL', 'too many bytes wait to be committed');
+      return RpcError.of('PROPOSALS_FULL', 'too many bytes are waiting to be committed');
     case 'CONFIG_EMPTY':
       return RpcError.of('MEMBERSHIP_INVALID', 'the change is empty, or would leave no voter');
     case 'CONFIG_TWO_JOIN':
-      return RpcError.of('MEMBERSHIP_INVALID', 'more than one director would join at once');
+      return RpcError.of('MEMBERSHIP_INVALID', 'only one director can join at a time');
     case 'CONFIG_MEMBER_UNKNOWN':
       return RpcError.of('MEMBERSHIP_INVALID', 'the change names a member that does not exist');
     case 'CONFIG_MEMBER_TWICE':
-      return RpcError.of('MEMBERSHIP_INVALID', 'the change names a member twice, or adds one that is a member already');
+      return RpcError.of('MEMBERSHIP_INVALID', 'the change names a member twice, or adds one that is already a member');
     case 'CONFIG_ROLE':
       return RpcError.of('MEMBERSHIP_INVALID', 'only a learner can be promoted and only a voter demoted');
     case 'CONFIG_TOO_LARGE':
@@ -183,5 +183,5 @@ function configError(reason: ProposalRefusal | ConfigRefusal): RpcError {
 function transferError(reason: TransferRefusal): RpcError {
   if (reason === 'TRANSFER_NOT_LEADER') return RpcError.of('NOT_LEADER', 'this director does not lead the group');
   if (reason === 'TRANSFER_BUSY') return RpcError.of('MEMBERSHIP_BUSY', 'another transfer is in progress');
-  return RpcError.of('MEMBERSHIP_INVALID', 'leadership can only be handed to another voter');
+  return RpcError.of('MEMBERSHIP_INVALID', 'leadership can only be transferred to another voter');
 }

@@ -119,7 +119,7 @@ export async function recoverGroup(
 ): Promise<void> {
   await withRemains(store, snapshots, async ({ remains, hardState, replaced }) => {
     const self = remains.config.members.find((member) => member.node === node);
-    if (self === undefined) throw new FlotillaError('MEMBER_UNKNOWN', `director ${node} is no member of this group`);
+    if (self === undefined) throw new FlotillaError('MEMBER_UNKNOWN', `director ${node} is not a member of this group`);
     const term = (Math.max(hardState.term, remains.lastTerm) + 1) as Term;
     const at = (offset: number) => (remains.lastIndex + offset) as LogIndex;
     const config = encodeConfig({ ...EMPTY_CONFIG, members: [self], voters: [self.id] });

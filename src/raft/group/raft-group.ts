@@ -205,7 +205,7 @@ export class RaftGroup implements ReplicatedGroup, GroupInbox {
     const member = engine.members.voterOn(to);
     if (member === undefined)
       throw RpcError.of('MEMBERSHIP_INVALID', `director ${to} is not a voter; promote it first`);
-    await engine.membership.transfer(member, this.deadline(timeoutMs), `${askedBy} has asked for it`);
+    await engine.membership.transfer(member, this.deadline(timeoutMs), `${askedBy} requested it`);
   }
 
   /** Starts an election immediately, unless a leader is known; see `RaftCore.campaign`. */

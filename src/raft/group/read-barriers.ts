@@ -56,7 +56,7 @@ export class ReadBarriers {
   ): void {
     const { options, counters } = this.host;
     if (this.waiting >= options.readsMax) {
-      settle.reject(RpcError.of('OVERLOADED', `${this.waiting} reads are waiting already`));
+      settle.reject(RpcError.of('OVERLOADED', `${this.waiting} reads are already waiting`));
       return;
     }
     counters.reads += 1;
@@ -90,7 +90,7 @@ export class ReadBarriers {
     queue.inProgress -= 1;
     if (state.index !== undefined) this.confirm(state.index, waiters);
     else if (state.refused === 'READ_QUEUE_FULL') {
-      this.reject(waiters, RpcError.of('OVERLOADED', 'too many reads wait for the leader'));
+      this.reject(waiters, RpcError.of('OVERLOADED', 'too many reads are waiting for the leader'));
     } else {
       this.retryMs = nowMs + this.host.options.raft.heartbeatIntervalMs;
       this.requeue(confirmation, nowMs);

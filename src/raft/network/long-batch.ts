@@ -125,7 +125,7 @@ export class LongAssembly {
   add(part: Buffer): void {
     const bytes = this.bytes + part.length;
     if (bytes > BATCH_BYTES_MAX) {
-      throw RpcError.of('MESSAGE_TOO_LARGE', `a batch is longer than ${BATCH_BYTES_MAX} bytes`);
+      throw RpcError.of('MESSAGE_TOO_LARGE', `a batch is larger than ${BATCH_BYTES_MAX} bytes`);
     }
     let { batch } = this;
     if (batch === undefined || batch.length < bytes) {

@@ -177,13 +177,13 @@ export class PeerLink {
 
   private onAlive(frame: Buffer): void {
     const epoch = decodeAlive(frame);
-    if (epoch === undefined) this.owner.onViolation('a sign of life that cannot be read');
+    if (epoch === undefined) this.owner.onViolation('a malformed node heartbeat');
     else this.owner.onAlive(epoch);
   }
 
   private onHandover(frame: Buffer): void {
     const note = decodeHandover(frame);
-    if (note === undefined) this.owner.onViolation('a reason for a handover that cannot be read');
+    if (note === undefined) this.owner.onViolation('a malformed reason for a leadership transfer');
     else this.owner.onHandover(note);
   }
 
@@ -194,7 +194,7 @@ export class PeerLink {
 
   private onBatch(bytes: Buffer, start: number): void {
     const envelopes = readMessages(bytes, start);
-    if (envelopes === undefined) this.owner.onViolation('a batch that cannot be read');
+    if (envelopes === undefined) this.owner.onViolation('a malformed batch');
     else this.owner.onMessages(envelopes);
   }
 

@@ -131,7 +131,7 @@ export class Peer implements LinkOwner {
       return;
     }
     const { trafficClass } = traitsOf(message);
-    assert(trafficClass !== 'bulk', 'a snapshot that goes by sendSnapshot');
+    assert(trafficClass !== 'bulk', 'snapshots to be sent with sendSnapshot');
     this.count(this.batches[trafficClass].add(group, from, message));
     network.counters.messagesSent += 1;
   }
@@ -175,7 +175,7 @@ export class Peer implements LinkOwner {
 
   /** Accepts a link that the peer has opened. Returns the frames for the peer. */
   accept(frames: AsyncIterable<unknown>): AsyncIterable<Uint8Array> {
-    if (this.links.size >= LINKS_MAX) throw RpcError.of('OVERLOADED', `${this.node} has ${LINKS_MAX} links already`);
+    if (this.links.size >= LINKS_MAX) throw RpcError.of('OVERLOADED', `${this.node} already has ${LINKS_MAX} links`);
     const link = new PeerLink(this, 'control', false);
     this.links.add(link);
     void link.read(frames);
@@ -226,7 +226,7 @@ export class Peer implements LinkOwner {
     }
     const trafficClass = LINK_CLASSES[hello.classNumber] ?? 'data';
     if (link.isDialed && trafficClass !== link.trafficClass) {
-      throw RpcError.of('PEER_VIOLATION', 'the reply to a link has another traffic class');
+      throw RpcError.of('PEER_VIOLATION', 'the reply to a link has a different traffic class');
     }
     if (this.instance !== undefined && this.instance !== hello.instance) this.onRestarted(link, hello.instance);
     this.instance = hello.instance;

@@ -361,7 +361,7 @@ export class Registration {
     } catch (error) {
       this.deps.logger.debug(
         { method: method.name, error: RpcError.from(error).message },
-        'the director could not be told',
+        'the director could not be notified',
       );
     }
   }

@@ -26,7 +26,7 @@ export function checkShare(
   const { sharedCertificateWorkersMax: workersMax, sharedCertificateMethodsMax: methodsMax } = LIMITS;
   const bytes = others.reduce((sum, other) => sum + recordBytes(other), recordBytes(worker));
   if (others.length < workersMax && size <= methodsMax && bytes <= LIMITS.sharedCertificateBytesMax) return;
-  const message = `the certificate of ${peer.id} is good for ${workersMax} workers, with ${methodsMax} methods and tags of ${LIMITS.sharedCertificateBytesMax} bytes in all; this would make ${others.length + 1}, ${size} and ${bytes}`;
+  const message = `the certificate of ${peer.id} is limited to ${workersMax} workers, ${methodsMax} methods and tags, and ${LIMITS.sharedCertificateBytesMax} bytes in total; this registration would make ${others.length + 1}, ${size} and ${bytes}`;
   throw RpcError.of('OVERLOADED', message);
 }
 

@@ -128,7 +128,7 @@ function bytesOf(message: WatchMessage): number {
 /** Only a worker may register, and only itself: its certificate must be valid for the id of the record. */
 function authorize({ id }: WorkerKeyRequest, { peer }: CallContext): void {
   if (peer.role !== 'worker') {
-    throw RpcError.of('FORBIDDEN', `only a worker registers; ${peer.id} is a ${peer.role}`);
+    throw RpcError.of('FORBIDDEN', `only workers can register; ${peer.id} is a ${peer.role}`);
   }
   if (!certifies(peer, id)) {
     throw RpcError.of('FORBIDDEN', `worker ${peer.id} must not change the registration of worker ${id}`);

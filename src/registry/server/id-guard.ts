@@ -42,7 +42,7 @@ export class IdGuard {
     const rank = compareCertificates(claimant, record);
     if (rank > 0) return;
     if (rank < 0) {
-      const message = `the id ${record.id} belongs to a worker with a certificate of its own: start this one with another id`;
+      const message = `the id ${record.id} belongs to a worker with a dedicated certificate: start this one with another id`;
       throw RpcError.of('WORKER_ID_IN_USE', message);
     }
     const isSamePlace = sameAddress(record.address, claimant.address);
@@ -62,7 +62,7 @@ export class IdGuard {
     if (this.refused !== claimant.instance) {
       logger.warn(
         { worker: record.id, address: holder, refused: other },
-        'a second worker with the same id was refused',
+        'a second worker with the same id was rejected',
       );
     }
     this.refused = claimant.instance;

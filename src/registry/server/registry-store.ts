@@ -247,7 +247,7 @@ function checkCertificate({ record }: LeasedWorker, key: WorkerKey): void {
   if (compareCertificates(key, record) >= 0) return;
   throw RpcError.of(
     'FORBIDDEN',
-    `worker ${record.id} has a certificate of its own; this is that of ${key.certificate}`,
+    `worker ${record.id} has a dedicated certificate; this certificate belongs to ${key.certificate}`,
   );
 }
 
@@ -256,7 +256,7 @@ function unknownLease({ id, instance }: WorkerKey): RpcError {
 }
 
 function changedTooOften(id: NodeId): RpcError {
-  return RpcError.of('PROPOSAL_LOST', `the record of worker ${id} changed ${ATTEMPTS_MAX} times while it was written`);
+  return RpcError.of('PROPOSAL_LOST', `the record of worker ${id} changed ${ATTEMPTS_MAX} times during the update`);
 }
 
 function isSame(present: WorkerRecord, worker: Omit<WorkerRecord, 'revision'>): boolean {

@@ -78,7 +78,7 @@ export async function* watchRegistry(options: WatchOptions): AsyncGenerator<Watc
 /** @throws RpcError `NO_LEADER` when this director has lost contact with the leader */
 export function checkContact(contact: Pick<LeaderContact, 'lost' | 'graceMs'> | undefined): void {
   if (contact?.lost !== true) return;
-  throw RpcError.of('NO_LEADER', `this director has known no leader for more than ${contact.graceMs} ms`);
+  throw RpcError.of('NO_LEADER', `this director has had no leader for more than ${contact.graceMs} ms`);
 }
 
 /** The field in which messages list all directors, if they are known. */

@@ -41,7 +41,8 @@ export async function replayJournal({ files, logOf, clock, logger }: ReplayOptio
     }
   }
   for (const writes of bySegment.values()) await complete(logOf, writes);
-  if (bySegment.size > 0) logger.info({ path: files.path, segments: bySegment.size }, 'completed the logs of groups');
+  if (bySegment.size > 0)
+    logger.info({ path: files.path, segments: bySegment.size }, 'replayed the journal into the group logs');
   await clearJournal(files);
   return tornTail !== undefined;
 }

@@ -78,7 +78,7 @@ export class LogRecovery {
       throw new LogDamage(
         file,
         0,
-        `the segment begins at entry ${header.firstIndex}, the one before ends at ${this.terms.last}`,
+        `the segment begins at entry ${header.firstIndex}, but the previous one ends at ${this.terms.last}`,
       );
     }
     this.catalog.add(sequence, bytes.length);
@@ -90,7 +90,7 @@ export class LogRecovery {
       throw new LogDamage(
         file,
         scan.end,
-        `a record does not verify, and the record at ${scan.proofAt} proves that it had been durable`,
+        `a record is corrupt, and the record at ${scan.proofAt} proves that it had been durable`,
       );
     }
     const unconfirmed = { from: scan.syncedTo, bytes: Buffer.from(bytes.subarray(scan.syncedTo, scan.end)) };
@@ -114,11 +114,11 @@ export class LogRecovery {
   private readHeader(file: string, sequence: number, bytes: Buffer): SegmentHeader {
     const header = decodeSegmentHeader(bytes, this.crc32);
     if (header === 'otherVersion') throw otherVersion(file, bytes);
-    if (header === 'notASegment' || header === 'damaged') throw new LogDamage(file, 0, 'the header does not verify');
+    if (header === 'notASegment' || header === 'damaged') throw new LogDamage(file, 0, 'the header is corrupt');
     if (header.group !== this.group) {
       throw new FlotillaError('DATA_DIR_FOREIGN', `${file} belongs to group ${header.group}, not ${this.group}`);
     }
-    if (header.sequence !== sequence) throw new LogDamage(file, 0, `the header says segment ${header.sequence}`);
+    if (header.sequence !== sequence) throw new LogDamage(file, 0, `the header names segment ${header.sequence}`);
     return header;
   }
 
@@ -215,7 +215,11 @@ function checkEnd({ file, header, scan }: LastSegment, next: SegmentHeader): voi
     throw new LogDamage(file, 0, `segment ${header.sequence + 1} is missing: ${next.sequence} comes after this one`);
   }
   if (scan.end < next.previousEnd || next.previousEnd < HEADER_BYTES) {
-    throw new LogDamage(file, scan.end, `the segment ends here, but its records went on to ${next.previousEnd}`);
+    throw new LogDamage(
+      file,
+      scan.end,
+      `the segment ends here, but the next segment expects it to end at ${next.previousEnd}`,
+    );
   }
   if (scan.end === next.previousEnd && scan.chain !== next.previousChain) {
     throw new LogDamage(file, scan.end, 'the last record is not the one that the next segment follows');

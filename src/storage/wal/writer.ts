@@ -131,7 +131,7 @@ export class LogWriter {
   /** Adds a record which confirms that everything before it is durable. Requires `isIdle` and `fitsSeal`. */
   addSeal(): void {
     assert(this.isIdle, 'a seal after durable records only');
-    assert(this.fitsSeal, 'room for a seal');
+    assert(this.fitsSeal, 'space for a seal');
     this.endRecord(RECORD.seal, this.beginRecord(0), 0);
   }
 
@@ -143,7 +143,7 @@ export class LogWriter {
    * that is not in the page cache, the kernel would have to read that page first.
    */
   nextChunk(): Chunk {
-    assert(this.inFlight.length === 0, 'one chunk in writing');
+    assert(this.inFlight.length === 0, 'one chunk write in flight');
     const buffer = this.pending;
     this.pending = this.inFlight;
     this.inFlight = buffer;

@@ -70,7 +70,7 @@ describe('the registry', () => {
       await asNode(cluster, role, 'x1', async (call) => {
         const error = await errorOf(call('register', { id: 'x1', ...REGISTRATION }));
         expect(error.reason).to.equal('FORBIDDEN');
-        expect(error.message).to.contain('only a worker registers');
+        expect(error.message).to.contain('only workers can register');
       });
     }
     expect(cluster.directors[0]?.workers()).to.have.lengthOf(1);

@@ -47,7 +47,7 @@ describe('three directors as processes, each with a small disk', () => {
     expect(await directors.output(['status'])).to.include(
       `the disk of ${full} is full: free space in its data directory`,
     );
-    expect(directors.running.get(full)?.stderr).to.include('so it hands leadership over to');
+    expect(directors.running.get(full)?.stderr).to.include('so it transfers leadership to');
     rmSync(foreign);
     await until(async () => !(await directors.output(['status'])).includes('is full'));
     expect(lock.isHeld).to.equal(true);

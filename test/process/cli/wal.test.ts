@@ -30,9 +30,7 @@ describe('flotilla wal', () => {
     await flip(segmentOf(dir, 1), 10_000);
     const inspected = await sandbox.run(['wal', 'inspect', dir]);
     expect(inspected.code).to.equal(1);
-    expect(inspected.stdout).to.match(
-      /^DAMAGED: \S*1\.wal: offset \d+: a record does not verify.*\n {2}what to do: stop/m,
-    );
+    expect(inspected.stdout).to.match(/^DAMAGED: \S*1\.wal: offset \d+: a record is corrupt.*\n {2}what to do: stop/m);
     const refused = await sandbox.run(['wal', 'repair', dir]);
     expect(refused.code).to.equal(1);
     expect(refused.stdout).to.match(/^group 0: damaged, and left as it is$/m);

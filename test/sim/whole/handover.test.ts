@@ -17,7 +17,7 @@ const CAUSES: readonly (readonly [string, Cause, RegExp])[] = [
     'the request of an operator',
     ({ clients, directors }, leader) =>
       clients[0]?.client?.admin.transferLeadership(directors.find((other) => other !== leader)!.id),
-    /c1 has asked for it/,
+    /c1 requested it/,
   ],
   [
     'the removal of the leader',
@@ -46,8 +46,8 @@ describe('the logs of the old and the new leader both name as the reason for a h
       cause(world, old);
       expect(await world.run(30_000, () => (world.leader ?? old) !== old)).to.equal(true);
       const lineWith = (start: string) => lines.findLast((line) => line.startsWith(start));
-      expect(lineWith(`${old.id}: this director leads no longer`)).to.match(reason);
-      expect(lineWith(`${world.leader?.id}: this director leads the group: ${old.id} has handed it over`)).to.match(
+      expect(lineWith(`${old.id}: this director stepped down as leader`)).to.match(reason);
+      expect(lineWith(`${world.leader?.id}: this director leads the group: ${old.id} transferred leadership`)).to.match(
         reason,
       );
     });

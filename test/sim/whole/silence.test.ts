@@ -62,7 +62,7 @@ describe('nodes notice, and log, in virtual time', () => {
     await world.run(2_000);
     for (const follower of followers) follower.resume();
     const tells = says(
-      /no leader is known; d\d was last heard of \d+ ms ago \(this process had stood still for \d{4} ms\)/,
+      /no leader is known; the last message from d\d arrived \d+ ms ago \(this process was paused for \d{4} ms\)/,
     );
     expect(await world.run(3_000, tells)).to.equal(true);
   });

@@ -74,7 +74,7 @@ describe('storage: snapshot store', () => {
     const store = new MemorySnapshotStore();
     const draft = await store.draft(metaOf(5));
     await draft.write(Buffer.from('jello'));
-    await rejects(draft.finish(5, 1234), /not those sent/, 'SNAPSHOT_CORRUPT');
+    await rejects(draft.finish(5, 1234), /differ from the sent bytes/, 'SNAPSHOT_CORRUPT');
     expect((await store.draft(metaOf(5))).receivedBytes).to.equal(0);
   });
 

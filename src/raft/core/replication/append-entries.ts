@@ -93,7 +93,8 @@ function faultOf({ previous, entries, term }: AppendRequest): string | undefined
   for (const entry of entries) {
     if (entry.index !== index + 1) return `entry ${entry.index} after ${index}`;
     if (entry.term < last || entry.term > term) return `entry ${entry.index} has term ${entry.term}`;
-    if (entry.type === 'config' && decodeConfig(entry.data) === undefined) return `entry ${entry.index} is no config`;
+    if (entry.type === 'config' && decodeConfig(entry.data) === undefined)
+      return `entry ${entry.index} is not a valid configuration`;
     index = entry.index;
     last = entry.term;
   }
@@ -105,7 +106,7 @@ export function onAppendAccept(node: RaftNode, leadership: Leadership, from: Mem
   const progress = leadership.peers.get(from);
   if (progress === undefined) return;
   if (match > node.log.lastIndex) {
-    reportViolation(node, from, `it acknowledges ${match}, which was never sent`);
+    reportViolation(node, from, `it acknowledged index ${match}, which was never sent`);
     return;
   }
   progress.activeMs = node.nowMs;
@@ -134,7 +135,8 @@ export function onAppendReject(
   const agreement = hint.term > 0 ? node.log.agreementHint(hint.index, hint.term).index : hint.index;
   const before = progress.match;
   progress.rejected(rejected, agreement);
-  if (progress.match < before) reportViolation(node, from, `it acknowledged ${before} and holds ${agreement} at most`);
+  if (progress.match < before)
+    reportViolation(node, from, `it acknowledged index ${before}, but its log matches only up to ${agreement}`);
 }
 
 function resumeReplication(node: RaftNode, progress: Progress): void {

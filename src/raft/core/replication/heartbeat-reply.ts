@@ -19,7 +19,7 @@ export function onHeartbeatReply(
   const progress = leadership.peers.get(from);
   if (progress === undefined) return;
   if (round > leadership.rounds.current) {
-    reportViolation(node, from, `it answers heartbeat round ${round}, which was never sent`);
+    reportViolation(node, from, `it replied to heartbeat round ${round}, which was never sent`);
     return;
   }
   progress.activeMs = node.nowMs;

@@ -142,7 +142,7 @@ export class BatchProposer {
 
   /** Rejects a batch during which the state machine threw. */
   rejectUnknown(batch: PendingBatch): void {
-    this.reject(batch, RpcError.of('PROPOSAL_UNKNOWN', 'this director stopped while it executed the command'));
+    this.reject(batch, RpcError.of('PROPOSAL_UNKNOWN', 'this director stopped while executing the command'));
   }
 
   /**
@@ -169,7 +169,7 @@ export class BatchProposer {
   steppedDown(): void {
     for (let next = this.inFlight.shift(); next !== undefined; next = this.inFlight.shift()) this.orphans.push(next);
     this.low.forget();
-    this.rejectQueued(RpcError.of('NOT_LEADER', 'this director does not lead the group any more'));
+    this.rejectQueued(RpcError.of('NOT_LEADER', 'this director is no longer the leader of the group'));
   }
 
   /**
@@ -181,7 +181,7 @@ export class BatchProposer {
     const unknown = RpcError.of('PROPOSAL_UNKNOWN', 'the command was not committed in time, and may still be executed');
     const batches = this.batchesInFlight();
     for (const batch of batches) this.host.counters.unknown += batch.rejectDue(nowMs, unknown);
-    const full = RpcError.of('PROPOSALS_FULL', 'the command waited too long for those before it; it was not proposed');
+    const full = RpcError.of('PROPOSALS_FULL', 'the command timed out behind earlier commands; it was not proposed');
     this.host.counters.refused +=
       this.queue.rejectDue(nowMs, full) +
       this.low.queue.rejectDue(nowMs, full) +
@@ -222,7 +222,7 @@ export class BatchProposer {
     }
     const queued = queue.bytes + (this.held?.payload.length ?? 0);
     if (queued + costOf({ bytes }) > queueBytesMax) {
-      return RpcError.of('PROPOSALS_FULL', `${queued} bytes of commands are waiting already`);
+      return RpcError.of('PROPOSALS_FULL', `${queued} bytes of commands are already waiting`);
     }
     return undefined;
   }
@@ -309,7 +309,7 @@ const REASON_COUNTERS = {
 
 function refusalError(reason: ProposalRefusal): RpcError {
   if (reason === 'PROPOSAL_TRANSFERRING') {
-    return RpcError.of('NO_LEADER', 'leadership is being handed over; the command was not proposed');
+    return RpcError.of('NO_LEADER', 'a leadership transfer is in progress; the command was not proposed');
   }
   return RpcError.of('NOT_LEADER', 'this director does not lead the group');
 }

@@ -89,7 +89,7 @@ export class CommandRouter {
     if (this.forwardedBytes + cost > queueBytesMax) {
       throw RpcError.of(
         'PROPOSALS_FULL',
-        `${this.forwardedBytes} bytes of commands are waiting for the leader already`,
+        `${this.forwardedBytes} bytes of commands are already waiting for the leader`,
       );
     }
   }
@@ -182,7 +182,9 @@ export class ForwardedCommands {
     for (const forwarded of this.waiting) {
       if (forwarded.leader === leader) continue;
       this.waiting.delete(forwarded);
-      forwarded.reject(RpcError.of('PROPOSAL_UNKNOWN', `${leader} leads now; ${forwarded.leader} had not answered`));
+      forwarded.reject(
+        RpcError.of('PROPOSAL_UNKNOWN', `the leader changed to ${leader} before ${forwarded.leader} replied`),
+      );
     }
   }
 }

@@ -85,7 +85,7 @@ export async function unpackChunk(
     const { whole, checksums } = checksumsOf(plain);
     if (whole === chunk.checksum) return { plain, checksums };
   }
-  throw RpcError.of('PEER_VIOLATION', `the chunk at ${offset} is not what its checksum says`);
+  throw RpcError.of('PEER_VIOLATION', `the chunk at ${offset} does not match its checksum`);
 }
 
 function checksumsOf(plain: Uint8Array): { readonly whole: number; readonly checksums: readonly number[] } {

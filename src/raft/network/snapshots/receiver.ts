@@ -139,14 +139,16 @@ export class SnapshotReceiver {
     const { group } = begin;
     for (let before = this.running.get(group); before !== undefined; before = this.running.get(group)) {
       if (before.begin.message.term > begin.message.term) {
-        throw RpcError.of('OVERLOADED', 'the group receives a snapshot from a newer leader', { retryAfterMs: BUSY_MS });
+        throw RpcError.of('OVERLOADED', 'the group is receiving a snapshot from a newer leader', {
+          retryAfterMs: BUSY_MS,
+        });
       }
       before.stop();
       await before.ended;
     }
     if (this.isClosed) throw RpcError.of('CLOSED', 'the director is closing');
     if (this.running.size >= this.host.transfer.receiversMax) {
-      const message = `${this.running.size} snapshots are being received already`;
+      const message = `${this.running.size} snapshots are already being received`;
       throw RpcError.of('OVERLOADED', message, { retryAfterMs: BUSY_MS });
     }
     let end = (): void => undefined;

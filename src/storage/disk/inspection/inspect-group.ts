@@ -208,9 +208,9 @@ class SegmentWalk {
 
   /** Adds the damage in a segment after the first damaged one, as far as the segment alone shows it. */
   private addOwnDamage(file: string, { header, scan }: SegmentReport): void {
-    if (typeof header === 'string') this.addDamage(file, 0, 'the header does not verify', REBUILD);
+    if (typeof header === 'string') this.addDamage(file, 0, 'the header is corrupt', REBUILD);
     else if (scan !== undefined && scan.tail !== 'clean')
-      this.addDamage(file, scan.end, 'a record does not verify', REBUILD);
+      this.addDamage(file, scan.end, 'a record is corrupt', REBUILD);
   }
 
   private addDamage(file: string, offset: number, what: string, advice: string): void {
@@ -227,7 +227,7 @@ function describe(file: string, sequence: number, sizeBytes: number, report: Seg
 /** A damaged snapshot prevents a start only if there is no valid snapshot from which the log continues. */
 function problemOf({ file, state, what }: SnapshotInspection, newest: number | undefined, base: number): LogProblem[] {
   if (state !== 'damaged') return [];
-  const place = { file, offset: 0, what: what ?? 'it does not verify' };
+  const place = { file, offset: 0, what: what ?? 'it is corrupt' };
   if (newest === undefined || newest < base) return [{ kind: 'damaged', ...place, advice: REBUILD }];
   const advice = `the node starts from the snapshot of entry ${newest} instead; the file can be removed`;
   return [{ kind: 'bypassed', ...place, advice }];
@@ -304,5 +304,5 @@ async function withFile<T>(
 const REBUILD =
   'stop the node, move its data aside with `flotilla wal repair DIR --discard-damaged`, then remove this director ' +
   'from the cluster and add it again: it is rebuilt from its peers';
-const CUT = 'nothing: the node cuts it when it starts, or `flotilla wal repair DIR` does';
+const CUT = 'nothing: the node truncates it when it starts, or `flotilla wal repair DIR` does';
 const ATTEMPTS_MAX = 4;

@@ -63,7 +63,7 @@ export async function reopenSegment(
   const file = await files.open(name);
   try {
     if (tornTail !== undefined) {
-      logger.warn({ file: name, ...tornTail }, 'cut an unfinished write off the end of the log');
+      logger.warn({ file: name, ...tornTail }, 'truncated an unfinished write at the end of the log');
       await cutTornTail(file, tornTail);
     }
     if (unconfirmed !== undefined) {

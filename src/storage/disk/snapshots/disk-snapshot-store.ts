@@ -227,7 +227,7 @@ class FileDraft implements SnapshotDraft {
       const foot = await this.writer.finish();
       await this.close();
       if (foot.sizeBytes !== sizeBytes || foot.checksum !== checksum) {
-        throw damaged(this.store.pathOf(this.name), 'the bytes received are not those that were sent');
+        throw damaged(this.store.pathOf(this.name), 'the received bytes differ from the sent bytes');
       }
       return await this.store.publish(this.name, this.meta);
     } catch (error) {

@@ -194,7 +194,7 @@ export class SnapshotFileReader {
     const head = await readHead(file, name, group, crc32);
     const size = await file.sizeBytes();
     const foot = decodeFoot(await file.read(Math.max(0, size - FOOT_BYTES), FOOT_BYTES), crc32);
-    if (foot === undefined) throw damaged(name, 'it has no end');
+    if (foot === undefined) throw damaged(name, 'its footer is missing or corrupt');
     if (endOfFrames(head.size, foot.sizeBytes) + FOOT_BYTES !== size) throw damaged(name, 'its size is wrong');
     return new SnapshotFileReader(file, name, head, foot, crc32);
   }
@@ -278,7 +278,7 @@ export class SnapshotFileReader {
     for (let at = from; at < end; at += FRAME_BYTES) {
       const frame = decodeFrame(block, frameStart(0, at - from), this.crc32);
       if (frame?.payload.length !== Math.min(FRAME_BYTES, end - at)) {
-        throw damaged(this.name, `the frame at byte ${at} does not verify`);
+        throw damaged(this.name, `the frame at byte ${at} is corrupt`);
       }
       yield frame;
     }

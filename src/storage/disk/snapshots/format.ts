@@ -38,7 +38,7 @@ export function headBytes(start: Buffer): number {
 export function decodeHead(head: Buffer, group: number, file: string, crc32: Crc32): SnapshotMeta {
   const isWhole = head.length > HEAD_BYTES && headBytes(head) === head.length;
   if (!isWhole || crc32(head.subarray(0, -4)) !== head.readUInt32LE(head.length - 4)) {
-    throw damaged(file, 'its head does not verify');
+    throw damaged(file, 'its header is corrupt');
   }
   if (head.readUInt8(7) !== VERSION) throw unsupportedFormat(file, head.readUInt8(7), VERSION);
   if (head.readUInt32LE(8) !== group) {

@@ -19,7 +19,7 @@ describe('raft/group: full disks', () => {
     const leader = await cluster.leader();
     expect(leader).to.not.equal(full);
     expect(lines.join('\n')).to.include(
-      `${full.node}: the disk of this director is full, so it hands leadership over to ${leader.node}: free space here`,
+      `${full.node}: the disk of this director is full, so it transfers leadership to ${leader.node}: free space here`,
     );
     expect(full.group.status().isDiskFull).to.equal(true);
     await cluster.clock.advance(60_000);

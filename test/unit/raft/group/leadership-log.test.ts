@@ -26,17 +26,19 @@ describe('raft/group: the log of leadership', () => {
     await cluster.until(() => others.some(({ group }) => group.leadership.isLeading), 'another leader');
     await cluster.until(() => !old.group.leadership.isLeading, 'the old one gave up');
     const text = lines.join('\n');
-    expect(text).to.match(new RegExp(`no leader is known; ${old.node} was last heard of \\d+ ms ago`));
+    expect(text).to.match(new RegExp(`no leader is known; the last message from ${old.node} arrived \\d+ ms ago`));
     expect(text).to.match(
-      new RegExp(`${old.node}: this director leads no longer: too few voters answered for \\d+ ms`),
+      new RegExp(`${old.node}: this director stepped down as leader: too few voters answered for \\d+ ms`),
     );
-    expect(text).to.match(new RegExp(`: this director leads the group: nothing was heard of ${old.node} for \\d+ ms`));
+    expect(text).to.match(
+      new RegExp(`: this director leads the group: no message was received from ${old.node} for \\d+ ms`),
+    );
     const heir = others.find(({ group }) => group.leadership.isLeading);
     expect(heir?.group.leaderships.won).to.deep.equal({ start: 0, silence: 1, handover: 0 });
     expect(old.group.leaderships.lost).to.include({ quorumLost: 1, newerTerm: 0, handover: 0 });
   });
 
-  it('tells at every director who has handed over, and at the old leader who has asked for it', async () => {
+  it('tells at every director who has handed over, and at the old leader who requested it', async () => {
     const { cluster, old, others, lines } = await started();
     const [heir, third] = others as [(typeof others)[0], (typeof others)[0]];
     await cluster.run(old.group.transferLeadership(heir.node, 5_000, 'operator'));
@@ -44,10 +46,10 @@ describe('raft/group: the log of leadership', () => {
     expect(old.group.leaderships.lost).to.include({ handover: 1, newerTerm: 0 });
     expect(heir.group.leaderships.won).to.include({ handover: 1, start: 0 });
     expect(lines).to.have.members([
-      `${old.node}: this director leads no longer: ${heir.node} has taken over, because operator has asked for it`,
-      `${old.node}: director ${heir.node} leads the group: ${old.node} has handed it over`,
-      `${heir.node}: this director leads the group: ${old.node} has handed it over`,
-      `${third.node}: director ${heir.node} leads the group: ${old.node} has handed it over`,
+      `${old.node}: this director stepped down as leader: ${heir.node} has taken over, because operator requested it`,
+      `${old.node}: director ${heir.node} leads the group: ${old.node} transferred leadership`,
+      `${heir.node}: this director leads the group: ${old.node} transferred leadership`,
+      `${third.node}: director ${heir.node} leads the group: ${old.node} transferred leadership`,
     ]);
   });
 });
