@@ -237,7 +237,9 @@ export class ClusterRuntime {
     const { runtime, node, cluster, memory, raft, compression } = deps;
     const { clock, random, logger } = runtime;
     const write = (addresses: Record<string, string>): void => {
-      memory.write({ addresses }).catch((error: unknown) => logger.warn({ error }, 'addresses are not written down'));
+      memory
+        .write({ addresses })
+        .catch((error: unknown) => logger.warn({ error }, 'the director addresses could not be saved'));
     };
     const known = new DirectorAddresses(memory.record.addresses, write, deps.peers);
     // Directors may have moved since the last start, or the command line may name old addresses. Both are tried.
@@ -285,7 +287,8 @@ export class ClusterRuntime {
       await this.access.inherit();
     } catch (error) {
       const { leader } = this.metadata.group.leadership;
-      const why = leader === undefined ? 'no leader yet: too few directors run' : 'the log is still being applied';
+      const why =
+        leader === undefined ? 'no leader yet: too few directors are running' : 'the log is still being applied';
       logger.warn({ error: RpcError.from(error).message }, why);
     }
     this.access.use();

@@ -110,7 +110,10 @@ function advertised(given: string | undefined, asPeer: SocketAddress | undefined
   const bound = runtime.endpoint.address;
   const { host, port } = given === undefined ? (asPeer ?? bound) : parseAddress(given);
   if (isWildcard(host)) {
-    runtime.logger.warn({ host }, 'listens on all interfaces: name the address for other machines with advertise');
+    runtime.logger.warn(
+      { host },
+      'listening on all interfaces: set advertise to the address that other machines should use',
+    );
     return { host: host === '::' ? '::1' : '127.0.0.1', port: bound.port };
   }
   const address = { host, port: port === 0 ? bound.port : port };

@@ -41,7 +41,7 @@ export class DirectorCalls {
     for (const { to, address, moved } of this.running) {
       const present = this.deps.addressOf(to);
       if (present === undefined || sameAddress(present, address)) continue;
-      moved.abort(RpcError.of('CONNECTION_LOST', `director ${to} is elsewhere by now`));
+      moved.abort(RpcError.of('CONNECTION_LOST', `director ${to} has moved to another address`));
     }
   }
 }

@@ -392,7 +392,7 @@ export class Director implements AsyncDisposable {
 
   /** Ends a director that was removed from the cluster, when it has handed leadership over and answered its last calls. */
   private async leave(): Promise<void> {
-    const message = `director ${this.id} was removed from the cluster; its data directory is of no use any more`;
+    const message = `director ${this.id} was removed from the cluster; its data directory can no longer be used`;
     await pause(this.deps.runtime.clock, LINGER_MS);
     if (this.closing === undefined) this.end(new FlotillaError('MEMBER_UNKNOWN', message));
   }
@@ -400,7 +400,7 @@ export class Director implements AsyncDisposable {
   /** Closes the director after a failure, because it can acknowledge nothing more. */
   private end(error: FlotillaError): void {
     const { logger } = this.deps.runtime;
-    logger.error({ code: error.code, error: error.message }, 'the director ends');
+    logger.error({ code: error.code, error: error.message }, 'the director is stopping');
     this.failure ??= error;
     const closed = this.close().catch((thrown: unknown) =>
       logger.error({ error: thrown }, 'the director did not close'),
@@ -429,7 +429,8 @@ export class Director implements AsyncDisposable {
     const late = pause(clock, CLOSE_TIMEOUT_MS, waited.signal).then(() => true);
     const isLate = await Promise.race([Promise.allSettled([closed]).then(() => false), late]);
     waited.abort();
-    if (isLate) logger.error({ waitedMs: CLOSE_TIMEOUT_MS }, 'the disk does not answer: closed without it');
+    if (isLate)
+      logger.error({ waitedMs: CLOSE_TIMEOUT_MS }, 'the disk is not responding: closed without waiting for it');
     await Promise.all([this.deps.channels.close(), this.http?.close()]);
     await closeSockets(this.deps.runtime, 'the director is shutting down');
     const released = closed.finally(() => this.deps.storage.close());

@@ -80,7 +80,7 @@ function authorizeDirector({ peer }: CallContext, node: string): void {
   if (peer.role === 'director' && peer.id === node) return;
   throw RpcError.of(
     'FORBIDDEN',
-    `the certificate is that of ${peer.role} ${peer.id}: it cannot speak for director ${node}`,
+    `the certificate belongs to ${peer.role} ${peer.id}: it cannot act as director ${node}`,
   );
 }
 
@@ -108,7 +108,7 @@ export async function changeMembers(
   const reply = await membership.change(request, deadlineMs - clock.nowMs());
   if (isLeaving(request)) {
     await directory.remove(request.node).catch((error: unknown) => {
-      logger.warn({ error, director: request.node }, 'clients are still told of a removed director');
+      logger.warn({ error, director: request.node }, 'a removed director is still advertised to clients');
     });
   }
   return reply;

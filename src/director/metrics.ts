@@ -59,9 +59,9 @@ function queueMetrics(queues: readonly QueueStatus[]): Metric[] {
     return { name: `queue_${name}`, type: 'gauge', help, samples };
   };
   return [
-    of('waiting_calls', 'Calls that wait for a slot or a worker, in all clients.', ({ waiting }) => waiting),
+    of('waiting_calls', 'Calls waiting for a slot or a worker, across all clients.', ({ waiting }) => waiting),
     of('oldest_wait_seconds', 'How long the oldest waiting call has waited.', (queue) => queue.oldestWaitMs / 1_000),
-    of('busy_slots', 'Slots in which calls are running, at all workers.', ({ busySlots }) => busySlots),
+    of('busy_slots', 'Slots with a running call, across all workers.', ({ busySlots }) => busySlots),
     of('slots', 'Sum of the concurrency of all active workers.', ({ slots }) => slots),
   ];
 }
@@ -158,7 +158,7 @@ function waitingOf(groups: readonly WaitingGroup[]): Metric {
   return {
     name: 'raft_groups_waiting',
     type: 'gauge',
-    help: 'Groups in which this director does not take part: not started anywhere yet, or running without it.',
+    help: 'Groups that this director has not joined: not bootstrapped yet, or running without it.',
     samples: [
       { labels: { state: 'not_begun' }, value: groups.length - begun },
       { labels: { state: 'begun' }, value: begun },
@@ -190,14 +190,10 @@ function metadataMetrics(metadata: MetadataStatus | undefined): Metric[] {
   const { keys, bytes, memoryBytes, fullness } = metadata;
   const of = (name: string, help: string, value: number): Metric => single('gauge', `metadata_${name}`, help, value);
   return [
-    of('keys', 'Keys in the metadata, with those of the cluster itself.', keys),
+    of('keys', 'Keys in the metadata store, including internal keys.', keys),
     of('size_bytes', 'Size of all keys and values, including their history.', bytes),
-    of('memory_bytes', 'Memory that keys and values take at this director.', memoryBytes),
-    of(
-      'fullness_ratio',
-      'Part of the room for keys and values that is in use. Writes are refused from 1 on.',
-      fullness,
-    ),
+    of('memory_bytes', 'Memory used by keys and values on this director.', memoryBytes),
+    of('fullness_ratio', 'Fraction of the key-value quota in use. Writes are rejected at 1 or above.', fullness),
   ];
 }
 
@@ -259,10 +255,10 @@ export function directorProblem(
   const behind = named(({ commitIndex, appliedIndex }) => commitIndex - appliedIndex > BEHIND_ENTRIES);
   const full = named(({ isDiskFull }) => isDiskFull);
   if (isDraining) return 'draining';
-  if (groups.length === 0) return 'the director is still founding or joining its cluster';
+  if (groups.length === 0) return 'the director is still bootstrapping or joining its cluster';
   if (leaderless !== '') return `no leader of ${leaderless}`;
   if (behind !== '') return `still applying the log of ${behind}`;
-  if (full !== '') return `the disk is full: ${full} takes no writes`;
+  if (full !== '') return `the disk is full: ${full} accepts no writes`;
   return certificateProblem(runtime);
 }
 

@@ -49,7 +49,7 @@ export class NodeMemory {
     }
     const record = parseRecord(found);
     if (record.node !== node) {
-      const message = `the data directory is that of director ${record.node}, not of ${node}; check --data and --id`;
+      const message = `the data directory belongs to director ${record.node}, not to ${node}; check --data and --id`;
       throw new FlotillaError('DATA_DIR_FOREIGN', message);
     }
     return new NodeMemory(file, record);

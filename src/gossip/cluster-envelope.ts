@@ -16,10 +16,10 @@ export class ClusterEnvelope {
   /** @throws RpcError `CLUSTER_MISMATCH`, `INPUT_INVALID` */
   unwrap(message: unknown): Uint8Array {
     if (!(message instanceof Uint8Array) || message.length < CLUSTER_TAG_BYTES) {
-      throw RpcError.of('INPUT_INVALID', 'a gossip message is bytes that begin with the tag of the cluster');
+      throw RpcError.of('INPUT_INVALID', 'a gossip message must be bytes that begin with the cluster tag');
     }
     if (this.tag.compare(message, 0, CLUSTER_TAG_BYTES) !== 0) {
-      throw RpcError.of('CLUSTER_MISMATCH', 'the node gossips in another cluster');
+      throw RpcError.of('CLUSTER_MISMATCH', 'the node belongs to another cluster');
     }
     return message.subarray(CLUSTER_TAG_BYTES);
   }

@@ -33,7 +33,7 @@ export class EventHub<E extends { readonly type: string }> {
       try {
         listener(event);
       } catch (error) {
-        this.logger.error({ error: String(error), event: event.type }, 'a listener of membership events threw');
+        this.logger.error({ error: String(error), event: event.type }, 'a membership event listener threw');
       }
     }
     for (const reader of this.readers) reader.push(event);

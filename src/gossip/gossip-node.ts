@@ -150,7 +150,7 @@ export class GossipNode {
     await this.untilJoined(timeoutMs, signal);
     this.checkNotClosed();
     if (this.core.liveCount > 1) return;
-    if (signal?.aborted === true) throw RpcError.of('CANCELLED_BY_CALLER', 'the join was given up');
+    if (signal?.aborted === true) throw RpcError.of('CANCELLED_BY_CALLER', 'the join was cancelled');
     const why = this.calls.lastFailure ?? 'no answer';
     throw new FlotillaError('JOIN_FAILED', `no member answered at ${others.map(formatAddress).join(', ')}: ${why}`);
   }
@@ -392,8 +392,13 @@ export function gossipMetrics(gossip: GossipNode | undefined): Metric[] {
   if (gossip === undefined) return [];
   const { core, datagrams } = gossip.counters;
   return [
-    single('gauge', 'gossip_members', 'Members that are alive or suspected, with this node.', gossip.liveCount),
-    single('gauge', 'gossip_awareness', 'How slow this node seems to be itself; 0 is healthy.', gossip.awareness),
+    single('gauge', 'gossip_members', 'Members that are alive or suspected, including this node.', gossip.liveCount),
+    single(
+      'gauge',
+      'gossip_awareness',
+      'Local health score of this node (Lifeguard); 0 is healthy, higher is slower.',
+      gossip.awareness,
+    ),
     ...countersOf(core, 'gossip_'),
     ...countersOf(datagrams, 'gossip_datagrams_'),
   ];

@@ -32,7 +32,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
     limiters.set(peer.fingerprint, own);
     // One long push leaves its sender in debt, and not all others.
     if (own.admit(costMs) && all.admit(Math.min(costMs, OWN_MS_PER_SECOND))) return;
-    throw RpcError.of('OVERLOADED', 'the node answers no more exchanges at the moment');
+    throw RpcError.of('OVERLOADED', 'the node has reached its rate limit for state exchanges');
   };
   return implement(GossipService, {
     exchange: (bytes, context) => {
@@ -76,7 +76,7 @@ function checkSender(sender: string, context: CallContext): void {
   checkMember(context);
   const { peer } = context;
   if (!certifies(peer, sender))
-    throw RpcError.of('FORBIDDEN', `${peer.id} sent a gossip message in the name of ${sender}`);
+    throw RpcError.of('FORBIDDEN', `${peer.id} sent a gossip message that claims to be from ${sender}`);
 }
 
 /** @throws RpcError `FORBIDDEN` */

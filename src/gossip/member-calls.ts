@@ -227,14 +227,14 @@ export async function fetchGossipSecrets(options: FetchSecretsOptions): Promise<
       }
     }
   }
-  throw new FlotillaError('JOIN_FAILED', `no member gave the keys of the cluster: ${why}`);
+  throw new FlotillaError('JOIN_FAILED', `no member returned the gossip keys: ${why}`);
 }
 
 function checkSecrets(answer: unknown): GossipSecrets {
   const { clusterId, keys, observed } = (answer ?? {}) as Readonly<Record<string, unknown>>;
   const isFit = typeof clusterId === 'string' && Array.isArray(keys) && keys.length > 0;
   if (!isFit || !keys.every((key) => key instanceof Uint8Array && key.length === KEY_BYTES)) {
-    throw RpcError.of('PEER_VIOLATION', 'the answer does not have the id and the keys of a cluster');
+    throw RpcError.of('PEER_VIOLATION', 'the reply lacks the cluster id or the gossip keys');
   }
   const copies = keys.map((key: Uint8Array) => key.slice());
   return { clusterId, keys: copies, ...(typeof observed === 'string' ? { observed } : {}) };

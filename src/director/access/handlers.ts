@@ -35,14 +35,14 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
     setRule: async ({ who, rights }, { peer }) => {
       records.demandAdministrator(peer);
       if (rights !== undefined && isEtcdWho(who) && records.etcdAccounts.isEnabled) {
-        const message = `while etcd authentication is enabled, roles decide about ${who}; use \`etcdctl role\` and \`etcdctl user\``;
+        const message = `while etcd authentication is enabled, roles control the permissions of ${who}; use \`etcdctl role\` and \`etcdctl user\``;
         throw RpcError.of('INPUT_INVALID', message);
       }
       // Whatever was stored can be removed.
       if (rights !== undefined || !records.control.state?.rules.some((rule) => rule.who === who))
         checkRule({ who, rights: rights ?? [] });
       if (!records.rulesWith(who, rights).may(peer, ADMINISTER)) {
-        const message = `with this rule ${peer.id} could not administer the cluster any more; use another certificate for it`;
+        const message = `with this rule ${peer.id} could no longer administer the cluster; use another certificate for it`;
         throw RpcError.of('INPUT_INVALID', message);
       }
       await records.setRule(who, rights);
@@ -55,7 +55,7 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
     deny: async (certificate, { peer }) => {
       records.demandAdministrator(peer);
       if (certificate.fingerprint === peer.fingerprint) {
-        throw RpcError.of('INPUT_INVALID', 'this is the certificate of the request itself; use another one to deny it');
+        throw RpcError.of('INPUT_INVALID', 'this request was made with that certificate; use another one to deny it');
       }
       await records.deny(certificate);
       // A denied node knows a ticket key, with which it could resume a session under any certificate that it has ever seen.
@@ -91,7 +91,7 @@ async function* watchAccess(
   try {
     while (!signal.aborted) {
       // A director without a leader may not know the newest rules.
-      if (contact.lost) throw RpcError.of('NO_LEADER', 'this director has lost contact to the leader');
+      if (contact.lost) throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader');
       const { version } = control;
       if (version !== sent) yield stateFor(control, context);
       else if (sendsHeartbeats) yield {};

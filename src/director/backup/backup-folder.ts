@@ -105,7 +105,7 @@ export class BackupFolder {
     const { freeBytes, sizeBytes } = await this.usable(() => spaceOf(path));
     const neededBytes = Math.min(RESERVE_BYTES, sizeBytes * RESERVE_SHARE);
     if (freeBytes >= neededBytes + CHECK_BYTES) return;
-    const free = `${Math.round(freeBytes / MiB)} MiB are free in ${path}, and ${Math.round(neededBytes / MiB)} MiB stay free`;
+    const free = `${Math.round(freeBytes / MiB)} MiB are free in ${path}, and ${Math.round(neededBytes / MiB)} MiB must stay free`;
     throw new FlotillaError(
       'DISK_FULL',
       `the backup does not fit: ${free}; free some space, or lower backup.keepCount`,

@@ -172,7 +172,7 @@ function readLine(bytes: Buffer): FirstLine {
 
 /** @throws FlotillaError `BACKUP_CORRUPT` */
 function checkedHeader({ end, json }: FirstLine, contentBytes: number, isWhole: boolean): BackupHeader {
-  if (contentBytes <= end || !isWhole) throw corrupt('its checksum is wrong: it is damaged or was cut');
+  if (contentBytes <= end || !isWhole) throw corrupt('its checksum is wrong: it is damaged or truncated');
   const header = parseHeader(json);
   if (header === undefined) throw corrupt('its first line cannot be read');
   return header;

@@ -127,7 +127,7 @@ export class ScheduledBackups {
     const renewal = new RecurringTask({
       isMine: () => !this.ending.signal.aborted,
       work: async () => ((await this.takeTurn([])) ? RENEWAL_MS : undefined),
-      whenFailed: 'the turn for a backup could not be renewed',
+      whenFailed: 'the backup lock could not be renewed',
       clock,
       logger,
     });
@@ -232,13 +232,13 @@ async function passToCommand(command: string, file: string, signal: AbortSignal)
     child.once('error', (error) => resolve(error.message));
     child.once('close', (code, killedBy) => {
       if (code === 0) resolve(undefined);
-      else resolve(killedBy === null ? `it exited with ${code}` : `it was ended by ${killedBy}`);
+      else resolve(killedBy === null ? `it exited with ${code}` : `it was killed by ${killedBy}`);
     });
   });
   ending.removeEventListener('abort', stop);
   if (why === undefined) return;
   const last = said.trim().split('\n').at(-1) ?? '';
-  throw new FlotillaError('FILE_UNUSABLE', `the command for backups failed: ${why}${last === '' ? '' : `: ${last}`}`);
+  throw new FlotillaError('FILE_UNUSABLE', `the backup command failed: ${why}${last === '' ? '' : `: ${last}`}`);
 }
 
 function endGroup({ pid }: ChildProcess): void {

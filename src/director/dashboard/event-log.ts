@@ -47,7 +47,7 @@ export class EventLog {
     this.task = new RecurringTask({
       isMine: () => metadata.group.leadership.isLeading,
       work: () => this.write(),
-      whenFailed: 'events could not be written down yet',
+      whenFailed: 'events could not be saved yet',
       clock,
       logger,
     });
@@ -170,7 +170,7 @@ function followWorkers({ registry }: FollowedCluster, feed: EventFeed): () => vo
     }
     const { id, instance, address, state } = change.worker;
     if (known.get(id) !== instance) feed.add('joined', `worker ${id} joined at ${address.host}:${address.port}`);
-    else if (state === 'draining') feed.add('left', `worker ${id} drains: it takes no new calls`);
+    else if (state === 'draining') feed.add('left', `worker ${id} is draining: it accepts no new calls`);
     known.set(id, instance);
   });
   return watch.type === 'watching' ? watch.stop : () => undefined;
@@ -187,7 +187,8 @@ function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed
     }),
     ticketKeys.changes.add(() => {
       const next = ticketKeys.currentId;
-      if (currentId !== undefined && next !== currentId) feed.add('rotated', 'the keys of TLS sessions were replaced');
+      if (currentId !== undefined && next !== currentId)
+        feed.add('rotated', 'the TLS session ticket keys were rotated');
       currentId = next;
     }),
   ];
@@ -196,8 +197,8 @@ function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed
 function addMembership(event: MembershipEvent, feed: EventFeed): void {
   if (!('member' in event)) {
     if (event.type === 'partitionSuspected')
-      feed.add('partition', 'many nodes are out of reach at once: the network may be split');
-    else if (event.type === 'partitionHealed') feed.add('recovered', 'the nodes that were out of reach are back');
+      feed.add('partition', 'many nodes became unreachable together: the network may be partitioned');
+    else if (event.type === 'partitionHealed') feed.add('recovered', 'the unreachable nodes are back');
     return;
   }
   const { id, role = 'node', isSelf } = event.member;
@@ -207,7 +208,7 @@ function addMembership(event: MembershipEvent, feed: EventFeed): void {
   else if (event.type === 'recovered') feed.add('recovered', `${name} answers again`);
   // The registry tells when workers join and leave.
   else if (role === 'worker') return;
-  else if (event.type === 'failed') feed.add('failed', `${name} is taken for dead`);
+  else if (event.type === 'failed') feed.add('failed', `${name} was declared dead`);
   else if (event.type === 'joined') feed.add('joined', `${name} joined`);
   else if (event.type === 'left') feed.add('left', `${name} left`);
 }

@@ -97,7 +97,7 @@ export class ClusterEntry {
     };
     const addresses = Object.fromEntries([...peers].map(([peer, at]) => [peer, formatAddress(at)]));
     await memory.write({ cluster, addresses });
-    runtime.logger.info({ cluster: cluster.id, directors: nodes }, 'cluster founded');
+    runtime.logger.info({ cluster: cluster.id, directors: nodes }, 'cluster bootstrapped');
     return cluster;
   }
 

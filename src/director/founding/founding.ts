@@ -67,7 +67,8 @@ export class Founding {
       const joined = await this.askAll();
       if (joined !== undefined) return joined;
       if (this.met.size === peers.size) return Object.fromEntries([...this.met].sort());
-      if (signal.aborted) throw new FlotillaError('CLOSED', 'the director was closed before its cluster began');
+      if (signal.aborted)
+        throw new FlotillaError('CLOSED', 'the director was closed before its cluster was bootstrapped');
       if (clock.nowMs() >= deadlineMs) throw this.unreachable(timeoutMs);
       if (round % ROUNDS_PER_WARNING === ROUNDS_UNTIL_WARNING) {
         const [problem] = this.problems.values();
@@ -104,24 +105,24 @@ export class Founding {
       if (known === undefined) {
         throw new FlotillaError(
           'PEERS_DISAGREE',
-          `director ${node} belongs to a cluster that ${self.node} did not found: add it with \`flotilla member add ${self.node}\` and start it with --join`,
+          `director ${node} belongs to a cluster that was bootstrapped without ${self.node}: add it with \`flotilla member add ${self.node}\` and start it with --join`,
         );
       }
       throw new FlotillaError(
         'MEMBER_DATA_LOST',
-        `the data directory is empty, but the cluster of ${node} knows ${self.node} with another one: run \`flotilla member remove ${self.node}\`, \`flotilla member add ${self.node}\`, and start it with --join`,
+        `the data directory is empty, but the cluster of ${node} knows ${self.node} with a different data directory: run \`flotilla member remove ${self.node}\`, \`flotilla member add ${self.node}\`, and start it with --join`,
       );
     }
     if (reply.node !== node || reply.peers.join() !== this.introduction.peers.join()) {
       throw new FlotillaError(
         'PEERS_DISAGREE',
-        `${node} was started as ${reply.node} with --peers ${reply.peers.join(',')}, this director with ${this.introduction.peers.join(',')}; give all the same`,
+        `${node} was started as ${reply.node} with --peers ${reply.peers.join(',')}, this director with ${this.introduction.peers.join(',')}; use the same --peers on all directors`,
       );
     }
     if (reply.initial !== this.introduction.initial) {
       throw new FlotillaError(
         'PEERS_DISAGREE',
-        `${node} begins with another backup than this director; restore the same`,
+        `${node} was restored from a different backup than this director; restore the same one on all directors`,
       );
     }
     this.met.set(node, reply.dataId);
@@ -139,7 +140,7 @@ export class Founding {
     const why = problem === undefined ? '' : ` (${problem})`;
     return new FlotillaError(
       'PEERS_UNREACHABLE',
-      `not reached within ${timeoutMs} ms: ${this.missing()}${why}; a new cluster begins when all its --peers run`,
+      `not reached within ${timeoutMs} ms: ${this.missing()}${why}; a new cluster is bootstrapped once all its --peers are running`,
     );
   }
 }

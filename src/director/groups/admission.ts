@@ -32,7 +32,7 @@ export async function askForGroup(
 ): Promise<number> {
   let last = RpcError.of('NO_LEADER', 'no other director is known');
   for (const to of deps.others()) {
-    if (signal.aborted) throw RpcError.of('CANCELLED_BY_CALLER', 'the director closes');
+    if (signal.aborted) throw RpcError.of('CANCELLED_BY_CALLER', 'the director is closing');
     try {
       return await askOne(deps, to, group, self, signal);
     } catch (thrown) {
@@ -62,7 +62,7 @@ async function askOne(
     return await admit();
   });
   const member = reply.members[String(group)];
-  if (member === undefined) throw RpcError.of('GROUP_UNKNOWN', `${to} says nothing of group ${group}`);
+  if (member === undefined) throw RpcError.of('GROUP_UNKNOWN', `${to} reports nothing about group ${group}`);
   return member;
 }
 

@@ -67,7 +67,7 @@ export class DirectorGroups {
       all.set(id, { name, group: await openGroup(deps, id, member as MemberId, machine) });
     }
     const metadata = all.get(METADATA_GROUP);
-    if (metadata === undefined) throw new Error('the record of a member has the metadata group');
+    if (metadata === undefined) throw new Error('expected: the metadata group in the record of a member');
     return new DirectorGroups(deps, all, metadata.group);
   }
 
@@ -133,7 +133,7 @@ export async function foundGroups(
   },
   founders: readonly NodeId[],
 ): Promise<void> {
-  await forEachGroup(allGroups(deps), 'founded', deps.runtime, async ({ id, machine }) => {
+  await forEachGroup(allGroups(deps), 'bootstrapped', deps.runtime, async ({ id, machine }) => {
     const { store, snapshots } = await deps.storage.group(id);
     await bootstrapGroup(store, snapshots, founders, machine);
   });

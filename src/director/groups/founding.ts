@@ -25,7 +25,7 @@ export function startGroupFounder(deps: GroupFoundingDependencies): RecurringTas
       // The voters may change without a change of the announcements, so this looks again after a while.
       return RECHECK_MS;
     },
-    whenFailed: 'a group does not begin yet',
+    whenFailed: 'a group could not be bootstrapped yet',
     triggers: (look) => [group.onLeadership(look), records.onChange(look)],
     clock,
     logger,
@@ -42,7 +42,7 @@ async function foundWhenComplete({ status, records, logger }: GroupFoundingDepen
   if (notAnnounced(config, announcements).length > 0) return;
   const by = announcements.filter(({ member }) => config.voters.some((voter) => voter === member));
   if (!(await records.found(id, by))) return;
-  logger.info({ group: id, directors: by.map(({ node }) => node) }, 'a group of the options begins');
+  logger.info({ group: id, directors: by.map(({ node }) => node) }, 'bootstrapping a configured group');
 }
 
 /**

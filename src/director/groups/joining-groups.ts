@@ -89,11 +89,11 @@ export class JoiningGroups {
     const problem = this.problems.get(id);
     if (records.founding(id) !== undefined) {
       const why = problem === undefined ? '' : `: ${problem.message}`;
-      return RpcError.of('GROUP_WAITING', `group ${id} has begun, and this director does not take part yet${why}`);
+      return RpcError.of('GROUP_WAITING', `group ${id} is running, but this director has not joined it yet${why}`);
     }
     const missing = this.missing(id);
-    if (missing.length === 0) return RpcError.of('GROUP_WAITING', `group ${id} is about to begin`);
-    const message = `group ${id} begins when these directors have been started with it: ${missing.join(', ')}`;
+    if (missing.length === 0) return RpcError.of('GROUP_WAITING', `group ${id} is about to be bootstrapped`);
+    const message = `group ${id} is bootstrapped once these directors have been started with it: ${missing.join(', ')}`;
     return RpcError.of('GROUP_WAITING', message);
   }
 
@@ -207,7 +207,7 @@ export class JoiningGroups {
       member ??= await this.becomeMember(group);
       await groups.add(group, member);
       this.problems.delete(group.id);
-      logger.info({ group: group.id, member }, 'a group that was added to the options runs');
+      logger.info({ group: group.id, member }, 'a newly configured group is running');
       this.changed();
     }, group.id);
   }
@@ -289,9 +289,9 @@ export class JoiningGroups {
       this.changed();
       onFailed(error);
     } else if (group === undefined || isPassing(error)) {
-      logger.debug({ code, group, error: message }, 'not yet with the groups of the options');
+      logger.debug({ code, group, error: message }, 'the configured groups have not been joined yet');
     } else if (this.problems.get(group)?.message !== message) {
-      logger.error({ code, group, error: message }, 'this director cannot take part in a group of its options');
+      logger.error({ code, group, error: message }, 'this director cannot join a configured group');
     }
     if (group !== undefined) this.problems.set(group, error);
   }

@@ -82,7 +82,7 @@ export class GroupRemovals {
 
 function removedMessage(id: number): string {
   return (
-    `this director was removed from group ${id}, whose members do not talk to it any more; to let it in as a new member, ` +
+    `this director was removed from group ${id}, whose members now ignore it; to add it as a new member, ` +
     `stop it, move groups/${id} of its data directory away, delete "${id}" from cluster.members in its node.json, start it`
   );
 }

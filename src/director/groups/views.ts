@@ -81,7 +81,7 @@ export function isFounderGone(views: GroupViews, member: number, founders: numbe
   if (views.answers >= needed) return false;
   throw RpcError.of(
     'NO_LEADER',
-    `${views.answers} of the other directors answer; it takes ${needed} to begin the group`,
+    `${views.answers} of the other directors answer; it takes ${needed} to bootstrap the group`,
   );
 }
 

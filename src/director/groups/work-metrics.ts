@@ -9,16 +9,16 @@ export function workMetrics(groups: readonly NamedGroup[]): Metric[] {
   const of = (name: string, help: string, part: keyof GroupDurations): Metric =>
     durations(name, help, histogramsOf(groups, part));
   return [
-    of('raft_disk_write_duration_seconds', 'Time until a write to the log was on the disk.', 'write'),
+    of('raft_disk_write_duration_seconds', 'Time until a log write was durable.', 'write'),
     of('raft_commit_duration_seconds', 'Time from a command to its commit: written and replicated.', 'commit'),
     of('raft_proposal_duration_seconds', 'Time from a command to its reply: committed and applied.', 'proposal'),
     of('raft_batch_wait_seconds', 'Time from the first command of a batch until the batch was proposed.', 'queue'),
     sizes('raft_batch_commands', 'Commands in each proposed log entry.', histogramsOf(groups, 'batchCommands')),
-    of('raft_apply_duration_seconds', 'Time for which committed entries were applied without a pause.', 'apply'),
-    of('raft_snapshot_duration_seconds', 'Time for storing a snapshot.', 'snapshot'),
+    of('raft_apply_duration_seconds', 'Time spent applying committed entries without yielding.', 'apply'),
+    of('raft_snapshot_duration_seconds', 'Time to store a snapshot.', 'snapshot'),
     waiting(groups),
-    byReason(groups, 'won', 'How often this director became the leader, by what had happened to the one before.'),
-    byReason(groups, 'lost', 'How often this director stopped to lead, by the reason.'),
+    byReason(groups, 'won', 'Times that this director became the leader, by what happened to the previous leader.'),
+    byReason(groups, 'lost', 'Times that this director stepped down as leader, by reason.'),
   ];
 }
 
@@ -39,7 +39,7 @@ function waiting(groups: readonly NamedGroup[]): Metric {
       { labels: { group: name, state: 'proposed' }, value: pendingProposals },
     ];
   });
-  const help = 'Commands that wait for their log entry, or for its outcome.';
+  const help = 'Commands waiting to be proposed or applied.';
   return { name: 'raft_commands_waiting', type: 'gauge', help, samples };
 }
 

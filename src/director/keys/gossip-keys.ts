@@ -102,7 +102,7 @@ export class GossipKeys {
         await this.write({ step: 'used', keys: [...stored.keys].reverse() }, stored);
       else if (stored.step === 'used') await this.write({ step: 'stable', keys: stored.keys.slice(0, 1) }, stored);
     } catch (thrown) {
-      this.deps.logger.debug({ error: RpcError.from(thrown).message }, 'no step with the gossip keys yet');
+      this.deps.logger.debug({ error: RpcError.from(thrown).message }, 'the gossip keys could not be updated yet');
       if (!this.isClosed) this.timer = this.deps.clock.setTimer(RETRY_MS, () => this.plan(0), { unref: true });
     }
   }

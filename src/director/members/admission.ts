@@ -51,7 +51,10 @@ export class Admission {
       const member = config.members.find((each) => each.node === node);
       if (member === undefined) {
         if (id !== METADATA_GROUP && id !== only) continue;
-        throw RpcError.of('MEMBER_UNKNOWN', `${node} is no member of group ${id}: run \`flotilla member add ${node}\``);
+        throw RpcError.of(
+          'MEMBER_UNKNOWN',
+          `${node} is not a member of group ${id}: run \`flotilla member add ${node}\``,
+        );
       }
       members[String(id)] = member.id;
     }
@@ -120,7 +123,7 @@ function isFounderId(cluster: ClusterRecord, member: number): boolean {
 function claimed(node: NodeId, group: number, member: number, only: number | undefined): RpcError {
   const remedy =
     group === only
-      ? `run \`flotilla member remove ${node} --group ${group}\`, and it becomes a new member by itself`
+      ? `run \`flotilla member remove ${node} --group ${group}\`, and it rejoins automatically as a new member`
       : `run \`flotilla member remove ${node}\`, then \`flotilla member add ${node}\``;
   const message = `${node} (member ${member} of group ${group}) has run with another data directory: ${remedy}`;
   return RpcError.of('MEMBER_CLAIMED', message);

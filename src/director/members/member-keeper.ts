@@ -49,7 +49,7 @@ async function improve(deps: MemberKeeperDependencies, { name, group }: NamedGro
   const { promoted, demoted } = next;
   const why = demoted === undefined ? 'there are too few voters' : `${demoted} is gone`;
   await group.changeMembers(next.changes, CHANGE_MS);
-  logger.warn({ group: name, promoted, demoted }, `${promoted} votes now, because ${why}`);
+  logger.warn({ group: name, promoted, demoted }, `${promoted} was promoted to voter, because ${why}`);
 }
 
 function membersOf({ node, clock }: MemberKeeperDependencies, group: RaftGroup): SeenMember[] {

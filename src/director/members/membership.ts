@@ -51,7 +51,10 @@ export class Membership {
     const done = new Set<GroupId>();
     const groups = this.deps.stuck();
     if (groups.length > 0)
-      this.deps.logger.warn({ ...request, groups }, 'members change without groups that wait here');
+      this.deps.logger.warn(
+        { ...request, groups },
+        'the membership change skips groups that this director has not joined',
+      );
     for (;;) {
       const id = await this.next(request, done, deadlineMs);
       if (id === undefined) return { groups: results };
@@ -88,7 +91,7 @@ export class Membership {
     // left.
     const undecided = stuck.filter((id) => node !== self || !groups.all.has(id));
     if (action === 'remove' && undecided.length > 0) {
-      const why = `this director has no part in group ${undecided.join(', ')} (see its status)`;
+      const why = `this director has not joined group ${undecided.join(', ')} (see its status)`;
       throw RpcError.of('GROUP_WAITING', `${why}: ask another one, or name one group`);
     }
     const own = [...groups.all.keys(), ...coming()];
@@ -155,7 +158,7 @@ export class Membership {
       return decodeMembershipReply(reply).groups[0];
     } catch (thrown) {
       const cause = RpcError.from(thrown);
-      const why = `director ${leader} leads no more`;
+      const why = `director ${leader} is no longer the leader`;
       if (replaced.signal.aborted) throw RpcError.of('PROPOSAL_UNKNOWN', why, { maybeExecuted: true, cause });
       // The director was restarted without the group, so another one will lead it.
       if (cause.reason === 'GROUP_UNKNOWN') throw RpcError.of('NOT_LEADER', why, { cause });
@@ -197,15 +200,15 @@ function changesFor(
   const member = config.members.find((each) => each.node === node);
   if (action === 'add') {
     if (member === undefined) return [{ type: 'addLearner', node }];
-    return { isMet: true, why: `director ${node} is a member already; to replace its lost data, remove it first` };
+    return { isMet: true, why: `director ${node} is already a member; to replace its lost data, remove it first` };
   }
   if (member === undefined) {
-    const why = `director ${node} is no member; there are ${config.members.map((each) => each.node).join(', ')}`;
+    const why = `director ${node} is not a member; the members are ${config.members.map((each) => each.node).join(', ')}`;
     return { isMet: action === 'remove', why };
   }
   const isVoter = config.voters.includes(member.id);
-  if (action === 'promote' && isVoter) return { isMet: true, why: `director ${node} votes already` };
-  if (action === 'demote' && !isVoter) return { isMet: true, why: `director ${node} is a learner already` };
+  if (action === 'promote' && isVoter) return { isMet: true, why: `director ${node} is already a voter` };
+  if (action === 'demote' && !isVoter) return { isMet: true, why: `director ${node} is already a learner` };
   return [{ type: action, id: member.id as MemberId }];
 }
 

@@ -46,7 +46,9 @@ describe('the members of a cluster', () => {
     );
     const next = await directors.adminAt(second);
     await next.removeDirector('d1');
-    expect((await next.removeDirector('d1'))[0]?.unchanged).to.match(/director d1 is no member; there are d2, d3/);
+    expect((await next.removeDirector('d1'))[0]?.unchanged).to.match(
+      /director d1 is not a member; the members are d2, d3/,
+    );
     await next.addDirector('d1');
     await directors.start('d1', { join: join_ }, directors.emptyDisk('d1'));
     await next.promoteDirector('d1');

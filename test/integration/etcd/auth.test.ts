@@ -123,7 +123,7 @@ describe('etcd: users, roles and passwords', () => {
     expect(all.find(({ who }) => who === 'client:etcd:anna')?.rights).to.include('write-range:b..d5');
     expect(all.find(({ who }) => who === 'client:etcd')?.rights).to.deep.equal([]);
     const refusal = await operator.admin.setAccess('client:etcd:anna', ['*']).catch(({ message }) => message);
-    expect(refusal).to.include('roles decide');
+    expect(refusal).to.include('roles control the permissions');
     expect(audit.find(({ what }) => what.endsWith('KV/DeleteRange'))).to.include({
       who: 'client:etcd:anna',
       result: 'denied',

@@ -133,7 +133,7 @@ describe('the dashboard in a browser', () => {
 
   it('tells of rotated keys, and of workers that clients eject', async () => {
     await directors.output(['keys', 'rotate', '--tickets']);
-    await text('.events li', /rotated.*the keys of TLS sessions were replaced/);
+    await text('.events li', /rotated.*the TLS session ticket keys were rotated/);
     const client = await connect();
     for (let call = 0; call < 50; call += 1) await client.callWorker('sick.fail', {}).catch(() => undefined);
     await text('.events li', /ejected.*client client sends no calls to worker w1/);

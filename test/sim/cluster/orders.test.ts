@@ -50,11 +50,11 @@ describe('orders of an operator, in virtual time', () => {
     const unchanged = async (change: ReturnType<ClusterAdmin['addDirector']>) =>
       (await cluster.run(change))[0]?.unchanged;
     expect(await unchanged(admin.addDirector('d4'))).to.equal(undefined);
-    expect(await unchanged(admin.addDirector('d4'))).to.match(/d4 is a member already/);
-    expect(await unchanged(admin.demoteDirector('d4'))).to.match(/d4 is a learner already/);
+    expect(await unchanged(admin.addDirector('d4'))).to.match(/d4 is already a member/);
+    expect(await unchanged(admin.demoteDirector('d4'))).to.match(/d4 is already a learner/);
     expect(await unchanged(admin.removeDirector('d4'))).to.equal(undefined);
-    expect(await unchanged(admin.removeDirector('d4'))).to.match(/d4 is no member; there are d1, d2, d3/);
-    expect(await unchanged(admin.promoteDirector('d1'))).to.match(/d1 votes already/);
+    expect(await unchanged(admin.removeDirector('d4'))).to.match(/d4 is not a member; the members are d1, d2, d3/);
+    expect(await unchanged(admin.promoteDirector('d1'))).to.match(/d1 is already a voter/);
   });
 
   it('remove the leader that was asked, though it ends before it could say so', async () => {

@@ -320,7 +320,7 @@ describe('a gossip node', () => {
     const self = { type: 'alive', id: nodeId('w9'), incarnation: 1, address: director.address, tags: {} } as const;
     const body = Buffer.concat([clusterTag(CLUSTER), encodeExchangeRequest({ self, digest: new Uint32Array(256) })]);
     expect((await call('client', 'c1', body)).reason).to.equal('FORBIDDEN');
-    expect((await call('worker', 'w8', body)).message).to.contain('w8 sent a gossip message in the name of w9');
+    expect((await call('worker', 'w8', body)).message).to.contain('w8 sent a gossip message that claims to be from w9');
     expect((await call('worker', 'w9', body.subarray(0, 60))).reason).to.equal('INPUT_INVALID');
     expect((await call('worker', 'w9', new Uint8Array(3))).reason).to.equal('INPUT_INVALID');
     expect((await call('worker', 'w9', new Uint8Array(30))).reason).to.equal('CLUSTER_MISMATCH');

@@ -42,7 +42,7 @@ export function encodeDatagram(sender: NodeId, messages: readonly GossipMessage[
 export function decodeDatagram(bytes: Uint8Array): Datagram | string {
   try {
     const from = new ByteReader(bytes);
-    if (from.byte() !== VERSION) return 'the datagram has another version';
+    if (from.byte() !== VERSION) return 'the datagram has an unsupported version';
     const sender = readId(from);
     const messages: GossipMessage[] = [];
     for (let seen = 0; !from.isAtEnd; seen += 1) {

@@ -27,7 +27,7 @@ export function encodeExchangeRequest(request: ExchangeRequest): Uint8Array {
 export function decodeExchangeRequest(bytes: Uint8Array): ExchangeRequest | string {
   return decode(bytes, (from) => {
     const self = readAlive(from);
-    if (from.uint16BE() !== DIGEST_BUCKETS) throw new MalformedBytes('the digest has another size');
+    if (from.uint16BE() !== DIGEST_BUCKETS) throw new MalformedBytes('the digest has the wrong size');
     const digest = new Uint32Array(DIGEST_BUCKETS);
     for (let i = 0; i < DIGEST_BUCKETS; i += 1) digest[i] = from.uint32BE();
     return { self, digest };
@@ -69,7 +69,7 @@ function begin(): void {
 function decode<T>(bytes: Uint8Array, read: (from: ByteReader) => T): T | string {
   try {
     const from = new ByteReader(bytes);
-    if (from.byte() !== VERSION) return 'the message has another version';
+    if (from.byte() !== VERSION) return 'the message has an unsupported version';
     return read(from);
   } catch (error) {
     if (error instanceof MalformedBytes) return error.message;

@@ -29,14 +29,14 @@ export function readText(from: ByteReader): string {
   const text = from.utf8(sizeBytes);
   // Bytes that are not UTF-8 become longer characters. Sent on, the text would no longer fit its length, and other
   // nodes would drop the whole datagram.
-  if (Buffer.byteLength(text) !== sizeBytes) throw new MalformedBytes('a text is not UTF-8');
+  if (Buffer.byteLength(text) !== sizeBytes) throw new MalformedBytes('a string is not valid UTF-8');
   return text;
 }
 
 /** Reads a varint of at most 32 bits. */
 export function readUint32(from: ByteReader): number {
   const value = from.uint();
-  if (value > 0xffff_ffff) throw new MalformedBytes('a number is above 32 bits');
+  if (value > 0xffff_ffff) throw new MalformedBytes('a number exceeds 32 bits');
   return value;
 }
 

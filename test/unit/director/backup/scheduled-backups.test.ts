@@ -121,7 +121,7 @@ describe('scheduled backups', () => {
   it('have failed when their command fails, and say what it said last', async () => {
     const { backups } = world.director('d1', { command: 'echo no bucket >&2; exit 3' });
     await world.until(() => backups.status?.failure !== undefined);
-    expect(backups.status?.failure?.message).to.equal('the command for backups failed: it exited with 3: no bucket');
+    expect(backups.status?.failure?.message).to.equal('the backup command failed: it exited with 3: no bucket');
   });
 
   it('are off without a folder and a command', async () => {

@@ -35,6 +35,6 @@ describe('the groups of a director', () => {
     await clock.advance((1_000 * OPEN_MS) / 10);
     expect(isDone).to.equal(true);
     await founding;
-    expect(lines[0]).to.match(/^founded \d+ of 1000 Raft groups$/);
+    expect(lines[0]).to.match(/^bootstrapped \d+ of 1000 Raft groups$/);
   });
 });

@@ -474,7 +474,7 @@ describe('director: a group that is added to the options', () => {
     await world.clock.advance(10_000);
     expect(world.founders).to.have.keys('d1', 'd2', 'd3');
     expect(last.runsAs).to.equal(undefined);
-    expect(last.late.waiting()[0]?.problem).to.match(/it takes 1 to begin/);
+    expect(last.late.waiting()[0]?.problem).to.match(/it takes 1 to bootstrap/);
     // Who has heard nothing yet, or not enough, says nothing.
     const behind = [
       { commitIndex: 0, members: [] },

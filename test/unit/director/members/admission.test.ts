@@ -151,7 +151,7 @@ describe('director: members and their data directories', () => {
     groups.members.get(1)?.set('d2', 7);
     const again = await membership.change({ action: 'add', node: nodeId('d2') }, 1_000);
     expect(again.groups.map(({ group }) => group)).to.deep.equal([0]);
-    expect(again.groups[0]?.unchanged).to.match(/d2 is a member already/);
+    expect(again.groups[0]?.unchanged).to.match(/d2 is already a member/);
   });
 
   it('waits for a group that is about to run here before it changes any', async () => {
