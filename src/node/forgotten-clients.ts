@@ -69,7 +69,7 @@ export class ForgottenClients {
     this.hasWarned = true;
     first?.logger.warn(
       { clients: this.clients.size },
-      'only a client that was not closed keeps this process running; if it waits for nothing, call its close() or declare it with `await using`',
+      'only an unclosed client keeps this process running; if it is not waiting for anything, call its close() or declare it with `await using`',
     );
   }
 }

@@ -10,14 +10,14 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
   const { endpoint, bulkEndpoint, loop, clock, identity } = runtime;
   const notAfterMs = endpoint.identity?.notAfterMs;
   return [
-    info('build_info', 'Always 1; the labels tell the version and role of the node.', {
+    info('build_info', 'Always 1; the labels give the version and role of the node.', {
       version: VERSION,
       role,
       id: identity.id,
     }),
     ...(notAfterMs === undefined
       ? []
-      : [single('gauge', 'certificate_expiry_timestamp_seconds', 'When the certificate ends.', notAfterMs / 1_000)]),
+      : [single('gauge', 'certificate_expiry_timestamp_seconds', 'When the certificate expires.', notAfterMs / 1_000)]),
     ...loopMetrics(loop, clock.nowMs()),
     ...transportMetrics(endpoint),
     ...endpointMetrics(endpoint, bulkEndpoint),
@@ -29,7 +29,7 @@ export function serverMetrics(server: RpcServer): Metric[] {
   const inFlight = CLASSES.map((name): Sample => ({ labels: { class: name }, value: server.inFlightOf(name) }));
   return [
     { name: 'calls_in_flight', type: 'gauge', help: 'Calls whose handler has not finished.', samples: inFlight },
-    single('gauge', 'connections', 'Connections of clients.', server.connectionCount),
+    single('gauge', 'connections', 'Open client connections.', server.connectionCount),
     callDurations('server_call_duration_seconds', 'Duration of served calls.', server.methods.latencies()),
     ...countersOf(server.counters),
   ];
@@ -54,7 +54,7 @@ function loopMetrics(loop: LoopMeter | undefined, nowMs: number): Metric[] {
     {
       name: 'event_loop_delay_seconds',
       type: 'gauge',
-      help: 'How late the event loop fired timers in the last seconds, by percentile.',
+      help: 'Recent event-loop delay, by percentile.',
       samples: samples.map(([percentile, ms]) => ({ labels: { percentile }, value: ms / 1_000 })),
     },
   ];
@@ -66,7 +66,7 @@ function transportMetrics(endpoint: NodeEndpoint): Metric[] {
   const { engine = 'none', tcpConnections } = status;
   return [
     info('transport_info', 'Always 1; the label names the QUIC engine: addon, matrixai or none.', { engine }),
-    single('gauge', 'tcp_connections', 'Connections that use TLS over TCP in place of QUIC.', tcpConnections),
+    single('gauge', 'tcp_connections', 'Connections that use TLS over TCP instead of QUIC.', tcpConnections),
   ];
 }
 
@@ -89,7 +89,7 @@ function streamBytes(way: 'Sent' | 'Received', endpoints: readonly NodeEndpoint[
     const value = endpoints.reduce((sum, { counters }) => sum + counters[`${name}Bytes${way}`], 0);
     return { labels: { class: name }, value };
   });
-  const help = `Bytes of streams that were ${way.toLowerCase()}, without what QUIC adds and repeats.`;
+  const help = `Stream bytes ${way.toLowerCase()}, excluding QUIC overhead and retransmissions.`;
   return { name: `stream_bytes_${way.toLowerCase()}_total`, type: 'counter', help, samples };
 }
 

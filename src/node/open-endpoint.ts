@@ -85,7 +85,7 @@ async function openQuic(options: OpenEndpointOptions): Promise<QuicEndpoint | st
 async function openTcp(options: OpenEndpointOptions) {
   const { listen, accepts, reservedTcpPorts = [] } = options;
   if (accepts && reservedTcpPorts.includes(listen.port)) {
-    const problem = `the TCP port of ${formatAddress(listen)} is also given to http or etcd; choose another port`;
+    const problem = `the TCP port of ${formatAddress(listen)} is also used by http or etcd; choose another port`;
     throw new FlotillaError('ADDRESS_IN_USE', problem);
   }
   const { createTcpEndpoint } = await import('../transport/tcp/index.js');

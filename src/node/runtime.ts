@@ -228,12 +228,12 @@ export async function closeSockets(runtime: NodeRuntime, reason: string): Promis
  */
 function ownIdentity(identity: PeerIdentity, role: PeerIdentity['role'], chosen: string | undefined): PeerIdentity {
   if (identity.role !== role) {
-    throw new FlotillaError('ID_INVALID', `the certificate is that of a ${identity.role}; a ${role} needs its own`);
+    throw new FlotillaError('ID_INVALID', `the certificate belongs to a ${identity.role}; a ${role} needs its own`);
   }
   if (chosen === undefined) return identity;
   const id = nodeId(chosen.replace(/-\*$/, () => `-${Buffer.from(systemRandom.bytes(4)).toString('hex')}`));
   if (certifies(identity, id)) return { ...identity, id };
-  throw new FlotillaError('ID_INVALID', `option id is "${id}", but the certificate is that of "${identity.id}"`);
+  throw new FlotillaError('ID_INVALID', `option id is "${id}", but the certificate belongs to "${identity.id}"`);
 }
 
 /** Returns the store that the option `sessions` selects, and how to write what is not in its file yet. */
@@ -282,7 +282,7 @@ function reasonAgainst({ endpoint, bulkEndpoint, longPackets }: Sockets): string
   if (longPackets === 'off') {
     return `transport.longPackets is "off"${endpoint.engine === 'addon' ? ', the default with the addon' : ''}`;
   }
-  if (endpoint.segmentation !== 'on') return 'they need datagrams that the kernel cuts and joins';
+  if (endpoint.segmentation !== 'on') return 'they need UDP GSO and GRO';
   return longPackets === 'bulk' && bulkEndpoint === undefined
     ? 'network.isolation "streams" has no bulk connections'
     : undefined;

@@ -50,7 +50,7 @@ export function bytesOfValue(value: MetadataValue): Uint8Array {
   if (typeof value === 'string') return Buffer.from(value);
   if (isBytes(value)) return Buffer.from(value);
   const json = typeof value === 'object' && value !== null && 'json' in value ? stringify(value.json) : undefined;
-  if (json === undefined) throw RpcError.of('KV_INVALID', 'a value has to be a string, bytes or { json: ... }');
+  if (json === undefined) throw RpcError.of('KV_INVALID', 'a value must be a string, bytes or { json: ... }');
   return Buffer.from(json);
 }
 

@@ -32,9 +32,9 @@ export function keyOf(text: string): string {
 /** @throws RpcError `KV_INVALID` */
 export function checkedKey(key: string): string {
   if (typeof key === 'string' && key !== '') return key;
-  throw RpcError.of('KV_INVALID', `a key has to be a string that is not empty, not ${JSON.stringify(key)}`);
+  throw RpcError.of('KV_INVALID', `a key must be a non-empty string, not ${JSON.stringify(key)}`);
 }
 
 function invalid(): RpcError {
-  return RpcError.of('KV_INVALID', 'keys have to be selected by a string, { prefix } or { from, to }');
+  return RpcError.of('KV_INVALID', 'keys must be selected by a string, { prefix } or { from, to }');
 }

@@ -86,7 +86,7 @@ function comparisonOf(condition: TxnCondition): Comparison {
   if ('exists' in condition) return { target: 'exists', key, operand: condition.exists };
   const operator = condition.is ?? '=';
   if (!OPERATORS.has(operator))
-    throw RpcError.of('KV_INVALID', `"is" of a condition has to be one of = != < >, not ${operator}`);
+    throw RpcError.of('KV_INVALID', `"is" of a condition must be one of = != < >, not ${operator}`);
   if ('value' in condition) return { target: 'value', key, operator, operand: bytesOfValue(condition.value) };
   if ('version' in condition) return { target: 'version', key, operator, operand: condition.version };
   if ('createRevision' in condition) {
@@ -115,7 +115,7 @@ function opOf(given: TxnOperation): TxnOp {
 function resultOf(reply: TxnOpReply | TxnReply): TxnOperationResult {
   switch (reply.type) {
     case 'txn':
-      throw RpcError.of('MESSAGE_UNDECODABLE', 'a reply to a transaction within the transaction, which had none');
+      throw RpcError.of('MESSAGE_UNDECODABLE', 'a reply to a nested transaction that the request did not contain');
     case 'put':
       return { type: 'put', previous: entryOf(reply.previous) };
     case 'delete':

@@ -8,7 +8,7 @@ export function isRefusedForRoom({ reason }: RpcError): boolean {
 /** The error of a watch that cannot begin, with the last refusal as its cause. */
 export function watchLimitError(refusal: RpcError): RpcError {
   const remedy = `close watches, or watch one prefix instead of many keys${otherRemedy(refusal)}`;
-  return RpcError.of('KV_WATCH_LIMIT', `no room for another watch (${refusal.message}): ${remedy}`, { cause: refusal });
+  return RpcError.of('KV_WATCH_LIMIT', `cannot open another watch (${refusal.message}): ${remedy}`, { cause: refusal });
 }
 
 /** The places for watches are fixed, but a stream of watches also counts as a call. */

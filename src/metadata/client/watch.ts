@@ -75,7 +75,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     this.host = host;
     const { fromRevision, withPrevious = false, waitForRoom = false, signal } = WATCH_OPTIONS.read(options);
     if (fromRevision !== undefined && (!Number.isSafeInteger(fromRevision) || fromRevision < 1)) {
-      throw RpcError.of('KV_INVALID', `fromRevision is a whole number from 1, not ${fromRevision}`);
+      throw RpcError.of('KV_INVALID', `fromRevision must be a positive integer, not ${fromRevision}`);
     }
     this.request = { range, fromRevision, withPrevious };
     this.nextRevision = fromRevision;

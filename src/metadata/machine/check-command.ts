@@ -69,7 +69,7 @@ function checkCommand(command: KvCommand, isCluster: boolean, limits: CommandLim
       return;
     case 'createLease':
       if (command.lease < 1 || isOwnedLease(command.lease))
-        throw new Refusal('KV_INVALID', `the lease ${command.lease}; ids from 1 to 2^52 - 1 can be chosen`);
+        throw new Refusal('KV_INVALID', `lease id ${command.lease} is out of range; allowed: 1 to 2^52 - 1`);
       checkTtl(command.ttlMs, LIMITS.kvCreatedLeaseTtlMsMax);
       return;
     default:
@@ -87,7 +87,10 @@ function checkOp(op: TxnOp, isCluster: boolean, limits: CommandLimits): void {
   if (op.type === 'put') {
     checkKey(op.key, isCluster);
     if (op.value.length > limits.valueBytesMax) {
-      throw new Refusal('KV_TOO_LARGE', `a value of ${op.value.length} bytes; ${limits.valueBytesMax} are allowed`);
+      throw new Refusal(
+        'KV_TOO_LARGE',
+        `a value of ${op.value.length} bytes; at most ${limits.valueBytesMax} are allowed`,
+      );
     }
   } else checkRange(op.range, isCluster);
 }
@@ -107,7 +110,10 @@ function stepsOf({ compare, thenOps, elseOps }: TxnCommand): number {
 function checkBranches({ compare, thenOps, elseOps }: TxnCommand, isCluster: boolean, limits: CommandLimits): Writes {
   for (const list of [compare, thenOps, elseOps]) {
     if (list.length > limits.opsMax) {
-      throw new Refusal('KV_TOO_LARGE', `${list.length} operations in a transaction; ${limits.opsMax} are allowed`);
+      throw new Refusal(
+        'KV_TOO_LARGE',
+        `${list.length} operations in a transaction; at most ${limits.opsMax} are allowed`,
+      );
     }
   }
   for (const { key, range } of compare) {
@@ -197,7 +203,7 @@ function checkKey(key: string, isCluster: boolean): void {
 
 function checkKeySize(key: string): void {
   if (key.length <= LIMITS.kvKeyBytesMax) return;
-  throw new Refusal('KV_TOO_LARGE', `a key of ${key.length} bytes; ${LIMITS.kvKeyBytesMax} are allowed`);
+  throw new Refusal('KV_TOO_LARGE', `a key of ${key.length} bytes; at most ${LIMITS.kvKeyBytesMax} are allowed`);
 }
 
 /** A range may include reserved keys, which users do not get to see. Only naming a single reserved key is an error. */

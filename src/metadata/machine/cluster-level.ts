@@ -35,6 +35,6 @@ export function readLevel(value: Uint8Array | undefined): number {
   if (value === undefined) return 1;
   const { level, version } = JSON.parse(Buffer.from(value).toString('utf8')) as ClusterLevel;
   if (level <= COMMAND_LEVEL) return level;
-  const message = `the cluster uses feature level ${level}, but this version of Flotilla knows ${COMMAND_LEVEL}: run ${version} or a newer one`;
+  const message = `the cluster uses feature level ${level}, but this version of Flotilla supports up to ${COMMAND_LEVEL}: run ${version} or a newer one`;
   throw new FlotillaError('FORMAT_UNSUPPORTED', message);
 }

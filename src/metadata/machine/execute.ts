@@ -98,7 +98,7 @@ function runTxn(
 /** Only puts that keep their values can write more than the command has. @throws Refusal `KV_TOO_LARGE` */
 export function checkWritten(addedBytes: number): void {
   if (addedBytes <= LIMITS.kvCommandBytesMax) return;
-  throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; do it in parts`);
+  throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; split it up`);
 }
 
 /** A transaction of which it is decided which branch is executed. */
@@ -197,7 +197,7 @@ function checkLease(state: KvState, lease: number, keys: number, isUser: boolean
 }
 
 function tooManyKeys(what: string): Refusal {
-  return new TooManyKeys(`${what} more than ${LIMITS.kvDeletedKeysMax} keys; do it in parts`);
+  return new TooManyKeys(`${what} more than ${LIMITS.kvDeletedKeysMax} keys; split it up`);
 }
 
 function runOp(state: KvState, op: TxnOp, isUser: boolean): TxnOpReply {
@@ -288,7 +288,7 @@ function compact({ store }: KvState, revision: number): KvAnswer {
 /** @throws Refusal `KV_REVISION_FUTURE`, `KV_COMPACTED` */
 export function markCompacted(store: VersionStore, revision: number): void {
   if (revision < store.compactRevision) {
-    throw new Refusal('KV_COMPACTED', `the history before revision ${store.compactRevision} is compacted already`);
+    throw new Refusal('KV_COMPACTED', `the history before revision ${store.compactRevision} is already compacted`);
   }
   checkRevision(store, revision);
   store.compact(revision);

@@ -341,7 +341,7 @@ export class KvMachine implements StateMachine {
       if (bytes.length > LIMITS.kvCommandBytesMax) {
         throw new Refusal(
           'KV_TOO_LARGE',
-          `a command of ${bytes.length} bytes; ${LIMITS.kvCommandBytesMax} are allowed`,
+          `a command of ${bytes.length} bytes; at most ${LIMITS.kvCommandBytesMax} are allowed`,
         );
       }
       const limits = limitsAt(this.clusterLevel);

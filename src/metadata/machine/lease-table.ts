@@ -54,7 +54,7 @@ export class LeaseTable {
 
   /** Creates a user's lease with the id that he has chosen. @throws Refusal `KV_LEASE_EXISTS`, `KV_FULL` */
   createAs(id: number, ttlMs: number): Lease {
-    if (this.leases.get(id) !== undefined) throw new Refusal('KV_LEASE_EXISTS', `the lease ${id} exists`);
+    if (this.leases.get(id) !== undefined) throw new Refusal('KV_LEASE_EXISTS', `the lease ${id} already exists`);
     return this.create(id, ttlMs, false);
   }
 

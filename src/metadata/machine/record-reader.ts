@@ -96,9 +96,9 @@ export interface SnapshotHead {
 export type VersionItem = Omit<KeyValue, 'key' | 'modRevision'>;
 
 function readHead(reader: ByteReader): SnapshotHead {
-  if (reader.text() !== MAGIC) throw new MalformedBytes('the bytes are no state of the metadata store');
+  if (reader.text() !== MAGIC) throw new MalformedBytes('the bytes are not a metadata store snapshot');
   const version = reader.uint();
-  if (version !== VERSION) throw unsupportedFormat('the snapshot of the metadata', version, VERSION);
+  if (version !== VERSION) throw unsupportedFormat('the metadata snapshot', version, VERSION);
   const [revision, compactRevision, reclaimedRevision] = [reader.uint(), reader.uint(), reader.uint()];
   if (reclaimedRevision > compactRevision || compactRevision > revision)
     throw new MalformedBytes('the revisions of the head are out of order');

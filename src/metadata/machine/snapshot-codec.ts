@@ -96,7 +96,7 @@ function readChunks(bytes: Buffer, reader: RecordReader, checksum: Checksum): nu
   let at = 0;
   while (at + CHUNK_HEAD_BYTES <= bytes.length) {
     const size = bytes.readUInt32LE(at);
-    if (size > CHUNK_BYTES_MAX) throw new MalformedBytes('a chunk is too long');
+    if (size > CHUNK_BYTES_MAX) throw new MalformedBytes('a chunk is too large');
     const end = at + CHUNK_HEAD_BYTES + size;
     if (end > bytes.length) break;
     const payload = bytes.subarray(at + CHUNK_HEAD_BYTES, end);

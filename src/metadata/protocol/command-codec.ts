@@ -196,7 +196,7 @@ interface StepCount {
 
 /** @param steps stops a transaction that is too large early: a message has room for a million steps, which take seconds */
 function readTxn(reader: ByteReader, depth: number, steps: StepCount): TxnCommand {
-  if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('too many transactions are within each other');
+  if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('transactions are nested too deeply');
   const list = <Step>(read: (from: ByteReader) => Step): Step[] =>
     reader.list((from) => {
       steps.left -= 1;

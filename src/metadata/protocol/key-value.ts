@@ -67,7 +67,7 @@ export function withoutReserved(range: KeyRange): KeyRange {
 /** Checks that users can watch a range. @throws RpcError `KV_RESERVED`, `KV_TOO_LARGE` */
 export function checkWatchedRange(range: KeyRange): void {
   if (range.from.startsWith(RESERVED_PREFIX)) {
-    throw RpcError.of('KV_RESERVED', 'the keys to be watched belong to the cluster');
+    throw RpcError.of('KV_RESERVED', 'the watched keys are reserved for the cluster');
   }
   if (isLongerThanKeys(range)) {
     throw RpcError.of('KV_TOO_LARGE', `a watch of keys longer than ${LIMITS.kvKeyBytesMax} bytes`);

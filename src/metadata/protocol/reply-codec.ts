@@ -188,7 +188,7 @@ function readAnswer(reader: ByteReader): KvAnswer {
 }
 
 function readTxnReply(reader: ByteReader, depth: number): TxnReply {
-  if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('too many transactions are within each other');
+  if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('transactions are nested too deeply');
   const succeeded = reader.byte() === 1;
   return { type: 'txn', succeeded, replies: reader.list((from) => readStepReply(from, depth)) };
 }

@@ -42,9 +42,9 @@ export function encodeWatchRequests(requests: readonly WatchRequest[]): Uint8Arr
 /** @throws RpcError `INPUT_INVALID` */
 export function decodeWatchRequests(bytes: Uint8Array): WatchRequest[] {
   try {
-    if (bytes.length > LIMITS.kvWatchRequestsBytesMax) throw new MalformedBytes('the message is too long');
+    if (bytes.length > LIMITS.kvWatchRequestsBytesMax) throw new MalformedBytes('the message is too large');
     const requests = readAll(bytes, readRequest);
-    if (requests.length > LIMITS.kvWatchRequestsMax) throw new MalformedBytes('the message has too many');
+    if (requests.length > LIMITS.kvWatchRequestsMax) throw new MalformedBytes('the message has too many requests');
     return requests;
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;

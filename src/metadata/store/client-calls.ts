@@ -23,5 +23,5 @@ export class CallReader implements ReplyReader {
 export function forClients(error: RpcError): RpcError {
   if (error.reason !== 'CLOSED') return error;
   const reason = error.maybeExecuted ? 'PROPOSAL_UNKNOWN' : 'NO_LEADER';
-  return RpcError.of(reason, 'this director is closing; ask another one', { cause: error });
+  return RpcError.of(reason, 'this director is closing; try another one', { cause: error });
 }

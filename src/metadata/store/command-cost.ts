@@ -52,7 +52,7 @@ function costOfMany(mayReadMany: boolean): number {
 }
 
 function tooLarge(what: string): RpcError {
-  return RpcError.of('KV_TOO_LARGE', `a transaction that ${what} keys; do that outside of it`);
+  return RpcError.of('KV_TOO_LARGE', `a transaction that ${what} keys; do that outside a transaction`);
 }
 
 /** The reads of a command, also in transactions within transactions. */

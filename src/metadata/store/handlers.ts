@@ -57,7 +57,7 @@ export function implementMetadata(deps: MetadataHandlersDependencies): Implement
     range: (input, context) => {
       checkBytes(input);
       const asked = CONSISTENCIES[input[0] ?? -1];
-      if (asked === undefined) throw RpcError.of('INPUT_INVALID', 'the first byte is not the number of a consistency');
+      if (asked === undefined) throw RpcError.of('INPUT_INVALID', 'the first byte is not a valid consistency level');
       const consistency = consistencyUnder(store.readPolicy, asked);
       const request = input.subarray(1);
       guard.admitRead(request, context.peer);

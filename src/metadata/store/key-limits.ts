@@ -82,7 +82,7 @@ export class KeyLimits {
   async set(prefix: string, limit: KeyLimit | undefined): Promise<void> {
     const key = LIMIT_KEYS.from + keyOfText(prefix);
     if (prefix.startsWith(RESERVED_PREFIX) || key.length > LIMITS.kvKeyBytesMax) {
-      throw RpcError.of('INPUT_INVALID', 'no key of a user can begin with this prefix');
+      throw RpcError.of('INPUT_INVALID', 'no user key can begin with this prefix');
     }
     const { records } = this.records;
     if (limit !== undefined && records.size >= LIMITS.kvKeyLimitsMax && !records.has(keyOfText(prefix))) {
@@ -132,7 +132,7 @@ function checkPuts({ prefix, limit, usage }: LimitedRange, puts: readonly PutOp[
   const { bytes, keys } = usage.growthBy(puts);
   const what = `the keys that begin with ${JSON.stringify(prefix)}`;
   if (bytes > 0 && expected.bytes + bytes > bytesMax) {
-    throw RpcError.of('KV_FULL', `${what} have ${expected.bytes} bytes of the ${bytesMax} that they may have`);
+    throw RpcError.of('KV_FULL', `${what} use ${expected.bytes} of ${bytesMax} allowed bytes`);
   }
   if (keys > 0 && expected.keys + keys > keysMax) {
     throw RpcError.of(

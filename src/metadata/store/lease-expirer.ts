@@ -70,7 +70,7 @@ export class LeaseExpirer {
     time.skip(lateMs);
     this.deps.logger.warn(
       { stalledMs: Math.round(lateMs) },
-      'this leader was suspended; that time does not count for leases',
+      'this leader was suspended; that time does not count against leases',
     );
   }
 
@@ -84,7 +84,7 @@ export class LeaseExpirer {
       try {
         if (await this.isWriting(time)) await this.deps.execute({ type: 'expireLeases', nowMs });
       } catch (thrown) {
-        logger.debug({ error: RpcError.from(thrown).message }, 'expired leases could not be ended yet');
+        logger.debug({ error: RpcError.from(thrown).message }, 'expired leases could not be revoked yet');
       }
     }
     this.arm(time);

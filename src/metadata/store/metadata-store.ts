@@ -386,11 +386,17 @@ function notAListOfPuts(): RpcError {
 }
 
 function tooMany(count: number): RpcError {
-  return RpcError.of('KV_TOO_LARGE', `${count} requests at once; ${LIMITS.kvSessionCommandsMax} are allowed`);
+  return RpcError.of(
+    'KV_TOO_LARGE',
+    `${count} requests in one batch; at most ${LIMITS.kvSessionCommandsMax} are allowed`,
+  );
 }
 
 function tooLong(sizeBytes: number): RpcError {
-  return RpcError.of('KV_TOO_LARGE', `a command of ${sizeBytes} bytes; ${LIMITS.kvCommandBytesMax} are allowed`);
+  return RpcError.of(
+    'KV_TOO_LARGE',
+    `a command of ${sizeBytes} bytes; at most ${LIMITS.kvCommandBytesMax} are allowed`,
+  );
 }
 
 /** Executes a user's command that changes nothing. Returns the bytes of the reply, which may be an error answer. */

@@ -44,7 +44,7 @@ export class ReadTurns {
     return new Promise((resolve, reject) => {
       const run = (): void => {
         try {
-          if (this.clock.nowMs() >= endMs) throw RpcError.of('DEADLINE', 'other reads took too long');
+          if (this.clock.nowMs() >= endMs) throw RpcError.of('DEADLINE', 'timed out waiting for other reads');
           resolve(this.measured(read, afterMs));
         } catch (error) {
           reject(error);

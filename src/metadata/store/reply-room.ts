@@ -49,7 +49,7 @@ export class ReplyRoom {
   enter(reader: ReplyReader, bytes: number, requestBytes: number, timeoutMs: number): Promise<() => void> {
     const { user } = reader;
     if (!this.kept.take(user, requestBytes)) {
-      const message = 'too many requests wait for room for their replies';
+      const message = 'too many requests are waiting for reply memory';
       return Promise.reject(RpcError.of('OVERLOADED', message, { retryAfterMs: RETRY_MS }));
     }
     const endMs = this.clock.nowMs() + timeoutMs;
@@ -127,7 +127,7 @@ export class ReplyRoom {
   private admit(waiting: Waiting): boolean {
     const { reader, bytes, requestBytes, endMs, resolve, reject } = waiting;
     const { user } = reader;
-    if (this.clock.nowMs() >= endMs) reject(RpcError.of('DEADLINE', 'other long replies took too long'));
+    if (this.clock.nowMs() >= endMs) reject(RpcError.of('DEADLINE', 'timed out waiting for other large replies'));
     else if (!ReplyRoom.isTaken(reader)) {
       this.stalled.push(waiting);
       return true;

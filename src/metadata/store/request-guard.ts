@@ -187,7 +187,7 @@ export class RequestGuard {
     if (previous > LIMITS.messageBytesDefault) {
       throw RpcError.of(
         'KV_TOO_LARGE',
-        `a transaction that returns or keeps ${previous} bytes of previous values; ${LIMITS.messageBytesDefault} are allowed, so do it in parts`,
+        `a transaction that returns or keeps ${previous} bytes of previous values; ${LIMITS.messageBytesDefault} are allowed, so split it up`,
       );
     }
     const bytes = read + previous + (keys < FEW_KEYS ? 0 : keys * KEY_BYTES);
@@ -206,7 +206,10 @@ export class RequestGuard {
   /** Without leases nobody else could write or lock anything. @throws RpcError `KV_FULL` */
   private checkLeases(owner: LeaseOwner | undefined): void {
     if (this.deps.machine.hasRoomForLease(owner)) return;
-    throw RpcError.of('KV_FULL', 'this certificate has so many leases that the others need those that are left');
+    throw RpcError.of(
+      'KV_FULL',
+      'this certificate has reached its share of the leases; the rest are reserved for others',
+    );
   }
 
   private ownerOf(user: MetadataUser): LeaseOwner {
@@ -235,7 +238,7 @@ function checkTxnOps(command: KvCommand): void {
   const { compare, thenOps, elseOps } = command;
   const ops = Math.max(compare.length, thenOps.length, elseOps.length);
   if (ops > LIMITS.kvTxnOpsMax) {
-    throw RpcError.of('KV_TOO_LARGE', `${ops} operations in a transaction; ${LIMITS.kvTxnOpsMax} are allowed`);
+    throw RpcError.of('KV_TOO_LARGE', `${ops} operations in a transaction; at most ${LIMITS.kvTxnOpsMax} are allowed`);
   }
   for (const op of [...thenOps, ...elseOps]) checkTxnOps(op);
 }
@@ -284,7 +287,7 @@ function leaseKeysCheck(
   return () => {
     let left: number = LIMITS.kvDeletedKeysMax;
     for (const lease of leases) {
-      if (left < 0) throw RpcError.of('KV_TOO_LARGE', 'the leases of the command have too many keys; do it in parts');
+      if (left < 0) throw RpcError.of('KV_TOO_LARGE', 'the leases of the command have too many keys; split it up');
       const keys = keysOf(machine, lease);
       left -= keys.length;
       if (!mayUseKeys(kind, keys, user)) throw forbidden(kind, lease, user);
@@ -335,6 +338,6 @@ function mayUseKeys(kind: 'read' | 'write', keys: readonly string[], user: Metad
 
 /** The error names no key, because the user may not be allowed to know it. */
 function forbidden(kind: 'read' | 'write', lease: number, { role, id }: MetadataUser): RpcError {
-  const message = `lease ${lease} has keys that ${role} ${id} has no right to ${kind}`;
+  const message = `lease ${lease} has keys that ${role} ${id} has no permission to ${kind}`;
   return RpcError.of('FORBIDDEN', message, { details: { right: `${kind}:*` } });
 }

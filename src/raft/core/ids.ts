@@ -3,13 +3,13 @@ import type { LogIndex, MemberId, Term } from '../log-entry.js';
 
 /** @throws AssertionError unless `value` is a whole number of at least 0 */
 export function term(value: number): Term {
-  assert(Number.isSafeInteger(value) && value >= 0, 'a term: a whole number of at least 0');
+  assert(Number.isSafeInteger(value) && value >= 0, 'a term: a non-negative integer');
   return value as Term;
 }
 
 /** @throws AssertionError unless `value` is a whole number of at least 0 */
 export function logIndex(value: number): LogIndex {
-  assert(Number.isSafeInteger(value) && value >= 0, 'a log index: a whole number of at least 0');
+  assert(Number.isSafeInteger(value) && value >= 0, 'a log index: a non-negative integer');
   return value as LogIndex;
 }
 

@@ -171,7 +171,7 @@ export class RegistryWatcher {
   }
 
   private silenceText(): string {
-    return this.connected ? 'has gone silent' : 'does not answer';
+    return this.connected ? 'has stopped responding' : 'does not answer';
   }
 
   /**

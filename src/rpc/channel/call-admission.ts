@@ -96,7 +96,7 @@ export class CallAdmission {
     const signal = options.signal?.aborted === true ? options.signal : options.context?.signal;
     if (signal?.aborted === true) return abortError(signal, false);
     if (deadlineMs <= this.options.clock.nowMs()) {
-      return RpcError.of('DEADLINE', 'the time for the call had run out before it was sent', { maybeExecuted: false });
+      return RpcError.of('DEADLINE', 'the call timed out before it was sent', { maybeExecuted: false });
     }
     return undefined;
   }
@@ -105,10 +105,7 @@ export class CallAdmission {
   private notConnected(when: WaitingCall['lateReason'] = 'NOT_CONNECTED'): RpcError {
     const last = this.connections.lastFailure;
     const reason = last?.reason === 'UNAUTHENTICATED' ? last.reason : when;
-    const why =
-      last === undefined
-        ? 'nothing has answered there yet; check the address, and that UDP gets through'
-        : last.message;
+    const why = last === undefined ? 'no response yet; check the address, and that UDP is not blocked' : last.message;
     return RpcError.of(reason, `no connection to ${targetName(this.options.target)}: ${why}`, { maybeExecuted: false });
   }
 

@@ -402,7 +402,7 @@ export class ConnectionManager implements ConnectionOwner {
       if (this.dialing === undefined) this.timer?.cancel();
       if (this.current === undefined) this.setState(this.dialing === undefined ? 'idle' : 'connecting');
     }
-    connection.close(CLOSE_CODES.REPLACED, 'the peer was silent');
+    connection.close(CLOSE_CODES.REPLACED, 'the peer stopped responding');
   }
 
   /**
@@ -455,7 +455,7 @@ const HANDSHAKE_MS = 1_000;
 const BULK_WAIT_MS_MIN = 50;
 const BULK_WAIT_STEPS = 5;
 const BULK_PORT_SILENT =
-  'the bulk port of a peer does not answer, so transfers use its main port: open it, or set bulkPort and advertiseBulkPort there';
+  'the bulk port of a peer is unreachable, so bulk transfers use its main port: open the port, or set bulkPort and advertiseBulkPort on that peer';
 const CALLS_AFTER_LARGE_REPLY = 16;
 /** With this many calls on the bulk connection, no further one is diverted. It is well below the stream limits of all presets. */
 const DIVERTED_CALLS_MAX = 64;

@@ -166,7 +166,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     if (id < 0 && this.withdrawn.release(this.freeId)) id = this.calls.add(call);
     if (id < 0) {
       settle.reject(
-        RpcError.of('CALLS_EXHAUSTED', `${LIMITS.outstandingCallsMax} calls to ${this.name} are in progress`),
+        RpcError.of('CALLS_EXHAUSTED', `${LIMITS.outstandingCallsMax} calls to ${this.name} are already in flight`),
       );
       return;
     }
@@ -276,12 +276,12 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   // Private
 
   private onReply(flags: number, callId: number, bytes: Buffer, start: number, end: number): boolean {
-    if (end - start < 2) return this.violation('a reply that ends early');
+    if (end - start < 2) return this.violation('a truncated reply');
     const call = this.calls.remove(callId);
     if (call === undefined) return true;
     if (!(call instanceof ClientCall)) {
-      call.fail(RpcError.of('PEER_VIOLATION', 'a reply came on a lane to a call with its own stream'));
-      return this.violation('a reply on a lane to a call with its own stream');
+      call.fail(RpcError.of('PEER_VIOLATION', 'a reply arrived on a lane for a call with a dedicated stream'));
+      return this.violation('a reply on a lane for a call with a dedicated stream');
     }
     if (end - start > LIMITS.laneFrameBytesMax) this.owner.onLargeReply(call.method);
     const load = bytes.readUInt16BE(start);
@@ -312,7 +312,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     const peer = this.connection?.peer;
     if (!PROTOCOL_VERSIONS.includes(ack.version)) return this.violation('a protocol version that was not offered');
     if (peer !== undefined && (peer.role !== ack.role || !certifies(peer, ack.id))) {
-      this.close(CLOSE_CODES.UNAUTHENTICATED, 'the hello names another node than the certificate');
+      this.close(CLOSE_CODES.UNAUTHENTICATED, 'the node id in the hello does not match the certificate');
       return false;
     }
     // Workers that share a certificate can only be told apart by what they say.
@@ -474,7 +474,7 @@ export function connectError(reason: CloseReason, target: string): RpcError {
 }
 
 const ENDINGS: Readonly<Record<CloseReason['by'], string>> = {
-  local: 'was closed here',
+  local: 'was closed locally',
   peer: 'was closed by the peer',
   timeout: 'timed out',
   transport: 'broke',

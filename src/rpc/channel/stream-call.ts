@@ -65,7 +65,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     const stream = connection.connection?.openStream(trafficClass, SILENT_STREAM_HANDLER);
     const { lanes } = connection;
     if (stream === undefined || lanes === undefined) {
-      throw RpcError.of('STREAM_LIMIT', `${connection.name} allows no further stream at the moment`);
+      throw RpcError.of('STREAM_LIMIT', `${connection.name} allows no more streams at the moment`);
     }
     this.connection = connection;
     this.stream = stream;
@@ -86,7 +86,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     );
     if (this.id < 0) {
       stream.reset(CLOSE_CODES.CANCELLED);
-      throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.name} are in progress`);
+      throw RpcError.of('CALLS_EXHAUSTED', `too many calls to ${connection.name} are in flight`);
     }
     try {
       const isOpenEnded = options?.priority === undefined && trafficClass === 'data';
@@ -138,7 +138,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     let count = 0;
     for await (const message of this.replies) {
       reply = message;
-      if (++count > 1) throw RpcError.of('PEER_VIOLATION', 'more than one reply to a call that has one');
+      if (++count > 1) throw RpcError.of('PEER_VIOLATION', 'more than one reply to a call that expects one');
     }
     if (count === 0) throw RpcError.of('PEER_VIOLATION', 'the call ended without its reply');
     return reply;
@@ -162,7 +162,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault === 'overBudget') {
-      const why = `this node has no memory left for messages of ${this.connection.name} that have arrived in part`;
+      const why = `this node has no memory left for partially received messages from ${this.connection.name}`;
       this.end(RpcError.of('OVERLOADED', why, { maybeExecuted: true }));
     } else if (fault !== undefined) this.end(RpcError.of('PEER_VIOLATION', `the reply stream is ${fault}`));
     else if (fin && !this.ended) this.end(RpcError.of('PEER_VIOLATION', 'the reply stream ended without END'));

@@ -98,7 +98,7 @@ export function readPayload(flags: number, bytes: Buffer, start: number, end: nu
     if (end - start > bytesMax) throw tooLarge(end - start, bytesMax);
     return decodeMessage(bytes, start, end);
   }
-  if (end - start < PREFIX_BYTES) throw RpcError.of('MESSAGE_UNDECODABLE', 'the compressed payload ends early');
+  if (end - start < PREFIX_BYTES) throw RpcError.of('MESSAGE_UNDECODABLE', 'the compressed payload is truncated');
   const size = bytes.readUInt32BE(start + 1);
   if (size > bytesMax) throw tooLarge(size, bytesMax);
   const plain = decompress(bytes[start] ?? 0, bytes.subarray(start + PREFIX_BYTES, end), size);
@@ -120,7 +120,7 @@ function decompress(algorithm: number, packed: Buffer, size: number): Buffer {
 export function tooLarge(sizeBytes: number, bytesMax: number): RpcError {
   return RpcError.of(
     'MESSAGE_TOO_LARGE',
-    `a message of ${sizeBytes} bytes is longer than the ${bytesMax} bytes allowed; stream it in parts or raise messageBytesMax`,
+    `a message of ${sizeBytes} bytes is larger than the ${bytesMax} bytes allowed; stream it in parts or raise messageBytesMax`,
   );
 }
 

@@ -69,21 +69,21 @@ export class CallPlaces {
     const { concurrentCallsMax, callsPerPeerMax, classCallsMax } = this.limits;
     if (kind === 'cluster') {
       const isFull = this.ofCluster >= LIMITS.clusterCallsMax || peer.cluster >= LIMITS.clusterCallsMax / 4;
-      return isFull ? 'its limit of calls of the cluster in progress' : undefined;
+      return isFull ? 'its limit of in-flight internal calls' : undefined;
     }
     if (kind === 'following') {
       // A client needs two of them for each connection. The number of connections is limited, and so the sum is.
       const isFull = peer.following >= LIMITS.followingCallsMax + FOLLOWING_PER_CONNECTION * (peer.connections - 1);
-      return isFull ? 'its limit of calls that follow the cluster' : undefined;
+      return isFull ? 'its limit of calls that watch the cluster' : undefined;
     }
-    if (this.ofUsers >= concurrentCallsMax) return 'its limit of calls in progress';
-    if (peer.users >= callsPerPeerMax) return `its limit rpc.callsPerPeerMax (${callsPerPeerMax}) of calls in progress`;
+    if (this.ofUsers >= concurrentCallsMax) return 'its limit of in-flight calls';
+    if (peer.users >= callsPerPeerMax) return `its limit rpc.callsPerPeerMax (${callsPerPeerMax}) of in-flight calls`;
     const classMax = classCallsMax[trafficClass];
     if (classMax === undefined) return undefined;
-    if (this.usersByClass[trafficClass] >= classMax) return `its limit of ${trafficClass} calls in progress`;
+    if (this.usersByClass[trafficClass] >= classMax) return `its limit of in-flight ${trafficClass} calls`;
     const share = this.shareOf(peer, trafficClass, classMax);
     if (peer.usersByClass[trafficClass] < share) return undefined;
-    return `its limit (${share}) of ${trafficClass} calls in progress for one certificate`;
+    return `its limit (${share}) of in-flight ${trafficClass} calls for one certificate`;
   }
 
   /**

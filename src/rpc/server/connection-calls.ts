@@ -95,7 +95,7 @@ export class ConnectionCalls implements MessageReceiver {
     const served = server.methods.find(methodName, methodNumber);
     if (served === undefined) {
       server.counters.refusedUnknownMethod++;
-      const which = methodName === undefined ? 'of that number' : JSON.stringify(methodName);
+      const which = methodName === undefined ? 'with that number' : JSON.stringify(methodName);
       throw RpcError.of('METHOD_UNKNOWN', `${server.identity.id} serves no method ${which}`);
     }
     if (server.draining) {
@@ -105,7 +105,7 @@ export class ConnectionCalls implements MessageReceiver {
     if (served.right !== undefined && !this.peer.may(served.right)) throw this.withoutRight(served.name, served.right);
     if (this.connection.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
-      throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and came in 0-RTT data`);
+      throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
     }
     const slotId = headers?.[SLOT_HEADER];
     const isGranted = slotId !== undefined && server.grants.redeem(slotId, served, this.peerCalls);
@@ -197,7 +197,7 @@ export class ConnectionCalls implements MessageReceiver {
     if (change < 0) memory.give(this.peerCalls.fingerprint, -change);
     else if (change > 0 && !memory.take(this.peerCalls.fingerprint, change)) {
       counters.refusedOverload++;
-      throw overloaded(`${identity.id} has no memory left for messages of this certificate`, limits.retryAfterMs);
+      throw overloaded(`${identity.id} has no memory left for messages from this certificate`, limits.retryAfterMs);
     }
     call.messageBytes = heldBytes;
     call.countedBytes += change;
@@ -295,7 +295,7 @@ export class ConnectionCalls implements MessageReceiver {
   private withoutRight(method: string, right: string): RpcError {
     const { access, counters, identity } = this.server;
     if (access.may(this.peer, right) === undefined) {
-      return RpcError.of('STARTING', `${identity.id} has not been told yet who may call it`);
+      return RpcError.of('STARTING', `${identity.id} has not received the access rules yet`);
     }
     counters.refusedForbidden++;
     const error = forbidden(this.peer, right);
@@ -306,7 +306,7 @@ export class ConnectionCalls implements MessageReceiver {
   private expire(nowMs: number): void {
     let earliest = Number.POSITIVE_INFINITY;
     for (const call of this.watched.values()) {
-      if (call.deadlineMs <= nowMs) call.stop(RpcError.of('DEADLINE', 'the call’s time ran out at the server'));
+      if (call.deadlineMs <= nowMs) call.stop(RpcError.of('DEADLINE', 'the call timed out on the server'));
       else if (call.deadlineMs < earliest) earliest = call.deadlineMs;
     }
     this.deadlines.fireBy(earliest);
@@ -461,4 +461,4 @@ export class ServerCall implements CallContext {
 const NO_HEADERS: Headers = Object.freeze({});
 /** Memory for messages counts in steps of this size. */
 const COUNTED_BYTES = 16 * 1024;
-const ID_TAKEN = 'a call has the id 0, or that of another call in progress';
+const ID_TAKEN = 'a call has id 0, or the id of another in-flight call';

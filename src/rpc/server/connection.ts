@@ -52,7 +52,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
     this.onEnd = onClosed;
     this.heartbeats = new Heartbeats(server.clock, () => this.sendEmpty(FRAME.HEARTBEAT));
     this.helloTimer = patientTimer(server.clock, server.limits.helloTimeoutMs, () =>
-      connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'no hello came in time'),
+      connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, 'timed out waiting for the hello'),
     );
   }
 
@@ -164,11 +164,11 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
     }
     const version = chooseVersion(hello.versions);
     if (version === undefined) {
-      this.connection.close(CLOSE_CODES.VERSION_UNSUPPORTED, 'no common version of the protocol');
+      this.connection.close(CLOSE_CODES.VERSION_UNSUPPORTED, 'no common protocol version');
       return false;
     }
     if (peer === undefined || peer.role !== hello.role || !certifies(peer, hello.id)) {
-      this.connection.close(CLOSE_CODES.UNAUTHENTICATED, 'the hello names another node than the certificate');
+      this.connection.close(CLOSE_CODES.UNAUTHENTICATED, 'the node id in the hello does not match the certificate');
       return false;
     }
     this.calls = new ConnectionCalls(this.server, this.connection, peer, hello);

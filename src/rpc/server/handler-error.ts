@@ -61,6 +61,6 @@ const OF_EITHER_CALL: ReadonlySet<RpcReason> = new Set<RpcReason>([
 /** The error that a handler hears when its caller does not wait any more. */
 export function endedByCaller(isLate: boolean): RpcError {
   return isLate
-    ? RpcError.of('DEADLINE', 'the call’s time ran out at the caller')
-    : RpcError.of('CANCELLED_BY_CALLER', 'the caller has given up the call');
+    ? RpcError.of('DEADLINE', 'the call timed out on the caller')
+    : RpcError.of('CANCELLED_BY_CALLER', 'the caller has abandoned the call');
 }

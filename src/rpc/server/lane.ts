@@ -105,7 +105,7 @@ export class ServerLane implements StreamHandler {
     }
     const stream = this.owner.connection.openStream('bulk', SILENT_STREAM_HANDLER, { unidirectional: true });
     if (stream === undefined) {
-      const message = 'the reply needs a stream of its own and the caller allows no further one';
+      const message = 'the reply needs a dedicated stream, and the caller allows no more streams';
       throw RpcError.of('STREAM_LIMIT', message, { maybeExecuted: true });
     }
     try {

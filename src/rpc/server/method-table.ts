@@ -115,7 +115,7 @@ function checked(result: SchemaResult, which: 'input' | 'output'): unknown {
   const first = issues[0];
   throw RpcError.of(
     which === 'input' ? 'INPUT_INVALID' : 'OUTPUT_INVALID',
-    `the ${which} does not fit its schema: ${first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`}`,
+    `the ${which} does not match its schema: ${first === undefined ? '' : `${first.path === '' ? '' : `${first.path}: `}${first.message}`}`,
     { details: { issues } },
   );
 }

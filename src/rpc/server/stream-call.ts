@@ -61,7 +61,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.mayBecomeBulk = classNumber === UNDECIDED_CLASS;
     stream.setClass(this.trafficClass);
     this.reader = new FrameReader(stream, this, LIMITS.laneFrameBytesMax);
-    this.timer = clock.setTimer(limits.helloTimeoutMs, () => this.refuse('no head came in time'), { unref: true });
+    this.timer = clock.setTimer(
+      limits.helloTimeoutMs,
+      () => this.refuse('timed out waiting for the head of the call'),
+      { unref: true },
+    );
   }
 
   // StreamHandler
@@ -142,7 +146,10 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     try {
       if (served.isOfUsers) this.calls.takeStream(call);
       if (peerCalls.withoutMessage >= server.limits.callsPerPeerMax) {
-        throw overloaded('too many calls of this certificate wait for their message', server.limits.retryAfterMs);
+        throw overloaded(
+          'too many calls from this certificate are waiting for their request message',
+          server.limits.retryAfterMs,
+        );
       }
     } catch (error) {
       this.calls.finish(call);
@@ -186,7 +193,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (this.inputs !== undefined) {
       // With an asynchronous schema, a message could overtake an earlier one.
       if (checked instanceof Promise)
-        throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot check the messages of a stream');
+        throw RpcError.of('INPUT_INVALID', 'an asynchronous schema cannot validate the messages of a stream');
       this.inputs.push(checked, messageBytes(flags, bytes, start, end));
     } else if (!this.started) {
       if (checked instanceof Promise) {
@@ -358,11 +365,11 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const { limits } = this.calls.server;
     switch (fault) {
       case 'tooLong':
-        return RpcError.of('MESSAGE_TOO_LARGE', `a message is longer than ${limits.messageBytesMax} bytes`);
+        return RpcError.of('MESSAGE_TOO_LARGE', `a message is larger than ${limits.messageBytesMax} bytes`);
       case 'overBudget':
         return RpcError.of(
           'OVERLOADED',
-          `messages that have arrived in part take more than ${LIMITS.reassemblyBytesMax} bytes on this connection`,
+          `partially received messages exceed ${LIMITS.reassemblyBytesMax} bytes on this connection`,
           { retryAfterMs: limits.retryAfterMs },
         );
       default:

@@ -225,7 +225,7 @@ export function encodeMethodName(name: string): Buffer {
 }
 
 function short(): RpcError {
-  return RpcError.of('MESSAGE_UNDECODABLE', 'the head of the call ends early');
+  return RpcError.of('MESSAGE_UNDECODABLE', 'the head of the call is truncated');
 }
 
 /** The remaining time of a call as it is sent: whole milliseconds, at least 1; 0 when there is no deadline. */
@@ -271,10 +271,10 @@ export function readHeaders(
   end: number,
   target: { headers: Readonly<Record<string, string>> | undefined; payloadStart: number },
 ): void {
-  if (at + 2 > end) throw invalid('end early');
+  if (at + 2 > end) throw invalid('are truncated');
   const size = bytes.readUInt16BE(at);
   const next = at + 2 + size;
-  if (next > end) throw invalid('end early');
+  if (next > end) throw invalid('are truncated');
   if (size > LIMITS.headersBytesMax) throw invalid(`take more than ${LIMITS.headersBytesMax} bytes`);
   const decoded = decodeMessage(bytes, at + 2, next);
   if (!isStringMap(decoded)) throw invalid('are not a map of strings');

@@ -202,19 +202,18 @@ function binHeaderBytes(bytes: Buffer, start: number, end: number): number {
 }
 
 const CAPACITY_TEXT =
-  `a message holds less than ${digits(CAPACITY.objectKeys)} keys of large objects, ${digits(CAPACITY.mapEntries)} entries of a Map, ` +
+  `a message holds fewer than ${digits(CAPACITY.objectKeys)} keys of large objects, ${digits(CAPACITY.mapEntries)} entries of a Map, ` +
   `${digits(CAPACITY.byteArrays)} byte arrays, ${digits(CAPACITY.dates)} dates, or ${digits(LIMITS.messageElementsMax)} strings and numbers ` +
   '(the keys of small objects included)';
 
 const REMEDY_TEXT = 'send a large object as a Map or as two arrays, or stream the data in parts';
 
 const FAULT_TEXT: Readonly<Record<MessageFault, string>> = {
-  truncated: 'it ends early',
-  trailing: 'bytes follow its end',
+  truncated: 'it is truncated',
+  trailing: 'it has trailing bytes',
   tooDeep: `it is nested deeper than ${LIMITS.messageDepthMax}`,
   tooMany: `it has too many values: ${CAPACITY_TEXT}`,
-  extension:
-    'it has an extension type other than those of dates, undefined and the marks, or a mark before a wrong value',
+  extension: 'it has an unsupported extension type, or a type marker before an invalid value',
   numbers: `a Set or the keys of a Map have more than ${LIMITS.messageNumberKeysMax} numbers`,
   reserved: 'it has the reserved byte 0xc1',
   key: 'a map key is neither a string nor an integer',

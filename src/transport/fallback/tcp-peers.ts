@@ -56,7 +56,7 @@ export class TcpPeers {
     this.schedule(peer);
     if (!this.owesReturnLine || [...this.peers.values()].some(usesTcp)) return;
     this.owesReturnLine = false;
-    this.logger.info({ peer: peer.key }, 'QUIC works again, so calls leave TCP');
+    this.logger.info({ peer: peer.key }, 'QUIC works again, so calls switch back from TCP');
   }
 
   onClosed(address: SocketAddress, connection: Connection): void {
@@ -76,7 +76,7 @@ export class TcpPeers {
     this.owesReturnLine = true;
     this.logger.warn(
       { peer },
-      'a peer answers over TCP but not over QUIC, so calls use TLS over TCP: to get QUIC, let UDP pass to its port and back, ' +
+      'a peer answers over TCP but not over QUIC, so calls use TLS over TCP: to use QUIC, allow UDP to and from its port, ' +
         'and check that it has a QUIC engine (`flotilla doctor`)',
     );
   }

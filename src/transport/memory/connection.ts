@@ -184,7 +184,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
     const { clock, options } = this.endpoint;
     const leftMs = this.keptOpenUntilMs - clock.nowMs();
     if (leftMs > 0) this.silence = clock.setTimer(Math.max(1, leftMs), this.onIdle, { unref: true });
-    else this.fail('timeout', `nothing heard from the peer for ${options.idleTimeoutMs} ms`);
+    else this.fail('timeout', `nothing received from the peer for ${options.idleTimeoutMs} ms`);
   };
 
   peerIsBack(from: Exclude<Silence, 'gone'>): void {

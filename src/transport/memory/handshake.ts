@@ -61,7 +61,7 @@ export class ClientHandshake implements Handshake {
     const { connection } = this;
     this.timer.cancel();
     const ticket = decodeTicket(frame.ticket);
-    const why = ticket === undefined ? 'the ticket cannot be read' : this.objection(ticket.server);
+    const why = ticket === undefined ? 'the session ticket cannot be read' : this.objection(ticket.server);
     if (ticket === undefined || why !== undefined) {
       connection.refuse(why ?? '');
       return;

@@ -129,7 +129,7 @@ export class MemoryNetwork {
     client.path.send(() => {
       const server = this.endpoints.get(addressKey(remote));
       if (server === undefined && this.options.refusesUnusedPorts !== false) {
-        const message = `nobody is at ${formatAddress(remote)}`;
+        const message = `nothing is listening at ${formatAddress(remote)}`;
         this.answer(client, () => client.receive([{ type: 'refused', message, reason: 'CONNECT_FAILED' }]));
         return;
       }

@@ -106,7 +106,7 @@ export class StreamSet {
     if (this.unsentBytes <= LIMITS.connectionBufferBytesMax) return;
     this.carrier.close(
       CLOSE_CODES.EXCESSIVE_LOAD,
-      `more than ${LIMITS.connectionBufferBytesMax} bytes wait for a peer that does not read them`,
+      `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`,
     );
   }
 

@@ -139,7 +139,7 @@ export class BufferAccount {
     this.owner.refuse({
       by: 'local',
       code: CLOSE_CODES.EXCESSIVE_LOAD,
-      message: `the node holds more than ${bytesMax} unsent and half-arrived bytes, most of them for this peer`,
+      message: `the node buffers more than ${bytesMax} unsent and partially received bytes, most of them for this peer`,
       reason: 'OVERLOADED',
       wasOpen: true,
     });

@@ -89,7 +89,8 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
   const tls = await TlsContext.load(engine, transport, options.tls, clock, logger, ticketKey);
   const socket = await DatagramSocket.bind(options.listen, transport);
   if (socket.buffers.receiveBytes < transport.socketBufferBytes) {
-    const hint = 'the kernel gave smaller socket buffers than asked for: raise net.core.rmem_max and net.core.wmem_max';
+    const hint =
+      'the kernel granted smaller socket buffers than requested: raise net.core.rmem_max and net.core.wmem_max';
     logger.info({ askedBytes: transport.socketBufferBytes, ...socket.buffers }, hint);
   }
   return new QuicEndpoint(options, engine, tls, socket);
@@ -278,7 +279,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     this.peerCosts.refuse(peer.fingerprint);
     this.logger.warn(
       { peer: peer.id, peerRole: peer.role },
-      'the datagrams of a peer cost too much; it is refused for a minute',
+      'packets from a peer use too much CPU time; it is blocked for a minute',
     );
     this.checkCertificates();
   }

@@ -281,7 +281,7 @@ export function matrixaiProblem({ os, arch, glibc }: Platform, cause: unknown): 
   const [detail] = messageOf(cause).split('\n');
   return (
     `the package @matrixai/quic-${target} does not load: install without --omit=optional, and if you bundle the application, ` +
-    `keep @matrixai/quic external and install it beside the bundle (${detail})`
+    `keep @matrixai/quic external and install it next to the bundle (${detail})`
   );
 }
 

@@ -21,7 +21,7 @@ export async function proveByHandshake(
   const name = serverNameOf(material.identity.role);
   const client = clientConfig.connect(name, randomBytes(20));
   const server = serverConfig.accept(randomBytes(20));
-  let failure = 'the handshake does not end';
+  let failure = 'the handshake does not complete';
   try {
     while (pass(client, server) + pass(server, client) > 0) {
       if (client.isEstablished() && server.isEstablished()) return;

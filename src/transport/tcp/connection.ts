@@ -196,7 +196,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
       link.checkSession();
       const silentMs = nowMs - link.heardMs;
       if (silentMs > this.idleTimeoutMs && nowMs >= this.excusedUntilMs) {
-        this.refuse(closedHere('timeout', 0, `nothing heard from the peer for ${this.idleTimeoutMs} ms`, true));
+        this.refuse(closedHere('timeout', 0, `nothing received from the peer for ${this.idleTimeoutMs} ms`, true));
       } else if (this.initiator && keepAliveMs > 0 && silentMs >= Math.min(keepAliveMs, this.idleTimeoutMs / 2))
         link.ping();
     }
@@ -272,7 +272,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     this.host.counters.handshakesFailed += 1;
     this.host.logger.info(
       { address: formatAddress(this.remote), trafficClass, cause: reason.message },
-      'a traffic class shares the TCP connection of control, because it got none of its own',
+      'a traffic class shares the control TCP connection, because it could not open a dedicated one',
     );
     this.dials.delete(trafficClass);
     this.byClass.set(trafficClass, first);

@@ -52,7 +52,7 @@ export class Dial {
   whyNotOpen(waitedMs: number): string {
     const late = `no connection within ${waitedMs} ms`;
     if (this.isAnswered) return `${late}: the TCP port accepts connections, but the peer is paused or overloaded`;
-    return `no answer: ${late}; check the address, that the node runs, and that TCP passes`;
+    return `no answer: ${late}; check the address, that the node is running, and that TCP is not blocked`;
   }
 
   private greet(chain: readonly Buffer[], token: string | undefined): void {
@@ -79,7 +79,7 @@ export class Dial {
     const notices = session.request({ ':method': 'POST', ':path': GREETING_PATH, ...greetingHeaders(own) });
     notices.on('error', ignoreError).once('response', (headers) => {
       const greeting = readGreeting(headers);
-      if (greeting?.token === undefined) link.violation('the peer’s response is no greeting');
+      if (greeting?.token === undefined) link.violation('the peer’s response is not a greeting');
       else if (!link.isEnded) this.handler.onGreeted(link, notices, peer, greeting);
     });
   }

@@ -103,7 +103,7 @@ export class Listener {
   private onGreeting(link: Link, leaf: Buffer, notices: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const greeting = headers[':path'] === GREETING_PATH ? readGreeting(headers) : undefined;
     if (greeting === undefined) {
-      link.violation('the first request is no greeting');
+      link.violation('the first request is not a greeting');
       return;
     }
     try {
@@ -138,7 +138,11 @@ export function bind(server: Server, listen: SocketAddress): Promise<SocketAddre
       const at = `TCP ${formatAddress(listen)}`;
       reject(
         cause.code === 'EADDRINUSE'
-          ? new FlotillaError('ADDRESS_IN_USE', `${at} is in use: choose another port or stop its owner`, { cause })
+          ? new FlotillaError(
+              'ADDRESS_IN_USE',
+              `${at} is in use: choose another port or stop the process that uses it`,
+              { cause },
+            )
           : new FlotillaError('ADDRESS_UNREACHABLE', `cannot bind ${at}: ${cause.code ?? cause.message}`, { cause }),
       );
     };

@@ -130,7 +130,7 @@ export class StreamSet implements StreamHost {
     this.unsentBytes += changeBytes;
     this.buffers.change(changeBytes);
     if (changeBytes > 0 && this.unsentBytes > LIMITS.connectionBufferBytesMax) {
-      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes wait for a peer that does not read them`;
+      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`;
       this.carrier.refuse({
         by: 'local',
         code: CLOSE_CODES.EXCESSIVE_LOAD,

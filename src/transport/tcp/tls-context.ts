@@ -211,7 +211,7 @@ const CAUSES: Partial<Record<string, string>> = {
   CERT_HAS_EXPIRED: 'has expired',
   CERT_NOT_YET_VALID: 'is not valid yet',
   CERT_SIGNATURE_FAILURE: 'has a signature that does not verify',
-  PATH_LENGTH_EXCEEDED: 'has a longer chain than an authority allows',
+  PATH_LENGTH_EXCEEDED: 'has a longer chain than its authority allows',
   INVALID_PURPOSE: 'is not for this purpose',
   ERR_TLS_CERT_ALTNAME_INVALID: 'is not for this role',
 };

@@ -28,7 +28,7 @@ export function followChain(
   // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
   if (leaf.keyUsage !== undefined && !leaf.keyUsage.includes(PURPOSES[purpose])) return `it is not for a ${purpose}`;
   const notAfterMs = trustedUntil(leaf, intermediates.slice(0, INTERMEDIATES_MAX), authorities, wallMs);
-  return notAfterMs === undefined ? 'no authority that this node trusts has issued it' : { notAfterMs };
+  return notAfterMs === undefined ? 'it was not issued by an authority that this node trusts' : { notAfterMs };
 }
 
 /** Tries every way up, because a certificate may have several issuers while an authority is being replaced. */

@@ -93,7 +93,7 @@ export abstract class Credentials {
     } catch (error) {
       const message = messageOf(error);
       if (message !== this.lastFailure) {
-        this.logger.error({ error: message }, 'changed certificate files cannot be used; the old ones stay');
+        this.logger.error({ error: message }, 'the changed certificate files are unusable; the old ones remain in use');
       }
       this.lastFailure = message;
     }

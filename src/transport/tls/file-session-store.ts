@@ -122,7 +122,7 @@ export class FileSessionStore implements SessionStore {
     try {
       return parseSessions(text);
     } catch {
-      this.logger.warn({ file: this.file }, 'the session file is damaged and is not used');
+      this.logger.warn({ file: this.file }, 'the session file is corrupt and is ignored');
       return new Map();
     }
   }

@@ -249,7 +249,7 @@ describe('nodes whose directors do not answer', () => {
     const error = await errorOf(cluster.client({ directors: nowhere, connectTimeoutMs: 8_000 }));
     expect(error.reason).to.equal('CONNECT_FAILED');
     expect(error.message).to.match(
-      /\(tried 127\.0\.0\.1:1\): .*(does not answer|nothing has answered there yet|no answer)/,
+      /\(tried 127\.0\.0\.1:1\): .*(does not answer|no response yet|no answer)/,
     );
     await until(() => warnings.length > 0);
     expect(warnings).to.deep.equal(['not registered, trying again']);

@@ -199,7 +199,7 @@ describe('the places for calls of a server', () => {
     for (const options of [bulk, control]) {
       const error = await world.run(failureOf(greedy.quick(1, options)));
       expect(error).to.include({ reason: 'OVERLOADED' });
-      expect(error.message).to.include(`${options.priority} calls in progress for one certificate`);
+      expect(error.message).to.include(`in-flight ${options.priority} calls for one certificate`);
       expect(await world.run(honest.quick(2, options))).to.equal(2);
     }
     expect(await world.run(greedy.quick(3))).to.equal(3);

@@ -119,7 +119,7 @@ async function withForger<Result>(
 function flood(target: Target, id: string, count: number, frames: (index: number) => Buffer): Promise<boolean> {
   const { process } = target.node('w1');
   const isRefused = (): boolean =>
-    process.stderr.split('\n').some((line) => line.includes(`"peer":"${id}"`) && line.includes('cost too much'));
+    process.stderr.split('\n').some((line) => line.includes(`"peer":"${id}"`) && line.includes('too much CPU time'));
   return withForger(target, id, async (send) => {
     for (let i = 0; i < count && !isRefused(); i += 1) {
       await send(frames(i));

@@ -70,7 +70,7 @@ describe('rights, from the command line', () => {
     expect((await limit()).stdout).to.equal('no keys have a limit of their own\n');
     expect((await limit('full/', '--bytes', '1KiB', '--keys', '2')).stdout).to.equal('"full/" is limited\n');
     const full = await flotilla(['kv', 'put', 'full/a', 'x'.repeat(1_020)], 'client');
-    expect([full.code, full.stderr.includes('of the 1024 that they may have')]).to.deep.equal([1, true]);
+    expect([full.code, full.stderr.includes('of 1024 allowed bytes')]).to.deep.equal([1, true]);
     expect((await flotilla(['kv', 'put', 'full/a', '1'], 'client')).code).to.equal(0);
     expect((await limit()).stdout).to.match(/^"full\/" +7 B +1 KiB +1 +2$/m);
     expect((await limit('full/', '--reset')).stdout).to.equal('"full/" has no limit now\n');

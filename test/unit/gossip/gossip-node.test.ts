@@ -90,7 +90,7 @@ describe('a gossip node', () => {
     const host = world.host('worker', 'w1');
     const failure = await failureOf(world.run(host.node.join([address], { timeoutMs: 3_000 })));
     expect(failure).to.be.instanceOf(FlotillaError).with.property('code', 'JOIN_FAILED');
-    expect(failure.message).to.contain('127.0.0.1:7000').and.to.contain('nobody is at');
+    expect(failure.message).to.contain('127.0.0.1:7000').and.to.contain('nothing is listening at');
     const endpoint = world.network.createEndpoint({ identity: testIdentity('director', 'd1'), address });
     world.hosts.push(new GossipHost('director', 'd1', { clock: world.clock, random: world.random, endpoint }));
     await world.until('they have met', () => host.node.liveCount === 2);

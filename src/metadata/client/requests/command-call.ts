@@ -222,7 +222,7 @@ export class CommandCall implements SharedPut, SessionUser {
     const leftMs = this.leftMs();
     if (this.ended) return;
     if (leftMs <= 0) {
-      this.fail(this.lastError ?? RpcError.of('DEADLINE', 'the timeout was over', { maybeExecuted: false }));
+      this.fail(this.lastError ?? RpcError.of('DEADLINE', 'the timeout expired', { maybeExecuted: false }));
       return;
     }
     try {
@@ -299,7 +299,7 @@ export class CommandCall implements SharedPut, SessionUser {
 
 /** The last attempt was refused, but an earlier one may have been executed. */
 function outcomeUnknown(error: RpcError): RpcError {
-  const message = `the command may have been executed, but no answer came in time; the last attempt: ${error.message}`;
+  const message = `the command may have been executed, but no reply arrived in time; the last attempt: ${error.message}`;
   return RpcError.of('PROPOSAL_UNKNOWN', message, { cause: error });
 }
 

@@ -210,7 +210,7 @@ export class RemoteBackend implements MetadataBackend {
         this.onLeaderReply(silent, reply);
         // It lives, but lags behind the leader, for example because its disk is full. What waits there need not wait longer.
         const { leader } = this.links;
-        if (silent !== leader && leader.isReachable) silent.giveUpAsLeader(`${leader.address} is asked instead`);
+        if (silent !== leader && leader.isReachable) silent.giveUpAsLeader(`${leader.address} is used instead`);
       },
       reject: () => {
         silent.isAsked = false;
@@ -243,7 +243,7 @@ export class RemoteBackend implements MetadataBackend {
         this.isAskingForLeader = false;
         this.onLeaderReply(asked, reply);
         if (silent === this.links.leader && silent.channel.state !== 'ready') this.links.avoidAsLeader(silent);
-        if (silent !== this.links.leader) silent.giveUp(`${this.links.leader.address} is asked instead`);
+        if (silent !== this.links.leader) silent.giveUp(`${this.links.leader.address} is used instead`);
       },
       reject: () => {
         this.isAskingForLeader = false;
@@ -295,7 +295,7 @@ class Attempt implements Settle, PendingCall {
     if (value instanceof Uint8Array) settle.resolve(value);
     else
       settle.reject(
-        RpcError.of('PEER_VIOLATION', `director ${this.link.address} answered with something else than bytes`),
+        RpcError.of('PEER_VIOLATION', `director ${this.link.address} answered with something other than bytes`),
       );
   }
 
@@ -410,7 +410,7 @@ class ListSettle implements CommandSettle {
     const { puts } = this;
     if (byteListCount(replies) !== puts.length) {
       this.reject(
-        RpcError.of('PEER_VIOLATION', 'a director’s answer is no list of one reply for each command', {
+        RpcError.of('PEER_VIOLATION', 'a director’s reply is not a list with one result per command', {
           maybeExecuted: true,
         }),
       );

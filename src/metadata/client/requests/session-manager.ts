@@ -173,7 +173,7 @@ export class ClientSession {
   }
 
   allocateSequence(): number {
-    assert(!this.isFull, 'a place in the window');
+    assert(!this.isFull, 'a free slot in the window');
     this.next += 1;
     return this.next - 1;
   }

@@ -93,8 +93,8 @@ export class RemoteWatches {
   ): AsyncGenerator<readonly Delivery[], void, undefined> {
     const silent = new AbortController();
     const onSilence = (sinceMs: number): void => {
-      silent.abort(RpcError.of('CONNECTION_LOST', `director ${link.address} has gone silent`));
-      link.onSilence('it has gone silent', sinceMs);
+      silent.abort(RpcError.of('CONNECTION_LOST', `director ${link.address} has stopped responding`));
+      link.onSilence('it has stopped responding', sinceMs);
     };
     // All that the director sends shows that it is alive. Without that, a busy director would be left by its watches.
     let carrier: Carrier = link.channel;
@@ -140,10 +140,7 @@ export class RemoteWatches {
     const nowMs = this.deps.clock.nowMs();
     if (nowMs - this.warnedAtMs < WARN_MS) return;
     this.warnedAtMs = nowMs;
-    this.deps.logger.warn(
-      { director: link.address, reason, cause: message },
-      'a director has no room for another watch',
-    );
+    this.deps.logger.warn({ director: link.address, reason, cause: message }, 'a director has reached its watch limit');
   }
 }
 

@@ -53,7 +53,7 @@ export class VisitBudget {
 
 export function tooManyVisits(): TooManyKeys {
   const what = `more than ${LIMITS.kvVisitedKeysMax} keys, deleted keys and old versions`;
-  return new TooManyKeys(`the ranges of the command visit ${what}; do it in parts, or compact the history`);
+  return new TooManyKeys(`the ranges of the command visit ${what}; split it up, or compact the history`);
 }
 
 function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {

@@ -79,7 +79,7 @@ function start(
   checkWatchedRange(range);
   const count = placesOf(withoutReserved(range));
   if (!places.take(user, count)) {
-    const message = `this certificate has its share of the director’s ${LIMITS.kvWatchesMax} places for watches`;
+    const message = `this certificate has used its share of the director’s ${LIMITS.kvWatchesMax} places for watches`;
     throw RpcError.of('OVERLOADED', message);
   }
   set.add({ id, request, creditBytes, checkRight, onEnd: () => places.give(user, count) });

@@ -94,7 +94,7 @@ export class WatchSet {
       });
     }
     if (this.leaderlessPulses >= LEADERLESS_PULSES_MAX) {
-      throw RpcError.of('NO_LEADER', 'this director has lost contact to the leader; others may know more');
+      throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader; others may be more up to date');
     }
     this.isTurnOfBehind = behind.size > 0 && (due.size === 0 || !this.isTurnOfBehind);
     if (this.isTurnOfBehind) return await this.readBehind();

@@ -38,7 +38,7 @@ export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer'
 
 /** The reason to refuse a peer whose datagrams take much processor time and carry little. */
 export function tooCostly(wasOpen: boolean): CloseReason {
-  const message = 'the datagrams of this certificate cost too much; it is refused for a minute';
+  const message = 'packets from this certificate use too much CPU time; it is blocked for a minute';
   return { ...closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, message, wasOpen), reason: 'OVERLOADED' };
 }
 
@@ -52,7 +52,7 @@ export function peerCloseReason(native: NativeConnection, wasOpen: boolean): Clo
 /** The reason why quiche considers a connection closed. */
 export function nativeEndReason(native: NativeConnection, wasOpen: boolean, idleTimeoutMs: number): CloseReason {
   if (native.isTimedOut()) {
-    return closedHere('timeout', 0, `nothing heard from the peer for ${idleTimeoutMs} ms`, wasOpen);
+    return closedHere('timeout', 0, `nothing received from the peer for ${idleTimeoutMs} ms`, wasOpen);
   }
   const error = native.localError();
   if (error !== null) return closeReasonOf(error, 'local', wasOpen);
@@ -66,7 +66,7 @@ const TLS_ALERTS: Partial<Record<number, readonly [Reason, string]>> = {
     'no common TLS parameters; a certificate with an Ed25519 or P-521 key needs Flotilla 0.3.0 on both sides (handshake_failure)',
   ],
   42: ['UNAUTHENTICATED', 'the certificate is not acceptable; it may be for another role (bad_certificate)'],
-  43: ['UNAUTHENTICATED', 'the certificate is of a wrong kind (unsupported_certificate)'],
+  43: ['UNAUTHENTICATED', 'the certificate type is not supported (unsupported_certificate)'],
   44: ['UNAUTHENTICATED', 'the certificate is revoked (certificate_revoked)'],
   45: ['UNAUTHENTICATED', 'the certificate has expired or is not valid yet (certificate_expired)'],
   46: [

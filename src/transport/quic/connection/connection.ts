@@ -384,7 +384,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.findStoppedStreams(native);
     upkeep.countLosses(native, nowMs);
     if (upkeep.keyUse >= KEY_USE_TO_CLOSE) {
-      const message = 'the connection has sent as many packets as its keys may protect';
+      const message = 'the connection has reached the packet limit of its encryption keys';
       this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
       return;
     }

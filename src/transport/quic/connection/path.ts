@@ -123,7 +123,8 @@ export class Path {
       const stray = formatAddress(unmappedAddress(this.stray));
       return `answers from another address: ${late}, because the answers come from ${stray}; a NAT or load balancer has to translate both directions`;
     }
-    if (!this.answersSmall) return `no answer: ${late}; check the address, that the node runs, and that UDP passes`;
+    if (!this.answersSmall)
+      return `no answer: ${late}; check the address, that the node is running, and that UDP is not blocked`;
     const needed = LIMITS.initialDatagramBytesMin;
     return `packets too large: ${late}, but the peer answers small datagrams; the path has to carry ${needed} bytes of UDP payload (or the peer is at its connection limit)`;
   }

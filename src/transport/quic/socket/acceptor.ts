@@ -200,7 +200,9 @@ class HalfOpenConnections {
     const isShareUsed = ofHost >= Math.max(1, Math.floor(this.max / 8));
     if (!isShareUsed && this.hasRoom) return true;
     const replaced = this.oldest(isShareUsed ? host : undefined, nowMs);
-    replaced?.refuse(closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the handshake made room for another', false));
+    replaced?.refuse(
+      closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the handshake was dropped to admit another', false),
+    );
     return replaced !== undefined;
   }
 

@@ -241,7 +241,7 @@ async function bindSocket(host: string, listen: SocketAddress, reuseAddr: boolea
 function startSegmentation(options: SocketOptions | string): Segmentation | string {
   if (typeof options === 'string') return options;
   const isKnown = options.setSegmentBytes(0) && options.joinDatagrams();
-  return isKnown ? new Segmentation(options) : 'the kernel does not know UDP_SEGMENT and UDP_GRO';
+  return isKnown ? new Segmentation(options) : 'the kernel does not support UDP_SEGMENT and UDP_GRO';
 }
 
 /** @param family 4, 6, or 0 for any */
@@ -269,9 +269,13 @@ function bindError(listen: SocketAddress, cause: unknown): FlotillaError {
   const code = (cause as NodeJS.ErrnoException).code ?? String(cause);
   const at = formatAddress(listen);
   if (code === 'EADDRINUSE') {
-    return new FlotillaError('ADDRESS_IN_USE', `UDP ${at} is in use: choose another port or stop its owner`, { cause });
+    return new FlotillaError(
+      'ADDRESS_IN_USE',
+      `UDP ${at} is in use: choose another port or stop the process that uses it`,
+      { cause },
+    );
   }
-  const detail = code === 'EACCES' ? 'not allowed; ports below 1024 need rights' : code;
+  const detail = code === 'EACCES' ? 'permission denied; ports below 1024 need privileges' : code;
   return new FlotillaError('ADDRESS_UNREACHABLE', `cannot bind UDP ${at}: ${detail}`, { cause });
 }
 

@@ -45,10 +45,7 @@ export class ForeignDatagrams implements DatagramChannel {
     try {
       this.receiver(bytes, { host: unmapped(from.host), port: from.port });
     } catch (error) {
-      this.logger.error(
-        { error: error instanceof Error ? error.stack : String(error) },
-        'the receiver of a datagram threw',
-      );
+      this.logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a datagram handler threw');
     }
     this.arrival = undefined;
   }

@@ -294,7 +294,7 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
     writer.count(this);
     if (!carrier.usable) return;
     if (writer.unsentBytes > LIMITS.connectionBufferBytesMax) {
-      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes wait for a peer that does not read them`;
+      const message = `more than ${LIMITS.connectionBufferBytesMax} bytes are buffered for a peer that does not read them`;
       carrier.refuse({ by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD, message, reason: 'OVERLOADED', wasOpen: true });
       return;
     }

@@ -204,7 +204,7 @@ describe('memory transport: faults and time', () => {
     const { handler } = scene.dial();
     await scene.clock.advance(10);
     expect(handler.closes[0]).to.include({ by: 'transport', reason: 'CONNECT_FAILED' });
-    expect(handler.closes[0]?.message).to.equal('nobody is at 127.0.0.1:7401');
+    expect(handler.closes[0]?.message).to.equal('nothing is listening at 127.0.0.1:7401');
   });
 
   it('refuses certificates that have expired, on either side', async () => {

@@ -88,7 +88,7 @@ describe('a ticket made by somebody who has the ticket key', () => {
     const { dialled, accepted } = await resumeAs((length) => certificateOf(length, rogueCa));
     const reason = await dialled.end();
     expect(reason).to.include({ by: 'peer', reason: 'UNAUTHENTICATED' });
-    expect(reason.message).to.match(/certificate of director d+ cannot be trusted: no authority/);
+    expect(reason.message).to.match(/certificate of director d+ cannot be trusted: it was not issued by an authority/);
     expect(accepted).to.have.lengthOf(1);
   });
 

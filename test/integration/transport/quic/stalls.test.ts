@@ -255,7 +255,7 @@ describe('flow control of a QUIC connection', () => {
       await upload(both.connection, KiB);
       stats.sent = limit * 0.9;
       housekeepAfter(connection, 200_000);
-      expect((await both.near.end()).message).to.include('as many packets as its keys may protect');
+      expect((await both.near.end()).message).to.include('the packet limit of its encryption keys');
     });
   }
 

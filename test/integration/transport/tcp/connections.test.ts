@@ -183,7 +183,7 @@ describe('a connection over TCP', () => {
       clock.skippedMs += 2_000;
       return dialled.closed !== undefined;
     });
-    expect(dialled.closed).to.include({ by: 'timeout', message: 'nothing heard from the peer for 200000 ms' });
+    expect(dialled.closed).to.include({ by: 'timeout', message: 'nothing received from the peer for 200000 ms' });
   });
 
   it('ends with its maximum age on the accepting side', async () => {

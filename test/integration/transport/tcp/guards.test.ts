@@ -98,7 +98,7 @@ describe('a TCP endpoint', () => {
     for (const [serve, cause] of [
       [(socket: net.Socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'), /wrong version number|packet length/],
       [secured({}, () => {}), /does not speak flotilla\/1/],
-      [secured({ ALPNProtocols: [ALPN] }, (own) => web.emit('connection', own)), /no greeting/],
+      [secured({ ALPNProtocols: [ALPN] }, (own) => web.emit('connection', own)), /not a greeting/],
       [secured({ ALPNProtocols: [ALPN] }, (own) => own.write(Buffer.alloc(100, 0xff))), /HTTP\/2/],
     ] as const) {
       const reason = await connect(client, client, { address: await tcpServer(serve), role: 'worker' }).end();

@@ -114,7 +114,7 @@ describe('the endpoint that falls back to TCP', () => {
     expect(second.ms).to.be.below(20);
     await pair.clock.advance(120_000);
     expect(pair.lines).to.have.length(1);
-    expect(pair.lines[0]).to.match(/^warn: .*TLS over TCP: to get QUIC, let UDP pass/);
+    expect(pair.lines[0]).to.match(/^warn: .*TLS over TCP: to use QUIC, allow UDP/);
     expect(pair.client.transportStatus()).to.deep.equal({ tcpConnections: 2, tcpPeers: ['w1'] });
     expect(server.transportStatus()).to.deep.equal({ tcpConnections: 2, tcpPeers: ['c1'] });
   });
@@ -132,7 +132,7 @@ describe('the endpoint that falls back to TCP', () => {
     expect([channel.counters.connects, openCount(), pair.tcpConnections]).to.deep.equal([2, 2, 0]);
     await pair.clock.advance(11_000);
     expect([await slow, openCount()]).to.deep.equal(['done', 1]);
-    expect(pair.lines.slice(1)).to.deep.equal(['info: QUIC works again, so calls leave TCP']);
+    expect(pair.lines.slice(1)).to.deep.equal(['info: QUIC works again, so calls switch back from TCP']);
   });
 
   it('falls back although a stored session lets QUIC open before the peer has answered', async () => {
@@ -198,7 +198,7 @@ describe('the endpoint that falls back to TCP', () => {
   it('names both protocols when neither answers', async () => {
     pair.serve({ hasTcp: false });
     pair.blockUdp();
-    expect(String((await pair.call()).outcome)).to.match(/\(over TCP: nobody is at 10\.0\.0\.2:2\)/);
+    expect(String((await pair.call()).outcome)).to.match(/\(over TCP: nothing is listening at 10\.0\.0\.2:2\)/);
     expect(pair.lines).to.deep.equal([]);
   });
 

@@ -87,7 +87,7 @@ describe('PeerCertificates', () => {
     expect(checkBy([other, authority]).accepted).to.equal(true);
     const refused = checkBy([other]);
     expect(refused.accepted ? '' : refused.why).to.match(
-      /worker w1 cannot be trusted: no authority that this node trusts/,
+      /worker w1 cannot be trusted: it was not issued by an authority that this node trusts/,
     );
     expect(checkBy([authority]).accepted).to.equal(true);
   });
