@@ -81,4 +81,4 @@ export function parseFingerprint(text: string, where: string): string {
 export const DENY_LIST_FORMAT: TextFormat = { comment: /#/ };
 
 export const DENY_LIST_HEADER =
-  '# Certificates that no node accepts: one SHA-256 fingerprint per line. Running nodes read this file again.\n';
+  '# Certificates that no node accepts: one SHA-256 fingerprint per line. Running nodes reload this file.\n';

@@ -70,7 +70,7 @@ async function initAuthority(options: InitCertificatesOptions): Promise<[Develop
   const before = [certFile, keyFile].map((file) => readIfPresent(file) !== undefined);
   const ca = await DevelopmentCa.create({ dir: options.dir, replace: options.force === true });
   const near = ca.notAfterMs - Date.now() < RENEW_BEFORE_MS;
-  const end = near ? { note: `expires ${dateText(ca.notAfterMs)}; --force makes a new authority` } : {};
+  const end = near ? { note: `expires ${dateText(ca.notAfterMs)}; --force creates a new authority` } : {};
   const files = [certFile, keyFile].map((file, index): InitializedFile => {
     if (before[index] !== true) return { file, action: 'created' };
     return options.force === true ? { file, action: 'replaced' } : { file, action: 'kept', ...end };
@@ -112,7 +112,7 @@ function note(near: boolean, otherHosts: boolean, validTo: string): string | und
     ...(near ? [`expires ${dateText(Date.parse(validTo))}`] : []),
     ...(otherHosts ? ['names other hosts'] : []),
   ];
-  return notes.length === 0 ? undefined : `${notes.join(', ')}; --renew issues it again`;
+  return notes.length === 0 ? undefined : `${notes.join(', ')}; --renew reissues it`;
 }
 
 function dateText(dateMs: number): string {

@@ -30,7 +30,7 @@ export function parseKey(pem: string, file: string): KeyObject {
 /** Text outside the blocks is ignored, and the blocks are checked when they are parsed. */
 export const PEM_FORMAT: TextFormat = {
   comment: /^/,
-  advice: 'it has to be PEM, to which `openssl` converts DER and PKCS #12',
+  advice: 'it must be PEM; `openssl` can convert DER and PKCS #12',
 };
 
 interface Block {
@@ -53,12 +53,12 @@ function blocksOf(pem: string, file: string): Block[] {
 }
 
 function parse<T>({ label, body, where }: Block, what: string, read: (pem: string) => T): T {
-  if (body === undefined) throw invalid(`${where()}: the ${what} has no END line; the file may be cut off`);
+  if (body === undefined) throw invalid(`${where()}: the ${what} has no END line; the file may be truncated`);
   const base64 = body.replaceAll(/\\[rn]|\s/g, '').replaceAll(/.{1,64}/g, '$&\n');
   try {
     return read(`-----BEGIN ${label}-----\n${base64}-----END ${label}-----\n`);
   } catch (cause) {
-    throw invalid(`${where()}: the ${what} is damaged; copy the file again`, cause);
+    throw invalid(`${where()}: the ${what} is corrupt; copy the file again`, cause);
   }
 }
 

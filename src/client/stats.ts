@@ -68,9 +68,9 @@ export function clientMetrics({ methods, counters }: CallEnvironment, stats: Cli
   const calls = [...methods.values()].flatMap((method) => method.latencies());
   const workers = (isMeant: (worker: WorkerStats) => boolean): number => stats.workers.filter(isMeant).length;
   return [
-    callDurations('client_call_duration_seconds', 'Duration of unary calls, with all attempts.', calls),
+    callDurations('client_call_duration_seconds', 'Duration of unary calls, including all attempts.', calls),
     ...countersOf(counters, 'client_'),
-    single('gauge', 'client_waiting_calls', 'Calls that wait for a worker or their next attempt.', stats.waiting),
+    single('gauge', 'client_waiting_calls', 'Calls waiting for a worker or their next attempt.', stats.waiting),
     single('gauge', 'client_director_connected', '1 while a director updates the registry.', +stats.directorConnected),
     {
       name: 'client_workers',

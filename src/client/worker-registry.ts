@@ -148,7 +148,7 @@ export class WorkerRegistry implements AsyncDisposable {
     if (selected !== undefined) return selected;
     const matching = filter === undefined ? '' : ` that matches ${JSON.stringify(filter)}`;
     const known = this.deps.table.size;
-    throw RpcError.of('NO_WORKER', `no worker${matching} accepts calls at the moment (${known} known in all)`);
+    throw RpcError.of('NO_WORKER', `no worker${matching} accepts calls at the moment (${known} known in total)`);
   }
 }
 

@@ -33,11 +33,11 @@ export function httpRefusal(
   }
   if (token !== undefined) {
     const isRight = isPublic || sameText(request.headers.authorization ?? '', `Bearer ${token}`);
-    return isRight ? undefined : { status: 401, why: 'this needs the header authorization: Bearer TOKEN' };
+    return isRight ? undefined : { status: 401, why: 'this path requires the header "Authorization: Bearer TOKEN"' };
   }
   return isOwnHost(request.headers.host, host)
     ? undefined
-    : { status: 421, why: 'the header host names another server; use the IP address' };
+    : { status: 421, why: 'the Host header names another server; use the IP address' };
 }
 
 /** The certificate of the sender. The TLS handshake has checked that it is of the right authority. */

@@ -62,7 +62,7 @@ export async function startHttpEndpoint(options: HttpEndpointOptions): Promise<H
   await formatProcessMetrics();
   const address = formatAddress(await listenOn(server, { host, port }, `--http ${options.listen}`));
   // Errors of a listening server concern single connections, so they are logged and the endpoint goes on.
-  server.on('error', (error) => options.logger.warn({ error }, 'error of the http endpoint'));
+  server.on('error', (error) => options.logger.warn({ error }, 'HTTP endpoint error'));
   const scheme = server instanceof TlsServer ? 'https' : 'http';
   const url = `${scheme}://${address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'localhost:')}/`;
   return { address, url, close: () => close(server) };
@@ -94,7 +94,7 @@ async function serverFor(
     try {
       server.setSecureContext({ ...(await material()), minVersion: 'TLSv1.3' });
     } catch (error) {
-      logger.warn({ error }, 'the http endpoint cannot use the changed certificate files');
+      logger.warn({ error }, 'the HTTP endpoint cannot use the changed certificate files');
     }
   };
   const renewal = setInterval(() => void renew(), RELOAD_MS);
@@ -141,8 +141,8 @@ function answer(options: AnswerContext, request: IncomingMessage, response: Serv
     response.end(body);
   };
   answerTo(options, request).then(send, (error: unknown) => {
-    options.logger.warn({ error }, 'the http endpoint could not answer');
-    send({ status: 500, type: TEXT, body: 'this could not be answered; the log says why\n' });
+    options.logger.warn({ error }, 'the HTTP endpoint failed to handle a request');
+    send({ status: 500, type: TEXT, body: 'the request failed; see the log for the cause\n' });
   });
 }
 

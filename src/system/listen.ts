@@ -12,7 +12,7 @@ export async function listenOn(server: Server, { host, port }: SocketAddress, na
   server.listen({ host, port, exclusive: true });
   await once(server, 'listening').catch(({ code, message }: NodeJS.ErrnoException) => {
     if (code === 'EADDRINUSE') throw new FlotillaError('ADDRESS_IN_USE', `${name} is in use; choose another port`);
-    throw new FlotillaError('ADDRESS_UNREACHABLE', `${name} cannot be listened on (${code ?? message})`);
+    throw new FlotillaError('ADDRESS_UNREACHABLE', `cannot listen on ${name} (${code ?? message})`);
   });
   return { host, port: (server.address() as AddressInfo).port };
 }

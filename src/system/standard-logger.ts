@@ -65,7 +65,7 @@ class LimitedWriter {
   }
 
   private nextSecond(): void {
-    if (this.dropped > 0) this.out(`flotilla: ${this.dropped} more lines of the last second were left out\n`);
+    if (this.dropped > 0) this.out(`flotilla: ${this.dropped} more log lines were dropped in the last second\n`);
     this.written = 0;
     this.dropped = 0;
     this.timer = undefined;

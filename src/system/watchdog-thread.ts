@@ -77,7 +77,7 @@ function endProcess(stallMs: number, isInTransport: boolean): void {
   const where = isInTransport ? ', in the transport' : handler;
   const what = `the event loop has been blocked for ${stallMs / 1_000} s of CPU time${where}`;
   try {
-    writeSync(2, `flotilla: ${what}; the watchdog ends the process\n`);
+    writeSync(2, `flotilla: ${what}; the watchdog terminates the process\n`);
   } catch {
     // stderr may be closed. The process has to end anyway.
   }
@@ -86,5 +86,5 @@ function endProcess(stallMs: number, isInTransport: boolean): void {
   // ends in such an instruction, whereas `process.abort` and `process.exit` cannot end a process from a thread.
   if (process.pid !== 1) return;
   setFlagsFromString('--allow-natives-syntax');
-  runInThisContext('%AbortJS("the watchdog ends process 1")');
+  runInThisContext('%AbortJS("the watchdog terminates process 1")');
 }

@@ -139,7 +139,7 @@ function checkServices(services: unknown): void {
   const isImplementation = (item: unknown): boolean =>
     typeof item === 'object' && item !== null && 'service' in item && 'handlers' in item;
   if (Array.isArray(services) && services.every(isImplementation)) return;
-  throw new FlotillaError('SERVICE_INVALID', 'services is not a list of what implement(Service, handlers) returns');
+  throw new FlotillaError('SERVICE_INVALID', 'services must be a list of results of implement(Service, handlers)');
 }
 
 const OWN: OwnOptions<WorkerOptions> = {

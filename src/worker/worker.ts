@@ -263,7 +263,7 @@ export class Worker implements AsyncDisposable {
     const { runtime } = this;
     return [
       ...commonMetrics(runtime, 'worker'),
-      single('gauge', 'registered', '1 while a director confirms the registration.', Number(this.registered)),
+      single('gauge', 'registered', '1 while the worker is registered with a director.', Number(this.registered)),
       ...serverMetrics(this.server),
       ...countersOf(this.registration.counters, 'registration_'),
       ...gossipMetrics(this.gossip?.node),
@@ -273,7 +273,7 @@ export class Worker implements AsyncDisposable {
   /** Names briefly why the worker cannot serve at the moment; `undefined` while it can. `/readyz` answers this. */
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
-    if (!this.registered) return 'no director confirms the registration';
+    if (!this.registered) return 'the worker is not registered with a director';
     return certificateProblem(this.runtime);
   }
 
@@ -388,7 +388,7 @@ export class Worker implements AsyncDisposable {
         return await this.ready(isEndless ? NOTICE_MS : timeoutMs);
       } catch (error) {
         if (!isEndless || !(error instanceof RpcError) || error.reason !== 'CONNECT_FAILED') throw error;
-        this.runtime.logger.warn({ error: error.message }, 'the worker waits for a director');
+        this.runtime.logger.warn({ error: error.message }, 'the worker is waiting for a director');
       }
     }
   }

@@ -10,7 +10,7 @@ export function filterAdvice(text: string, workers: readonly Tags[]): string {
   const similar = sample.find((tags) => matching(text.toLowerCase(), [normalised(tags)]) !== undefined);
   return similar === undefined
     ? ''
-    : `; letter case and spaces count, and a worker has the tags ${JSON.stringify(similar)}`;
+    : `; case and spaces are significant, and a worker has the tags ${JSON.stringify(similar)}`;
 }
 
 function matching(text: string, workers: readonly Tags[]): Tags | undefined {

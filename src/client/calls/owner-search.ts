@@ -92,7 +92,7 @@ export class OwnerSearch {
 /** The error of a call that has had no owner until its deadline. */
 export function noOwner(last: RpcError): RpcError {
   if (last.reason !== 'ACTOR_MOVED') return last;
-  const message = `the call’s time ran out while it waited for the owner of its actor: ${last.message}`;
+  const message = `the call timed out waiting for the owner of its actor: ${last.message}`;
   return RpcError.of('DEADLINE', message, { maybeExecuted: false });
 }
 

@@ -182,7 +182,7 @@ export class CallRetries {
     if (!this.recorded.includes(failure)) this.record(error, link);
     const isRepeatable = inputReusable && this.isIdempotent();
     if (isRepeatable && error.reason === 'CONNECTION_LOST' && !this.mayRiskAnother([])) {
-      const why = `${this.lostAt.length} workers were lost while they had this call, so it is not sent to another one`;
+      const why = `${this.lostAt.length} workers were lost while they ran this call, so it is not retried`;
       this.giveUp(error.copy({ retryable: false }, `${error.message}; ${why}`));
       return;
     }

@@ -82,7 +82,7 @@ function closedError(): RpcError {
 }
 
 function pauseTimeout(): RpcError {
-  return RpcError.of('DEADLINE', 'the call’s time ran out while it waited for a worker', { maybeExecuted: false });
+  return RpcError.of('DEADLINE', 'the call timed out waiting for a worker', { maybeExecuted: false });
 }
 
 /** Returns the error of a waiting call whose signal was aborted. The reason may be the error of a handler's own call. */

@@ -103,7 +103,7 @@ export class LinkSet {
     this.deps.onEjected?.(link.record.id);
     logger.warn(
       { worker: link.record.id, failures: link.outlier.failures },
-      'worker ejected for a while: its calls failed several times in a row',
+      'worker temporarily ejected after consecutive failed calls',
     );
   }
 
@@ -237,7 +237,7 @@ export class LinkSet {
     if (this.deps.outliers.readmitWhenDue(link.outlier, nowMs)) link.refreshUsability();
     if (this.health.get(link)?.check(nowMs) !== 'failed') return;
     const { logger, silenceMs } = this.deps;
-    const what = `nothing has come from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
+    const what = `nothing received from the worker for ${silenceMs} ms (rpc.silenceMs): its calls fail, reconnecting`;
     logger.warn({ worker: link.record.id }, what);
     this.reconnect(link);
   }

@@ -48,7 +48,7 @@ export interface ThreadedImplementation extends Implementation {
  */
 export function inThreads(service: Service, module: URL | string, options: ThreadOptions = {}): Implementation {
   if (!isService(service)) {
-    throw new FlotillaError('SERVICE_INVALID', 'the first argument of inThreads is what defineService returns');
+    throw new FlotillaError('SERVICE_INVALID', 'the first argument of inThreads must be the result of defineService');
   }
   const settings: ThreadSettings = { module: moduleUrl(module), ...checkedOptions(options) };
   const notHere = (): never => {
@@ -89,7 +89,8 @@ function moduleUrl(module: URL | string): string {
 
 function checkedOptions(options: ThreadOptions): Omit<ThreadSettings, 'module'> {
   const invalid = (message: string) => new FlotillaError('OPTION_INVALID', message);
-  if (!isRecord(options as unknown)) throw invalid('the options of inThreads are an object, such as { threads: 4 }');
+  if (!isRecord(options as unknown))
+    throw invalid('the options of inThreads must be an object, such as { threads: 4 }');
   const { threads: givenThreads, graceMs: givenGrace = GRACE_MS, ...others } = options;
   const threads = givenThreads === undefined ? undefined : parseNumber(givenThreads);
   const graceMs = parseDuration(givenGrace);

@@ -81,7 +81,7 @@ describe('flotilla up with a service', () => {
   it('starts a worker again that the watchdog had to end', async () => {
     const before = await pids();
     await sandbox.run(['call', 'probe.spin', '{}', '--timeout', '30000'], { env });
-    await up.sees(/the watchdog ends the process/, 'stderr');
+    await up.sees(/the watchdog terminates the process/, 'stderr');
     await until(async () => {
       const now = await pids();
       return now.size === 3 && [...now].filter(([id, pid]) => before.get(id) !== pid).length === 1;

@@ -13,7 +13,7 @@ describe('a worker that is started before its directors', () => {
     const [port] = await freePorts('127.0.0.1', 1);
     const address = `127.0.0.1:${port}`;
     const worker = sandbox.start(['worker', '--listen', '127.0.0.1:0', '--join', address, '--id', 'w1']);
-    await worker.sees(/waits for a director/, 'stderr');
+    await worker.sees(/is waiting for a director/, 'stderr');
     expect(worker.stdout).to.equal('');
     sandbox.start(['director', '--id', 'd1', '--listen', address, '--data', 'data/d1']);
     await worker.sees(/^flotilla: ready role=worker id=w1 /m);

@@ -44,7 +44,7 @@ describe('the watchdog of a worker', () => {
     const worker = await startWorker('jammed', '');
     await call('jammed', 'probe.jam', '{}');
     await worker.ended;
-    expect(worker.stderr).to.include('1 s of CPU time, in the transport; the watchdog ends the process');
+    expect(worker.stderr).to.include('1 s of CPU time, in the transport; the watchdog terminates the process');
   });
 
   it('ends an endless handler after lease.busyMsMax, and names its method', async () => {
@@ -72,7 +72,7 @@ describe('the watchdog of process 1', () => {
     await started.ended;
     clearTimeout(deadline);
     expect(started.stdout).to.equal('pid 1\n');
-    expect(started.stderr).to.include('the watchdog ends the process');
+    expect(started.stderr).to.include('the watchdog terminates the process');
     expect(child.killed, 'it had to be killed from outside').to.equal(false);
   });
 });

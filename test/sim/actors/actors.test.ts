@@ -115,7 +115,7 @@ describe('actors', () => {
     await cluster.pass(1_000);
     const error = await failure(at().get(undefined, { timeoutMs: 100 }));
     expect(error).to.include({ reason: 'DEADLINE', maybeExecuted: false });
-    expect(error.message).to.match(/waited for the owner.*w1, which has no lease/);
+    expect(error.message).to.match(/waiting for the owner.*w1, which has no lease/);
     heal();
     expect(await run(at().get())).to.equal(1);
   });

@@ -132,7 +132,7 @@ describe('the queue', () => {
       'QUEUE_FULL',
     ]);
     expect(jobs.map(({ error, runs }) => error?.maybeExecuted || runs.length > 0)).to.not.include(true);
-    expect(jobs[1]?.error?.message).to.contain('waited for a free slot of jobs.unary');
+    expect(jobs[1]?.error?.message).to.contain('waiting for a free slot of jobs.unary');
   });
 
   it('does not eject a worker at which calls run out of time because they have waited', async () => {
@@ -204,7 +204,7 @@ describe('the queue', () => {
     expect(await pool.finish([...keyed, ...filtered, ...pool.submitMany(5, client, 100)])).to.deep.equal([]);
     expect(countsByWorker(keyed)).to.deep.equal([5]);
     expect(filtered.map(({ runs }) => runs[0]?.worker)).to.deep.equal(new Array(5).fill('w2'));
-    expect(await pool.finish([stuck])).to.match(/waited for a worker that serves jobs.unary and matches "name=nobody"/);
+    expect(await pool.finish([stuck])).to.match(/waiting for a worker that serves jobs.unary and matches "name=nobody"/);
   });
 
   it('follows the balancing strategy while slots are free', async () => {

@@ -29,7 +29,7 @@ describe('nodes notice, and log, in virtual time', () => {
   it('a silent worker after the time of the option that the warning names', async () => {
     const { world, says } = await started({ settings: { rpc: { silenceMs: 2_000 } } });
     world.workers[0]?.pause();
-    const warns = says(/^c\d: nothing has come from the worker for 2000 ms \(rpc\.silenceMs\)/);
+    const warns = says(/^c\d: nothing received from the worker for 2000 ms \(rpc\.silenceMs\)/);
     expect(await world.run(1_500, warns)).to.equal(false);
     expect(await world.run(3_000, warns)).to.equal(true);
   });

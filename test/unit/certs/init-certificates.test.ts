@@ -68,7 +68,7 @@ describe('initCertificates', () => {
     const hosts = ['localhost', 'node.example'];
     const kept = (await initCertificates({ dir, ...few, hosts })).find(({ file }) => file.endsWith('w1.crt'));
     expect(kept && formatInitializedFile(kept)).to.equal(
-      'kept     w1.crt (names other hosts; --renew issues it again)',
+      'kept     w1.crt (names other hosts; --renew reissues it)',
     );
     const key = readFileSync(join(dir, 'w1.key'), 'utf8');
     expect(await actions({ dir, ...few, hosts, renew: true })).to.include({ 'w1.crt': 'renewed', 'w1.key': 'kept' });
@@ -90,7 +90,7 @@ describe('initCertificates', () => {
     const dir = temporaryDirectory();
     await DevelopmentCa.create({ dir, days: 7 });
     const [authority] = await initCertificates({ dir, ...few });
-    expect(authority?.note).to.match(/^expires \d{4}-\d\d-\d\d; --force makes a new authority$/);
+    expect(authority?.note).to.match(/^expires \d{4}-\d\d-\d\d; --force creates a new authority$/);
   });
 
   it('replaces everything with force', async () => {

@@ -43,7 +43,7 @@ export class CallQueue implements SlotStreamListener {
     const { name } = call.method;
     const queue = this.queueOf(name);
     if (isNew && queue.size >= callsMax) {
-      call.fail(RpcError.of('QUEUE_FULL', `${callsMax} calls of ${name} already wait (rpc.queuedCallsMax)`));
+      call.fail(RpcError.of('QUEUE_FULL', `${callsMax} calls of ${name} are already queued (rpc.queuedCallsMax)`));
       return;
     }
     queue.add(call);

@@ -300,7 +300,7 @@ export class MethodQueue {
       length > 0 && (this.needsSlots || this.route(filter).isLimited)
         ? `a free slot of ${this.method} (workers: ${length}, waiting calls: ${this.size})`
         : `a worker that serves ${this.method}${matching}`;
-    const message = `the call’s time ran out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms while it waited for ${what}`;
+    const message = `the call timed out after ${Math.round(this.deps.clock.nowMs() - startedAtMs)} ms waiting for ${what}`;
     return RpcError.of('DEADLINE', message, { maybeExecuted: false });
   }
 }

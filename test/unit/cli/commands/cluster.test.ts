@@ -261,7 +261,7 @@ describe('the data of a local cluster', () => {
     data.remove();
     expect(new Set(data.addresses.values()).size).to.equal(3);
     expect([...data.addresses.values()].some((address) => address.endsWith(':0'))).to.equal(false);
-    await rejects(freePorts('192.0.2.1', 1), /cannot be listened on/, 'ADDRESS_UNREACHABLE');
+    await rejects(freePorts('192.0.2.1', 1), /cannot listen on/, 'ADDRESS_UNREACHABLE');
   });
 
   it('brings its addresses along when the directory is used again, and refuses other ones', async () => {

@@ -179,7 +179,7 @@ describe('an idempotent call that crashes every worker it reaches', () => {
     const error = await errorOf(result);
     expect(holders()).to.deep.equal([]);
     expect(error).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true, retryable: false });
-    expect(error.message).to.include('2 workers were lost while they had this call');
+    expect(error.message).to.include('2 workers were lost while they ran this call');
     expect(error.attempts?.map(({ node }) => node)).to.deep.equal([first.target.id, second.target.id]);
   });
 
