@@ -19,7 +19,7 @@ describe('the status of long packets', () => {
   it('says why there are none', () => {
     const causes = [
       [{ longPackets: 'off' }, 'transport.longPackets'],
-      [{ endpoint: socket('no koffi') }, 'kernel'],
+      [{ endpoint: socket('no koffi') }, 'GSO'],
       [{ bulkEndpoint: undefined }, 'network.isolation'],
     ] as const;
     for (const [change, word] of causes) {
