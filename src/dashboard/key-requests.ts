@@ -17,7 +17,7 @@ export interface KeyReader {
  * @throws RpcError `FORBIDDEN` when the reader may see no keys at all
  */
 export async function listKeys(metadata: Metadata, reader: KeyReader, query: URLSearchParams): Promise<KeysPage> {
-  if (!reader.mayRead('')) throw forbidden('read', 'no right to read keys: see --http-metadata');
+  if (!reader.mayRead('')) throw forbidden('read', 'no permission to read keys: see --http-metadata');
   const prefix = query.get('prefix') ?? '';
   const after = query.get('after');
   // The range ends where no key can begin with the prefix any more.
@@ -38,7 +38,7 @@ export async function listKeys(metadata: Metadata, reader: KeyReader, query: URL
 /** Reads one key with its value. @throws RpcError `FORBIDDEN` */
 export async function readKey(metadata: Metadata, reader: KeyReader, key: string): Promise<KeyView | undefined> {
   if (isReserved(key) || !reader.mayRead(key)) {
-    throw forbidden(`read:${key}`, `no right to read ${JSON.stringify(key)}`);
+    throw forbidden(`read:${key}`, `no permission to read ${JSON.stringify(key)}`);
   }
   const entry = await metadata.get(key, { consistency: 'eventual', timeoutMs: TIMEOUT_MS });
   return entry === undefined ? undefined : keyView(entry, VALUE_BYTES);
@@ -52,7 +52,7 @@ export async function changeKey(
   key: string,
 ): Promise<void> {
   if (isReserved(key) || !reader.mayWrite(key)) {
-    throw forbidden(`write:${key}`, `no right to change ${JSON.stringify(key)}: see --http-metadata`);
+    throw forbidden(`write:${key}`, `no permission to change ${JSON.stringify(key)}: see --http-metadata`);
   }
   if (request.method === 'DELETE') await metadata.delete(key, { timeoutMs: TIMEOUT_MS });
   else await metadata.put(key, await bodyOf(request), { timeoutMs: TIMEOUT_MS });
