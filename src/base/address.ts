@@ -1,6 +1,6 @@
 import { FlotillaError } from './errors/errors.js';
 
-/** A UDP address. `host` is a name or an IP address, which has no brackets. */
+/** A UDP address. `host` is a host name or an IP address without brackets. */
 export interface SocketAddress {
   readonly host: string;
   readonly port: number;
@@ -24,12 +24,12 @@ export function parseAddress(text: string): SocketAddress {
   return { host, port };
 }
 
-/** Reads addresses that are separated by commas. @throws FlotillaError `ADDRESS_INVALID`, also for an empty text */
+/** Parses comma-separated addresses. @throws FlotillaError `ADDRESS_INVALID`, also for an empty string */
 export function parseAddresses(text: string): SocketAddress[] {
   return text.split(',').map((each) => parseAddress(each.trim()));
 }
 
-/** Reads the addresses that a peer has named. Those that are malformed or have port 0 are left out. */
+/** Parses addresses received from a peer, skipping those that are malformed or have port 0. */
 export function validAddresses(texts: readonly string[]): SocketAddress[] {
   return texts.flatMap((text) => {
     try {
@@ -71,7 +71,7 @@ export function unmappedAddress(address: SocketAddress): SocketAddress {
   return host === address.host ? address : { host, port: address.port };
 }
 
-/** Whether a socket that is bound to the IP address `bound` has the address family of `ip`. One on `::` has both. */
+/** Whether a socket that is bound to the IP address `bound` has the address family of `ip`. `::` is dual-stack. */
 export function canReach(bound: string, ip: string): boolean {
   return bound === '::' || unmapped(bound).includes(':') === unmapped(ip).includes(':');
 }
@@ -82,7 +82,7 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
- * Whether an IP address, as the kernel writes it, is not routed on the internet: loopback, link-local, RFC 1918, RFC 6598 or
+ * Whether an IP address, in canonical form, is not routed on the internet: loopback, link-local, RFC 1918, RFC 6598 or
  * RFC 4193.
  */
 export function isPrivateAddress(host: string): boolean {

@@ -1,4 +1,4 @@
-/** Thrown when our own code has a mistake. Assertions stay active in production; data from a peer never fails one. */
+/** Indicates a bug in Flotilla. Assertions stay active in production; data from a peer never fails one. */
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';
 }

@@ -1,5 +1,5 @@
 /**
- * Branded primitive types: a `NodeId` is a string at run time, yet the compiler refuses a plain string where
+ * Branded primitive types: a `NodeId` is a string at run time, yet the compiler rejects a plain string where
  * one is expected. Check outside input with the constructors (`nodeId`, `logIndex`). Cast only values that are known to
  * be valid.
  *

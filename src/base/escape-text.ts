@@ -1,5 +1,5 @@
 /**
- * Makes foreign text safe to show on one line of a terminal, log or page. Control characters, line separators and the
+ * Makes untrusted text safe to show on one line of a terminal, log or page. Control characters, line separators and the
  * characters that change the writing direction become JSON escapes such as `\n` and `\u202e`, so one line of JSON keeps its
  * value. Escaping twice changes nothing.
  */

@@ -8,10 +8,9 @@
  *         shift ^                                               push ^
  * ```
  *
- * Blocks have a fixed length and are filled once from left to right. A push and a shift take less than 0.01 us at any
- * length. With an array they took 0.02 us at 10 items, 1.4 us at 20,000 and 37 us at 60,000 (Node.js 20), because `shift`
- * moves the remaining items. A ring buffer would be copied whenever it is full. One empty block is kept, so that a queue
- * whose length varies around the end of a block allocates nothing.
+ * Blocks have a fixed length and are filled once from left to right. `push` and `shift` are O(1), whereas
+ * `Array.prototype.shift` moves the remaining items of a large array. A ring buffer would be copied whenever it is
+ * full. One empty block is kept, so that a queue whose length varies around the end of a block allocates nothing.
  */
 export class FixedQueue<T> {
   private oldest: Block<T>;

@@ -1,6 +1,6 @@
 /**
- * Calls `work` for all items in their order, but for at most `concurrencyMax` of them at the same time. After an error it
- * begins with no other item, and rejects with that error when the work in progress has ended.
+ * Calls `work` for each item in order, with at most `concurrencyMax` running concurrently. After an error it starts
+ * no more items, waits for the running ones, and rejects with that error.
  */
 export async function forEachConcurrently<Item>(
   items: readonly Item[],
@@ -9,7 +9,7 @@ export async function forEachConcurrently<Item>(
 ): Promise<void> {
   const left = items.values();
   const errors: unknown[] = [];
-  const workOff = async (): Promise<void> => {
+  const drain = async (): Promise<void> => {
     for (const item of left) {
       try {
         await work(item);
@@ -19,6 +19,6 @@ export async function forEachConcurrently<Item>(
       if (errors.length > 0) return;
     }
   };
-  await Promise.all(Array.from({ length: concurrencyMax }, workOff));
+  await Promise.all(Array.from({ length: concurrencyMax }, drain));
   if (errors.length > 0) throw errors[0];
 }

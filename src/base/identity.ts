@@ -44,8 +44,9 @@ export function nodeRole(value: string): NodeRole {
 }
 
 /**
- * Whether the holder of a certificate may call itself `claimed`. Workers can share a certificate: each adds a suffix to its id,
- * so that the certificate of `thumbs` is good for `thumbs` and `thumbs-7c9f`. Every other node has the id of its certificate.
+ * Whether the holder of a certificate may use the id `claimed`. Workers can share a certificate: each adds a suffix to
+ * its id, so that the certificate of `thumbs` is valid for `thumbs` and `thumbs-7c9f`. Every other node has the id of
+ * its certificate.
  */
 export function certifies({ role, id }: Pick<PeerIdentity, 'role' | 'id'>, claimed: string): boolean {
   return id === claimed || (role === 'worker' && claimed.startsWith(`${id}-`));

@@ -27,7 +27,7 @@ export class LatencyHistogram {
     return (this.buckets[SUM] as number) / 1_000;
   }
 
-  /** Returns the number of samples below `ms`, which is rounded to the border of a bucket, such as a power of two of 1 us. */
+  /** Returns the number of samples below `ms`, which is rounded to a bucket boundary, such as a power of two of 1 us. */
   countBelow(ms: number): number {
     const end = bucketOf(wholeUs(ms));
     let count = 0;
@@ -71,7 +71,7 @@ export class LatencyHistogram {
     }
   }
 
-  /** The buckets with samples, as pairs of an index and a count in one list. {@link addFilled} reads it. */
+  /** The non-empty buckets, as a flat list of index and count pairs. {@link addFilled} reads it. */
   filled(): number[] {
     const pairs: number[] = [];
     for (let index = 0; index < BUCKETS; index++) {
@@ -81,7 +81,7 @@ export class LatencyHistogram {
     return pairs;
   }
 
-  /** Adds samples that another node has counted. Pairs that no histogram makes are ignored. The sum does not grow. */
+  /** Adds samples that another node has counted. Invalid indexes are ignored. The sum is not updated. */
   addFilled(pairs: readonly number[]): void {
     for (let at = 0; at + 1 < pairs.length; at += 2) {
       const [index, count] = [pairs[at] as number, pairs[at + 1] as number];
@@ -112,5 +112,5 @@ function middleUs(index: number): number {
 const US_MAX = 2 ** 32 - 1;
 /** The number of buckets: four for each power of two from 4 on, and four for the values below 4. */
 const BUCKETS = 4 * 31;
-/** The sum in microseconds has its place after the buckets. Whole numbers add up exactly in any order. */
+/** The sum in microseconds is stored after the buckets. Whole numbers add up exactly in any order. */
 const SUM = BUCKETS;

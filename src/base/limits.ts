@@ -1,7 +1,7 @@
 /**
  * All fixed limits of the wire protocol and of memory. They are checked against each other when the module loads. Users
- * cannot change them; the options in `src/config` stay within them. The book's page of limits is generated from
- * `LIMITS`.
+ * cannot change them; the options in `src/config` stay within them. Each is a maximum unless its comment says
+ * otherwise. The limits reference is generated from these comments.
  */
 import { FlotillaError } from './errors/flotilla-error.js';
 
@@ -9,176 +9,160 @@ const KiB = 1024;
 const MiB = 1024 * KiB;
 
 export const LIMITS = {
-  /** Longest frame of a lane, including its header. Longer messages get a stream of their own. */
+  /** Size of a lane frame, including its header. Larger messages get a dedicated stream. */
   laneFrameBytesMax: 64 * KiB,
-  /** Default of `rpc.messageBytesMax`, the length of the longest message after decompression. */
+  /** Default of `rpc.messageBytesMax`. */
   messageBytesDefault: 4 * MiB,
-  /** Largest value of `rpc.messageBytesMax`. */
+  /** Upper bound of `rpc.messageBytesMax`. */
   messageBytesMax: 64 * MiB,
-  /** Longest hello frame. A node does not buffer more for a peer that it does not know yet. */
+  /** Size of a hello frame. */
   helloBytesMax: 64 * KiB,
-  /** A streaming call without a `priority` belongs to the class `bulk` when a side has sent this many bytes. */
+  /** Bytes sent by either side after which a streaming call without a `priority` becomes bulk. */
   transferBytes: 256 * KiB,
-  /** Longest method name in UTF-8 bytes. */
+  /** Size of a method name in UTF-8. */
   methodNameBytesMax: 255,
-  /** Longest encoded headers of one call. */
+  /** Size of the encoded headers of a call. */
   headersBytesMax: 16 * KiB,
-  /** Deepest nesting of a decoded message. */
+  /** Nesting depth of a message. */
   messageDepthMax: 64,
-  /** Most values in a decoded message. An empty map takes one byte on the wire and about sixty in memory. */
+  /** Values in a message. This bounds the memory needed to decode it. */
   messageElementsMax: 500_000,
-  /**
-   * Most entries of a `Set` with numbers, or a `Map` with numbers as keys, in a message. Numbers can be chosen so that each takes
-   * the time of all before it.
-   */
+  /** Numeric keys in one `Set` or `Map` of a message. This prevents hash flooding. */
   messageNumberKeysMax: 2_048,
-  /** Most calls in progress on one connection. A call id consists of a 16-bit slot and a 16-bit generation. */
+  /** In-flight calls per connection. A call id has a 16-bit slot. */
   outstandingCallsMax: 65_536,
   /**
-   * Most calls in progress by which a cluster works, such as renewals of registrations. They have places of their own at a
-   * node, beside `rpc.concurrentCallsMax`. One certificate gets a quarter of them.
+   * Concurrent internal calls per node, such as lease renewals, in addition to `rpc.concurrentCallsMax`. One
+   * certificate gets 25 %.
    */
   clusterCallsMax: 8_192,
-  /**
-   * Most calls in progress by which the holder of a certificate follows the cluster over one connection. Each further connection
-   * adds four.
-   */
+  /** Concurrent subscriptions to cluster state per certificate, plus 4 for each additional connection. */
   followingCallsMax: 64,
-  /** Time within which the message of an opened call must make progress. Then the call is refused. */
+  /** Time without progress on an incoming message after which its call is rejected. */
   messageStallMsMax: 10_000,
-  /** Bytes of a message that must arrive within `messageStallMsMax`. */
+  /** Bytes that must arrive within `messageStallMsMax`. */
   messageProgressBytesMin: 1 * KiB,
-  /** Time within which that message must arrive whole. The longest one needs almost one megabit per second. */
+  /** Time for a whole message to arrive. */
   messageMsMax: 600_000,
-  /** Smallest datagram that can open a connection (RFC 9000, section 14.1). */
+  /** Minimum size of a datagram that opens a connection (RFC 9000, section 14.1). */
   initialDatagramBytesMin: 1_200,
-  /** Most bytes that are sent to an unverified address per byte received from it (RFC 9000, section 8.1). */
+  /** Bytes sent to an unvalidated address per byte received (RFC 9000, section 8.1). */
   amplificationFactor: 3,
-  /** Time for which a handshake keeps its place when others want it. It also limits how many one address can begin. */
+  /** Time before an unfinished handshake can be evicted by a new one. */
   handshakeGraceMs: 250,
-  /** Largest UDP payload to other machines. It fits into an Ethernet frame with room for a tunnel's headers. */
+  /** Default UDP payload size. It fits an Ethernet frame with tunnel headers. */
   datagramBytesWan: 1_350,
-  /** Largest UDP payload over IPv4 loopback. */
+  /** UDP payload size on IPv4 loopback. */
   datagramBytesLoopback: 65_507,
-  /** Unsent bytes of one stream at which its writer has to wait. */
+  /** Unsent bytes per stream at which the writer waits. */
   streamBufferHighWaterBytes: 1 * MiB,
-  /** Unsent bytes of one stream at which a waiting writer may go on. */
+  /** Unsent bytes per stream at which the writer resumes. */
   streamBufferLowWaterBytes: 256 * KiB,
-  /** Most unsent bytes of one connection. Beyond this it is closed, because its peer has stopped reading. */
+  /** Unsent bytes per connection. Beyond this, the connection is closed. */
   connectionBufferBytesMax: 128 * MiB,
-  /**
-   * Most streams in the life of a connection. The accepting side then closes it: quiche 0.18 keeps 20 bytes for each.
-   */
+  /** Streams over the lifetime of a connection, which is then closed: quiche 0.18 keeps state for each. */
   connectionStreamsMax: 1_048_576,
-  /** Most bytes of unfinished frames of one connection. A call beyond this gets `OVERLOADED`. */
+  /** Bytes of incomplete frames per connection. Further calls get `OVERLOADED`. */
   reassemblyBytesMax: 128 * MiB,
-  /** Maximum length of an error message that reaches the caller. A longer one is shortened, and ends with `…`. */
+  /** Length of an error message. Longer ones are truncated with `…`. */
   errorMessageCharsMax: 1_024,
-  /** Size of an encoded error from which its `details` are replaced by `{ omitted }`, which says why. */
+  /** Size of an encoded error at which its `details` are replaced by `{ omitted }`. */
   errorBytesMax: 32 * KiB,
-  /** Longest `retryAfterMs` that a caller accepts from a peer. A longer one counts as this. */
+  /** Cap on a `retryAfterMs` received from a peer. */
   retryAfterMsMax: 3_600_000,
-  /** Maximum number of methods of a worker, over all its services. */
+  /** Methods per worker. */
   workerMethodsMax: 1_024,
-  /** Maximum number of tags of a worker. */
+  /** Tags per worker. */
   workerTagsMax: 31,
-  /** Maximum encoded size of all tags of a worker, including a reserved one for its role. They travel in gossip datagrams. */
+  /** Encoded size of a worker's tags, including the reserved role tag. They travel in gossip datagrams. */
   workerTagsBytesMax: 512,
-  /** Maximum length of the name of a tag. */
+  /** Length of a tag name. */
   tagNameCharsMax: 128,
-  /** Maximum length of the value of a tag. */
+  /** Length of a tag value. */
   tagValueCharsMax: 256,
-  /** Maximum number of permissions in one access rule. */
+  /** Permissions per access rule. */
   ruleRightsMax: 256,
-  /** Maximum length of one permission. */
+  /** Length of a permission. */
   rightCharsMax: 1_024,
-  /** Maximum number of directors that bootstrap a cluster. More can join later. */
+  /** Directors that bootstrap a cluster. More can join later. */
   bootstrapDirectorsMax: 9,
-  /** Maximum number of members of a Raft group, including learners. */
+  /** Members of a Raft group, including learners. */
   groupMembersMax: 64,
-  /** Highest id of a Raft group. */
+  /** Highest Raft group id. */
   groupIdMax: 65_535,
-  /** Maximum number of key prefixes that have a limit (`flotilla access limit`). */
+  /** Key prefixes with a limit (`flotilla access limit`). */
   kvKeyLimitsMax: 100,
-  /** Most workers that share a certificate. */
+  /** Workers that share a certificate. */
   sharedCertificateWorkersMax: 5_000,
-  /** Most methods and tags that they have in all. */
+  /** Total methods and tags of those workers. */
   sharedCertificateMethodsMax: 100_000,
-  /** Most bytes that their records have in all. */
+  /** Total size of their registry records. */
   sharedCertificateBytesMax: 16 * MiB,
-  /** Longest key of the metadata store in bytes. */
+  /** Size of a key. */
   kvKeyBytesMax: 4 * KiB,
-  /** Maximum size of a value below feature level 5. */
+  /** Size of a value below feature level 5. */
   kvValueBytesMax: 1 * MiB,
-  /** Maximum size of a value from feature level 5 on. Below that level `kvValueBytesMax` applies. */
+  /** Size of a value from feature level 5. */
   kvLargeValueBytesMax: 2_000 * KiB,
-  /** Most comparisons of a transaction, and most operations in each of its branches. */
+  /** Comparisons per transaction, and operations per branch. */
   kvTxnOpsMax: 128,
-  /** Most levels of transactions within a transaction. */
+  /** Nesting depth of transactions. */
   kvTxnDepthMax: 16,
-  /** Most comparisons and operations of a transaction with all transactions within it. */
+  /** Comparisons and operations per transaction, including nested ones. */
   kvTxnStepsMax: 1_024,
-  /** Maximum number of comparisons and operations in a transaction of an etcd client, nested ones included; see `metadata.etcd.txnOpsMax`. */
+  /** The same for etcd clients; see `metadata.etcd.txnOpsMax`. */
   kvLargeTxnStepsMax: 65_536,
-  /** Longest encoded command of the metadata store, such as a transaction with many values. */
+  /** Size of an encoded command, such as a transaction. */
   kvCommandBytesMax: 3 * MiB,
-  /**
-   * Most bytes of keys and values in one reply of the metadata store. A longer range ends there, and the reply says so.
-   */
+  /** Size of the keys and values in one reply. Larger ranges are paginated. */
   kvReplyBytesMax: 2 * MiB,
-  /** Maximum number of keys that a command deletes in one event-loop iteration. Below feature level 5, larger commands are rejected. */
+  /** Keys deleted per event-loop iteration. Below feature level 5, larger deletes are rejected. */
   kvDeletedKeysMax: 10_000,
-  /**
-   * Most keys that a transaction may count, and that are counted for one request of a read. Clients count on with further
-   * requests.
-   */
+  /** Keys counted per transaction or read request. Clients continue a count with further requests. */
   kvCountedKeysMax: 10_000,
   /**
-   * Most keys, deleted keys and old versions that the ranges of one command may visit. What is skipped in the two ranges that skip
-   * most does not count.
+   * Keys, tombstones and old versions scanned by one command. Entries skipped in the 2 ranges that skip most do not
+   * count.
    */
   kvVisitedKeysMax: 250_000,
-  /** Most bytes of keys and values in the metadata store, including their history. */
+  /** Size of all keys and values, including history. */
   kvBytesMax: 1024 * MiB,
-  /**
-   * The part of `kvBytesMax` that is reserved for the cluster, so that workers can register when users have filled the
-   * rest.
-   */
+  /** Part of `kvBytesMax` reserved for the cluster, so that workers can always register. */
   kvClusterBytes: 64 * MiB,
-  /** Most leases of the metadata store, including those of client sessions. No user gets more of them than are left. */
+  /** Leases, including client sessions. One user gets at most as many as remain free. */
   kvLeasesMax: 100_000,
-  /** The part of `kvLeasesMax` that is reserved for the cluster, which needs one lease for each worker. */
+  /** Part of `kvLeasesMax` reserved for the cluster, which needs one per worker. */
   kvClusterLeases: 25_000,
-  /** Shortest time to live of a lease in milliseconds. */
+  /** Minimum lease TTL. */
   kvLeaseTtlMsMin: 100,
-  /** Longest time to live of a lease in milliseconds, which is a week. */
+  /** Maximum lease TTL. */
   kvLeaseTtlMsMax: 7 * 24 * 3_600_000,
-  /** Longest time to live of a lease whose id the user has chosen, in milliseconds. It is that of etcd. */
+  /** Maximum TTL of a lease with a caller-chosen id, as in etcd. */
   kvCreatedLeaseTtlMsMax: 9_000_000_000_000,
-  /** Most unacknowledged commands of one client session whose replies are stored. */
+  /** Unacknowledged commands per client session whose replies are stored. */
   kvSessionCommandsMax: 1_024,
-  /** Most bytes of stored replies of one client session. The oldest replies are dropped first. */
+  /** Stored replies per session. The oldest are evicted first. */
   kvSessionBytesMax: 1 * MiB,
-  /** Most bytes of stored replies of all client sessions. Beyond this only short replies are stored. */
+  /** Stored replies of all sessions. Beyond this, only small replies are stored. */
   kvSessionsBytesMax: 128 * MiB,
   /**
-   * Places for watches on shared streams at one director. No certificate gets more of them than are left. The watch of a key takes
-   * one, that of a range four, and each takes another one for every 256 bytes of its first key and its end.
+   * Watch slots per director on shared streams. A key takes 1 and a range 4, plus 1 per 256 bytes of its bounds. One
+   * certificate gets at most as many as remain free.
    */
   kvWatchesMax: 100_000,
-  /** Most requests in one message with which a client starts and cancels watches. */
+  /** Requests per message that starts or cancels watches. */
   kvWatchRequestsMax: 256,
-  /** Longest such message. */
+  /** Size of such a message. */
   kvWatchRequestsBytesMax: 16 * KiB,
-  /** Length of a chunk of a metadata snapshot. A chunk with one large record can be longer. */
+  /** Size of a snapshot chunk, unless a single record is larger. */
   kvSnapshotChunkBytes: 256 * KiB,
-  /** Most Raft groups of a director with counters and histograms of their own. Those of the others are added up. */
+  /** Raft groups per director with separate metrics. The rest are aggregated. */
   measuredGroupsMax: 32,
-  /** Longest record of the write-ahead log with several entries. A longer entry gets a record of its own. */
+  /** Size of a write-ahead log record with several entries. A larger entry gets a separate record. */
   walRecordBytes: 1 * MiB,
-  /** Longest record of the write-ahead log. It also limits the length of a log entry. */
+  /** Size of any write-ahead log record, and so of a log entry. */
   walRecordBytesMax: 256 * MiB,
-  /** Length at which a write to the log takes no further entries. */
+  /** Size at which a log write takes no further entries. */
   walFlushBytes: 8 * MiB,
 } as const;
 

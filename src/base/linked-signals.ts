@@ -1,12 +1,12 @@
-/** A signal that is aborted with the first of several, until it is unlinked from them. */
+/** A signal that aborts when any of its sources does, until it is unlinked. */
 export interface LinkedSignal {
   readonly signal: AbortSignal;
   unlink(): void;
 }
 
 /**
- * Links signals like `AbortSignal.any`, but `unlink` removes everything from the sources. `AbortSignal.any` would leave some
- * memory at each source for as long as the source exists, and ours exist longer than many watches.
+ * Links signals like `AbortSignal.any`, but `unlink` removes everything from the sources. `AbortSignal.any` retains
+ * memory for as long as a source exists, which leaks with long-lived sources.
  */
 export function linkSignals(...sources: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();
@@ -25,7 +25,10 @@ export function linkSignals(...sources: readonly (AbortSignal | undefined)[]): L
 /** What cancels a call: one signal, or the first of two. */
 export type AbortSource = AbortSignal | SignalPair;
 
-/** Combines two signals for {@link onAbort}. Unlike {@link linkSignals}, it holds nothing at them while nobody listens. */
+/**
+ * Combines two signals for {@link onAbort}. Unlike {@link linkSignals}, it registers nothing until a listener is
+ * added.
+ */
 export function eitherSignal(first: AbortSignal | undefined, second: AbortSignal | undefined): AbortSource | undefined {
   return first === undefined || second === undefined ? (first ?? second) : new SignalPair(first, second);
 }
@@ -50,7 +53,7 @@ class SignalPair {
 
 /**
  * Calls `listener` when the signal is aborted, or each signal of a pair, until {@link offAbort}. All listeners of a signal share one
- * event listener, because Node.js warns of a leak at more than ten, and searches them all to add or remove one.
+ * event listener, because Node.js warns of a leak above 10 listeners, and adds and removes them in O(n).
  */
 export function onAbort(source: AbortSource | undefined, listener: () => void): void {
   if (source === undefined) return;
@@ -72,7 +75,7 @@ export function onAbort(source: AbortSource | undefined, listener: () => void): 
   shared.listeners.add(listener);
 }
 
-/** Removes a listener of {@link onAbort}. After the last one, nothing remains at the signal. */
+/** Removes a listener of {@link onAbort}. Removing the last one also removes the shared event listener. */
 export function offAbort(source: AbortSource | undefined, listener: () => void): void {
   if (source === undefined) return;
   if (source instanceof SignalPair) {

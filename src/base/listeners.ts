@@ -1,6 +1,6 @@
 /**
- * Functions to be called at each event of one kind. As with `EventTarget`, one that is added during an event is called
- * from the next event on, and one that is removed is not called any more.
+ * The listeners of one event. As with `EventTarget`, a listener added during an emit is first called on the next one,
+ * and a listener removed during an emit is not called.
  */
 export class Listeners<Args extends readonly unknown[] = []> {
   private readonly all = new Set<(...args: Args) => void>();
@@ -11,7 +11,7 @@ export class Listeners<Args extends readonly unknown[] = []> {
     return () => this.all.delete(listener);
   }
 
-  /** Calls all listeners. Throws what a listener throws. */
+  /** Calls all listeners. Exceptions propagate. */
   emit(...args: Args): void {
     for (const listener of [...this.all]) if (this.all.has(listener)) listener(...args);
   }

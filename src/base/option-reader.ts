@@ -5,20 +5,20 @@ import { DURATION_FORMS, parseDuration, parseNumber } from './units.js';
 export interface OptionRule {
   /** The accepted values, for the error message. */
   readonly expected: string;
-  /** Returns the value in its usual type, or `undefined` if it is not understood. */
+  /** Returns the value in its usual type, or `undefined` if it is invalid. */
   parse(value: unknown): unknown;
 }
 
 /**
- * Reads the options argument of a method. Each known option is understood or rejected by name, and so is a misspelt name such as
- * `timeout` or `timeoutMS`. Unrelated properties are passed on.
+ * Reads the options argument of a method. Invalid values and misspelt names, such as `timeout` or `timeoutMS`, are
+ * rejected with the option's name. Unrelated properties are passed through.
  */
 export class OptionReader {
   private readonly reason: 'INPUT_INVALID' | 'KV_INVALID' | 'OPTION_INVALID';
   private readonly rules: ReadonlyMap<string, OptionRule>;
   private readonly namesByStem: ReadonlyMap<string, string>;
 
-  /** @param reason that of the errors; `OPTION_INVALID` makes a `FlotillaError`, the others an `RpcError` */
+  /** @param reason the reason of thrown errors; `OPTION_INVALID` gives a `FlotillaError`, the others an `RpcError` */
   constructor(reason: OptionReader['reason'], rules: Readonly<Record<string, OptionRule>>) {
     this.reason = reason;
     this.rules = new Map(Object.entries(rules));
@@ -70,9 +70,9 @@ export class OptionReader {
   }
 }
 
-/** The rules of common options. Text is understood, because it is what environment variables and query strings hold. */
+/** The rules of common options. Strings are accepted, since values often come from environment variables or URLs. */
 export const OPTION = {
-  /** May be negative, as the time until a deadline that has passed is. */
+  /** May be negative, like the time left until an expired deadline. */
   duration: { expected: DURATION_FORMS, parse: (value) => unlessNaN(parseDuration(value)) },
   count: {
     expected: 'a whole number from 0',
@@ -82,7 +82,7 @@ export const OPTION = {
     },
   },
   flag: { expected: 'true or false', parse: (value) => FLAGS.get(value) },
-  /** A number counts as its digits. */
+  /** Numbers are converted to strings. */
   key: {
     expected: 'a string',
     parse: (value) =>
@@ -92,12 +92,12 @@ export const OPTION = {
   callback: { expected: 'a function', parse: (value) => (typeof value === 'function' ? value : undefined) },
 } as const satisfies Record<string, OptionRule>;
 
-/** The rule of an option that takes one of some words. */
+/** The rule of an option that takes one of the given strings. */
 export function oneOf(...words: readonly string[]): OptionRule {
   return { expected: `one of ${words.join(', ')}`, parse: (value) => words.find((word) => word === value) };
 }
 
-/** A name without what people vary: letter case, separators and the unit. */
+/** Normalises a name by dropping case, separators and the unit. */
 function stemOf(name: string): string {
   return name.toLowerCase().replace(/[-_ ]|ms$/g, '');
 }

@@ -1,6 +1,6 @@
 /**
- * Shares a number of places, or of bytes, among users. Nobody may have more of them than are left, so there are always some
- * for others, however many one user wants.
+ * Shares a fixed number of slots or bytes among users. A user may hold at most as many as are still free, so that one
+ * user cannot starve the others.
  */
 export class Quota {
   private readonly max: number;
@@ -11,7 +11,7 @@ export class Quota {
     this.max = max;
   }
 
-  /** Takes some places. Returns false when the user has enough. */
+  /** Acquires slots. Returns false if that would exceed the user's share. */
   take(user: string, count = 1): boolean {
     const own = (this.byUser.get(user) ?? 0) + count;
     if (own > this.max - this.used) return false;
@@ -20,17 +20,17 @@ export class Quota {
     return true;
   }
 
-  /** How many places all users have together. */
+  /** Slots held by all users. */
   get total(): number {
     return this.used;
   }
 
-  /** How many places a user has. */
+  /** Slots held by one user. */
   of(user: string): number {
     return this.byUser.get(user) ?? 0;
   }
 
-  /** Gives places back. */
+  /** Releases slots. */
   give(user: string, count = 1): void {
     const left = (this.byUser.get(user) ?? 0) - count;
     if (left > 0) this.byUser.set(user, left);

@@ -10,7 +10,7 @@ export interface Random {
   bytes(size: number): Uint8Array;
 }
 
-/** Returns some of the items, chosen at random: `countMax`, or all in a random order if there are no more. */
+/** Returns up to `countMax` randomly chosen items, in random order. */
 export function sample<T>(items: readonly T[], countMax: number, random: Random): T[] {
   const left = [...items];
   const count = Math.min(countMax, left.length);
@@ -25,7 +25,7 @@ export function sample<T>(items: readonly T[], countMax: number, random: Random)
  * Do not use it for keys, tokens or anything else that an attacker must not guess. The system's generator is for those.
  */
 export class Prng implements Random {
-  /** The seed that the generator was created with. Print it, so that a failed run can be repeated. */
+  /** The seed that the generator was created with. Print it, so that a failed run can be reproduced. */
   readonly seed: string;
   private readonly state: Uint32Array;
 
@@ -55,7 +55,7 @@ export class Prng implements Random {
 
   /**
    * Returns a uniform integer in [0, bound) for a whole `bound` of 1 to 2^53. Draws that would make small results more likely
-   * are rejected and repeated.
+   * are rejected and redrawn.
    */
   int(bound: number): number {
     assert(Number.isSafeInteger(bound - 1) && bound >= 1, 'a whole bound of 1 to 2^53');

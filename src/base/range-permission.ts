@@ -1,7 +1,7 @@
-/** What a permission allows with keys of the metadata. */
+/** The kind of access that a permission grants to metadata keys. */
 export type KeyAccess = 'read' | 'write' | 'watch';
 
-/** The keys from `from` up to, but without, `to`; `undefined` for no end. Keys have one character per byte. */
+/** The keys from `from` (inclusive) to `to` (exclusive); `undefined` for no end. Keys have one character per byte. */
 export interface KeyInterval {
   readonly from: string;
   readonly to: string | undefined;

@@ -1,6 +1,5 @@
 /**
- * The one place that decides whether, and after what pause, a failed attempt is followed by another. Its users only choose where
- * the next attempt goes.
+ * Decides whether a failed attempt is retried, and after what delay. Callers only choose where the next attempt goes.
  */
 import { REASONS, type RpcReason } from './errors/error-table.js';
 import { type FailedAttempt, RpcError } from './errors/errors.js';
@@ -19,7 +18,7 @@ export interface RetryPolicy {
 /** Reasons that count as transient (true) or as final (false), whatever the error table says. */
 export type RetryExceptions = Readonly<Partial<Record<RpcReason, boolean>>>;
 
-/** Whether a later attempt may succeed without anybody's help. It is false for a full disk, where somebody has to free space. */
+/** Whether a later attempt may succeed without intervention. A full disk, for example, is not transient. */
 export function isTransient({ reason, retryable }: RpcError, exceptions?: RetryExceptions): boolean {
   return exceptions?.[reason] ?? (retryable && REASONS[reason].passing !== 'no');
 }
@@ -51,9 +50,10 @@ export class Attempts {
   }
 
   /**
-   * Decides whether another attempt follows `error`, and counts it if so. `overBudget` is a no for lack of a token alone.
+   * Decides whether another attempt follows `error`, and counts it if so. `overBudget` means that only the retry budget
+   * prevents it.
    *
-   * @param isRepeatable whether executing the operation twice does no harm
+   * @param isRepeatable whether the operation is idempotent
    * @param cost `free` takes no token; `unlimited` may also exceed `attemptsMax`
    */
   retry(error: RpcError, isRepeatable: boolean, cost: RetryCost = 'token'): 'yes' | 'no' | 'overBudget' {
@@ -74,7 +74,7 @@ export class Attempts {
     return this.retries > 0;
   }
 
-  /** Counts an attempt alongside a running one (1), or takes one back that has cost the peer nothing (-1). */
+  /** Counts an attempt alongside a running one (1), or uncounts one that cost the peer nothing (-1). */
   countExtra(by: 1 | -1): void {
     this.extras += by;
   }
@@ -90,7 +90,10 @@ export class Attempts {
     return nowMs + pauseMs < this.deadlineMs ? pauseMs : undefined;
   }
 
-  /** Returns the error with which the operation ends. After several attempts it lists them. The message of a handler stays as it is. */
+  /**
+   * Returns the error with which the operation ends. After several attempts it lists them. A handler's message is
+   * unchanged.
+   */
   outcome(error: RpcError): RpcError {
     if (this.failures < 2) return this.maybeExecuted ? error.asMaybeExecuted() : error;
     const names = this.listed.map(({ node, reason }) => (node === undefined ? reason : `${reason} at ${node}`));
@@ -105,7 +108,7 @@ type RetryCost = 'token' | 'free' | 'unlimited';
 
 /**
  * Calls `attempt` until it succeeds, fails for a reason that is not transient, or has no time left. Then it throws the last error.
- * Use it only for work that can be done twice, because an attempt with an unknown result is retried too.
+ * Use it only for idempotent work, because an attempt with an unknown result is retried too.
  *
  * @param deadlineMs clock time
  * @param attempt is called with the remaining time in milliseconds
@@ -129,9 +132,11 @@ export async function retryTransient<T>(
 }
 
 export interface BackoffOptions {
-  /** The longest first pause. With a smaller value, retries come sooner and add more load to a peer that recovers. */
+  /**
+   * Upper bound of the first delay. With a smaller value, retries come sooner and add more load to a recovering peer.
+   */
   readonly baseMs: number;
-  /** The longest pause. */
+  /** Upper bound of all delays. */
   readonly maxMs: number;
   /**
    * The factor by which the limit of the pause grows with every attempt. Default 2.
@@ -142,9 +147,9 @@ export interface BackoffOptions {
 }
 
 /**
- * The pause before the next attempt. Its limit starts at `baseMs` and grows by `factor` with every attempt, up to `maxMs`. The
- * pause is chosen at random between half the limit and the limit, so that nodes that failed together do not retry
- * together.
+ * Exponential backoff with jitter. Its limit starts at `baseMs` and grows by `factor` with every attempt, up to
+ * `maxMs`. The pause is chosen at random between half the limit and the limit, so that nodes that failed together do
+ * not retry together.
  *
  * @param attempt 0 for the pause after the first failure
  * @param random uniform in [0, 1)

@@ -17,7 +17,7 @@ export function parseNumber(input: unknown): number {
   return typeof input === 'string' && /^\s*\d+(?:\.\d+)?\s*$/.test(input) ? Number(input) : Number.NaN;
 }
 
-/** A duration in milliseconds, or `NaN` if the input is none. A number without a unit is in milliseconds. */
+/** A duration in milliseconds, or `NaN` if the input is invalid. A number without a unit is in milliseconds. */
 export function parseDuration(input: unknown): number {
   if (typeof input !== 'string' || !/[a-z]/i.test(input)) return parseNumber(input);
   let rest = input.trim();
@@ -37,8 +37,8 @@ export function parseDuration(input: unknown): number {
 }
 
 /**
- * A size in whole bytes, or `NaN` if the input is none. `MB` is decimal; `MiB` and `Mi` are binary. A bare `M` is rejected,
- * because it is decimal in Kubernetes and binary in Docker.
+ * A size in whole bytes, or `NaN` if the input is invalid. `MB` is decimal; `MiB` and `Mi` are binary. A bare `M` is
+ * rejected, because it is decimal in Kubernetes and binary in Docker.
  */
 export function parseSize(input: unknown): number {
   const [, digits, unit] = (typeof input === 'string' && /^\s*(\d+(?:\.\d+)?) *([a-z]+)\s*$/i.exec(input)) || [];

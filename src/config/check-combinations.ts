@@ -2,7 +2,7 @@ import { FlotillaError } from '../base/index.js';
 import type { Settings } from './schema/options.js';
 
 /**
- * Checks what options say together; the range of each alone is in its schema.
+ * Checks constraints between options. The range of a single option is in its schema.
  *
  * @throws FlotillaError `OPTION_INVALID`: `option raft.heartbeatIntervalMs is 400; allowed: up to half of
  * raft.electionTimeoutMs (600)`
@@ -14,7 +14,7 @@ export function checkContradictions(settings: Settings): void {
   throw new FlotillaError('OPTION_INVALID', messages.join('; '));
 }
 
-/** What one option may be, given another. */
+/** A constraint that one option puts on another. */
 interface Rule {
   readonly key: string;
   readonly value: number | undefined;
@@ -63,16 +63,15 @@ function rulesOf({ transport, network, raft, gossip }: Settings): readonly Rule[
 }
 
 /**
- * Combinations of options that are allowed, but do not do what they seem to do. Each is a sentence that says what to do instead. A
- * node writes them to its log when it starts.
+ * Returns warnings about option combinations that are valid but probably unintended. A director logs them at startup.
  */
 export function mistakesIn({ raft }: Pick<Settings, 'raft'>): string[] {
   const { strategy, flushPolicy, journal } = raft.persistence;
   const mistakes: string[] = [];
   if (strategy === 'memFirst' && flushPolicy === 'immediate') {
     mistakes.push(
-      'raft.persistence: "memFirst" with the flush policy "immediate" syncs the disk as often as "diskFirst", and can lose ' +
-        'acknowledged writes all the same: use "diskFirst", or the policy "batch"',
+      'raft.persistence: "memFirst" with the flush policy "immediate" calls fsync as often as "diskFirst", but can still ' +
+        'lose acknowledged writes: use "diskFirst", or the policy "batch"',
     );
   }
   if (raft.heartbeatIntervalMs * 3 > raft.electionTimeoutMs) {

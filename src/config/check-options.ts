@@ -3,7 +3,7 @@ import { FlotillaError } from '../base/index.js';
 import { nearest } from './nearest.js';
 import { type GroupSchema, isGroup, optionsSchema, type ParsedOptions } from './schema/options.js';
 
-/** A mistake in the options. */
+/** An invalid or unknown option. */
 export interface OptionProblem {
   /** The keys that lead to the option: `['transport', 'idleTimeoutMs']`. */
   readonly path: readonly string[];
@@ -11,7 +11,7 @@ export interface OptionProblem {
   readonly message: string;
 }
 
-/** Writes a key as the user does: `idleTimeoutMs` in code, `idle_timeout_ms` in a file. */
+/** Spells a key the way the user writes it: `idleTimeoutMs` in code, `idle_timeout_ms` in a file. */
 export type Spelling = (key: string) => string;
 
 /**
@@ -39,7 +39,7 @@ function inspect(input: unknown, spell: Spelling): { options: ParsedOptions } | 
 }
 
 /**
- * Finds arrays and dates in places where a group of options belongs. Valibot treats both as objects, and would accept
+ * Finds arrays and dates where a group of options is expected. Valibot treats both as objects, and would accept
  * them when they are empty.
  */
 function findListsAsGroups(

@@ -15,10 +15,10 @@ export interface ConfigFile {
 
 /**
  * Reads options from a TOML file. It has a table for each group (`[transport]`, `[network.bulk]`), with keys in
- * snake_case (`idle_timeout_ms`). `preset = "lan"` may stand at the top.
+ * snake_case (`idle_timeout_ms`). `preset = "lan"` may appear at the top.
  *
- * @throws FlotillaError `FILE_UNUSABLE` when the file cannot be read or is neither UTF-8 nor UTF-16, `OPTION_INVALID` with file and line for any
- *   mistake in it
+ * @throws FlotillaError `FILE_UNUSABLE` when the file cannot be read or is neither UTF-8 nor UTF-16;
+ *   `OPTION_INVALID`, with the file and line, for any error in it
  */
 export function loadConfigFile(path: string): ConfigFile {
   return parseConfig(readTextSync(path, { comment: BEFORE_COMMENT }), path);
@@ -57,7 +57,7 @@ function parseToml(text: string, path: string): Record<string, unknown> {
   }
 }
 
-/** Text from a web page or a word processor has spaces and quotes that only look like those of TOML. */
+/** Text pasted from a web page or a document may contain Unicode spaces and quotes that TOML rejects. */
 function lookalikeIn(line: string): string {
   const found = /[^\S\t\r ]|[\u200B\u2018\u2019\u201C-\u201E]/.exec(line)?.[0];
   if (found === undefined) return '';

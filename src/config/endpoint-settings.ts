@@ -16,7 +16,7 @@ export function endpointSettings(settings: Pick<Settings, 'transport' | 'network
   const { transport, network } = settings;
   const { control, data, bulk } = network;
   const { longPackets } = transport;
-  // One transfer may use the whole window of its class. That of the connection has room for others beside one that is not read.
+  // One transfer may use the whole class window. The connection window is larger, so an unread transfer blocks no others.
   const bulkBytes = bulk.windowBytes === undefined ? undefined : Math.min(256 * MiB, 4 * bulk.windowBytes);
   const bulkStreamBytes = Math.floor((bulkBytes ?? 0) / 4);
   const forBulk = { ...transport, streamWindowBytes: bulkStreamBytes || transport.streamWindowBytes };
@@ -27,18 +27,18 @@ export function endpointSettings(settings: Pick<Settings, 'transport' | 'network
       defaults,
       max,
     );
-  const withOwn = (streamsMax: number | undefined) => streamsMax && streamsMax + OWN_STREAMS;
+  const withInternal = (streamsMax: number | undefined) => streamsMax && streamsMax + INTERNAL_STREAMS;
   return {
     main: withClass(network.isolation === 'streams' ? forBulk : transport, {
       windowBytes: shares('windowBytes', [2 * MiB, transport.connectionWindowBytes, 4 * MiB], 256 * MiB),
-      streamsMax: withOwn(shares('streamsMax', [100, transport.streamsMax, 16], 100_000)),
+      streamsMax: withInternal(shares('streamsMax', [100, transport.streamsMax, 16], 100_000)),
       keepAliveMs: shortest(shared.map(({ keepAliveMs }) => keepAliveMs)),
     }),
     bulk: withClass(
       { ...forBulk, longPackets: longPackets === 'off' || longPackets === 'auto' ? longPackets : 'all' },
       {
         windowBytes: bulkBytes,
-        streamsMax: withOwn(bulk.streamsMax),
+        streamsMax: withInternal(bulk.streamsMax),
         keepAliveMs: bulk.keepAliveMs,
       },
     ),
@@ -51,8 +51,8 @@ export function peerMemoryBytesMax({ network }: Pick<Settings, 'network'>, memor
 }
 
 /**
- * How many unsent and half-arrived bytes all connections of a node may hold. Buffers are up to twice as long as what they hold, and
- * the heap grows by some tens of megabytes under load.
+ * How many unsent and partly received bytes all connections of a node may hold. Buffers are up to twice the size of
+ * their content, and the heap grows by some tens of megabytes under load.
  */
 export function bufferBytesMax(settings: Pick<Settings, 'network'>, memoryBytes: number): number {
   return Math.floor((peerMemoryBytesMax(settings, memoryBytes) - 64 * MiB) / 2);
@@ -68,7 +68,7 @@ export function schedulerSettings(settings: Pick<Settings, 'network'>) {
   };
 }
 
-/** The time for calls of each traffic class that set none themselves. A class without a timeout uses that of `rpc`. */
+/** The default call timeout of each traffic class, which falls back to `rpc.timeoutMs`. */
 export function classTimeoutsMs({ network, rpc }: Pick<Settings, 'network' | 'rpc'>): ByClass {
   return {
     control: network.control.timeoutMs ?? rpc.timeoutMs,
@@ -99,8 +99,8 @@ export function channelSettings(
 }
 
 /**
- * The number of streams that use up half of what a connection can surely carry, at least one. That is half of its window,
- * because quiche announces more only when half of it has been read.
+ * The number of unread streams (at least 1) that fill half of a connection's guaranteed capacity. That capacity is half
+ * of its window, because quiche extends the window only after half of it has been read.
  */
 function halfOf({ connectionWindowBytes, streamWindowBytes }: TransportSettings): number {
   return Math.max(1, Math.floor(connectionWindowBytes / (4 * streamWindowBytes)));
@@ -131,7 +131,7 @@ export function replyCompression({ compression }: Pick<Settings, 'compression'>)
   return messageCompression(compression, compression.responses);
 }
 
-/** How a director compresses its replies: those of users' services, of the metadata, to other directors, and all others. */
+/** Selects the compression of a director's reply by method: user service, metadata, Raft or anything else. */
 export function directorCompression(settings: Pick<Settings, 'compression'>): (method: string) => MessageCompression {
   const { algorithm, metadata, replication, registry } = settings.compression;
   const users = replyCompression(settings);
@@ -182,7 +182,7 @@ function sum(values: readonly (number | undefined)[], defaults: readonly number[
   );
 }
 
-/** The shortest of the intervals that are given. The value 0 means "off" and is chosen only when no interval is on. */
+/** The shortest given interval. 0 means "off", and is returned only if all given intervals are 0. */
 function shortest(given: readonly (number | undefined)[]): number | undefined {
   const intervals = given.filter((interval) => interval !== undefined);
   const on = intervals.filter((interval) => interval > 0);
@@ -190,5 +190,5 @@ function shortest(given: readonly (number | undefined)[]): number | undefined {
 }
 
 const MiB = 2 ** 20;
-/** Streams for the lanes of a connection, and for the calls by which the cluster works. They do not count in any class. */
-const OWN_STREAMS = 32;
+/** Streams for the lanes of a connection and for internal calls. They count towards no traffic class. */
+const INTERNAL_STREAMS = 32;

@@ -4,28 +4,28 @@ import type { Options } from './schema/options.js';
 
 /**
  * Merges options key by key: `flags` override `file`, and `file` overrides the preset. A value of `undefined` overrides
- * nothing. An option that holds for all traffic classes also overrides what the preset says of single ones. The result is
- * checked by the node that gets it.
+ * nothing. An option that applies to all traffic classes also overrides the preset's per-class values. The result is
+ * validated by the node that receives it.
  *
  * @param preset name of a preset, or `undefined` for none
  * @throws FlotillaError `OPTION_INVALID` when the preset does not exist
  */
 export function mergeOptions(preset: string | undefined, file: Options | undefined, flags?: Options): Options {
   const given = merge<Options>(file ?? {}, flags ?? {});
-  return merge(withoutOverruled(presetOptions(preset), given), given);
+  return merge(withoutOverridden(presetOptions(preset), given), given);
 }
 
-/** Returns a preset without the options of traffic classes that would hide a general one of the user. */
-function withoutOverruled(preset: Options, given: Options): Options {
-  const overruled = new Set<string>();
-  if (given.transport?.connectionWindowBytes !== undefined) overruled.add('windowBytes');
-  if (given.transport?.streamsMax !== undefined) overruled.add('streamsMax');
-  if (given.transport?.keepAliveMs !== undefined) overruled.add('keepAliveMs');
-  if (given.rpc?.timeoutMs !== undefined) overruled.add('timeoutMs');
-  if (overruled.size === 0 || preset.network === undefined) return preset;
+/** Returns a preset without the per-class options that would shadow a general option set by the user. */
+function withoutOverridden(preset: Options, given: Options): Options {
+  const overridden = new Set<string>();
+  if (given.transport?.connectionWindowBytes !== undefined) overridden.add('windowBytes');
+  if (given.transport?.streamsMax !== undefined) overridden.add('streamsMax');
+  if (given.transport?.keepAliveMs !== undefined) overridden.add('keepAliveMs');
+  if (given.rpc?.timeoutMs !== undefined) overridden.add('timeoutMs');
+  if (overridden.size === 0 || preset.network === undefined) return preset;
   const network = Object.entries(preset.network).map(([name, value]) => {
     if (!isRecord(value)) return [name, value];
-    return [name, Object.fromEntries(Object.entries(value).filter(([key]) => !overruled.has(key)))];
+    return [name, Object.fromEntries(Object.entries(value).filter(([key]) => !overridden.has(key)))];
   });
   return { ...preset, network: Object.fromEntries(network) };
 }

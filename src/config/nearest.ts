@@ -1,7 +1,6 @@
 /**
- * The candidate that is most similar to `word`, for suggestions after a spelling mistake. Similarity is the Levenshtein
- * distance without regard to case. Candidates that differ by more than two letters, or a third of a long word, do not
- * count.
+ * Returns the candidate closest to `word` by case-insensitive Levenshtein distance, for "did you mean" suggestions.
+ * The distance may be at most 2, or `word.length / 3` if that is more.
  */
 export function nearest(word: string, candidates: readonly string[]): string | undefined {
   let best: string | undefined;

@@ -4,7 +4,7 @@ import { PRESET_NAMES, PRESETS, type PresetName } from './presets.js';
 import type { FieldMetadata } from './schema/field.js';
 import { type GroupSchema, isGroup, optionsSchema } from './schema/options.js';
 
-/** The documentation of one option. The book's page about options is generated from these. */
+/** The documentation of one option. The options reference is generated from these. */
 export interface OptionDoc {
   /** The option's name in code: `network.bulk.windowBytes`. */
   readonly key: string;
@@ -17,7 +17,9 @@ export interface OptionDoc {
   readonly default: string;
   /** The allowed values, in the same words as in error messages. */
   readonly allowed: string;
+  /** The effect of a larger value, if it is not obvious. */
   readonly larger?: string;
+  /** The effect of a smaller value, if it is not obvious. */
   readonly smaller?: string;
   /** The value in each preset that sets this option. */
   readonly presets: Readonly<Partial<Record<PresetName, string>>>;
@@ -30,8 +32,8 @@ const ALL: readonly OptionRole[] = ['director', 'worker', 'client'];
 const SERVERS: readonly OptionRole[] = ['director', 'worker'];
 
 /**
- * Which nodes read a group or an option. The longest name that fits counts. Nodes ignore the rest, so that a whole cluster
- * can share a file. Workers and directors read the options of clients for `context.client`.
+ * Which nodes read a group or an option. The longest matching key applies. Nodes ignore the rest, so that a whole
+ * cluster can share a file. Workers and directors read the client options for `context.client`.
  */
 const READERS: Readonly<Record<string, readonly OptionRole[]>> = {
   transport: ALL,

@@ -10,7 +10,7 @@ export type ClientSettings = Pick<
   Settings,
   'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'balancing' | 'outlier' | 'compression'
 >;
-/** Workers and directors have the options of clients too, for `context.client`. */
+/** Workers and directors also take the client options, for `context.client`. */
 export type WorkerSettings = ClientSettings & Pick<Settings, 'lease' | 'gossip'>;
 export type DirectorSettings = Settings;
 
@@ -32,7 +32,7 @@ export function parseOptions(input: unknown = {}): Settings {
   return settings;
 }
 
-/** The smaller one of the windows that a stream may find on the main connection and on that of bulk. */
+/** The smallest connection window that a stream can get, on the main or the bulk connection. */
 function sharedWindowBytes({ transport, network }: ParsedOptions): number {
   const { main } = endpointSettings({ transport: settleTransport(transport), network });
   return Math.min(main.connectionWindowBytes, transport.connectionWindowBytes);
@@ -55,7 +55,7 @@ export function parseWorkerOptions(input?: unknown): WorkerSettings {
   return { ...parseClientOptions(input), lease, gossip };
 }
 
-/** Checks all options and returns the groups that a director uses, which are all. Throws as {@link parseOptions}. */
+/** Checks all options and returns all groups, since a director uses them all. Throws as {@link parseOptions}. */
 export function parseDirectorOptions(input?: unknown): DirectorSettings {
   return parseOptions(input);
 }

@@ -7,17 +7,17 @@ export type PresetName = (typeof PRESET_NAMES)[number];
 /** The purpose of each preset, for the book. */
 export const PRESET_TEXTS: Readonly<Record<PresetName, string>> = {
   local: 'All processes run on one machine. Failures are detected within about a second.',
-  lan: 'One datacentre or office network. These are the defaults, with receive windows for each traffic class.',
+  lan: 'One datacentre or office network. The defaults, plus limits per traffic class.',
   cloud:
     'Several zones of one provider. Connections survive short stalls and load balancers; large messages are compressed.',
-  wan: 'Several regions. Windows and timeouts fit long paths, congestion control is BBR, and messages above 1 KiB are compressed.',
-  development: 'A debugger may stop a process for minutes before others treat it as failed.',
+  wan: 'Several regions. Windows and timeouts suit high latency, congestion control is BBR, and messages above 1 KiB are compressed.',
+  development: 'A debugger may pause a process for minutes before others treat it as failed.',
 };
 
 /**
  * The options that each preset sets; all others keep their defaults. Control has a small window because its messages
- * are small. Data has room for batches, and bulk for whole snapshots: with a window below 1.2 times the largest
- * payload, the sender must wait for round trips.
+ * are small. The data window holds batches, and the bulk window whole snapshots: with a window below 1.2 times the
+ * largest payload, the sender must wait for round trips.
  */
 export const PRESETS: Readonly<Record<PresetName, Options>> = {
   local: {

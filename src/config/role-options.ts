@@ -54,7 +54,7 @@ export function numberOption(name: keyof typeof ROLE_OPTIONS, value: number | un
 }
 
 /**
- * Reads the addresses of directors, given as a list or as text separated by commas. `option` is the name for error
+ * Reads the addresses of directors, given as an array or a comma-separated string. `option` is the name for error
  * messages.
  *
  * @throws FlotillaError `ADDRESS_INVALID`, `OPTION_INVALID` for an empty list
@@ -69,22 +69,23 @@ const GROUPS = Object.keys(optionsSchema.entries) as (keyof Options)[];
 const HOUR_MS = 3_600_000;
 
 /**
- * Numeric options of a single role, such as `DirectorOptions.heartbeatMs`. They are given in code beside the groups of
+ * Numeric options of a single role, such as `DirectorOptions.heartbeatMs`. They are given in code alongside the groups
+ * of
  * `Options`, not in files.
  */
 export const ROLE_OPTIONS = {
-  /** Directors and workers have it. 0 takes a free port. */
+  /** Directors and workers. 0 picks a free port. */
   bulkPort: { default: 0, min: 0, max: 65_535 },
-  /** Directors have it. */
+  /** Directors. */
   heartbeatMs: { default: 1_000, min: 50, max: 60_000 },
-  /** Directors have it. 0 turns the rotation off. */
+  /** Directors. 0 disables rotation. */
   ticketRotationMs: { default: HOUR_MS, min: 0, max: 7 * 24 * HOUR_MS },
-  /** Workers have it. 0 does not wait. */
+  /** Workers. 0 does not wait. */
   registerTimeoutMs: { default: Number.POSITIVE_INFINITY, min: 0, max: Number.POSITIVE_INFINITY },
-  /** Clients have it. */
+  /** Clients. */
   connectTimeoutMs: { default: 10_000, min: 1, max: HOUR_MS },
-  /** Clients have it. */
+  /** Clients. */
   warmConnections: { default: 16, min: 0, max: 100_000 },
-  /** Clients have it. 0 turns the slow start off. */
+  /** Clients. 0 disables slow start. */
   slowStartMs: { default: 3_000, min: 0, max: HOUR_MS },
 } as const;

@@ -1,6 +1,6 @@
 /**
- * Reuses large memory blocks of one size, which would otherwise be allocated and collected in most turns of the event loop.
- * A block must not be used any more after its release.
+ * Reuses large memory blocks of one size, which would otherwise be allocated and collected in most event-loop
+ * iterations. A block must not be used after its release.
  */
 export class BlockPool {
   readonly blockBytes: number;
@@ -28,7 +28,7 @@ export class BlockPool {
 export class BlockPools {
   private readonly pools: readonly BlockPool[];
 
-  /** @param sizes the length of the blocks and the largest number of unused ones, for each size in ascending order */
+  /** @param sizes each block size with its maximum number of spare blocks, in ascending order */
   constructor(sizes: readonly (readonly [blockBytes: number, spareMax: number])[]) {
     this.pools = sizes.map(([blockBytes, spareMax]) => new BlockPool(blockBytes, spareMax));
   }

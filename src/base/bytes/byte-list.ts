@@ -1,5 +1,5 @@
 /**
- * Encodes byte strings one after the other. The numbers are little-endian:
+ * Encodes a list of byte strings. The numbers are little-endian:
  *
  * ```
  *   u32 count · count times ( u32 bytes · bytes )

@@ -48,13 +48,13 @@ export class ByteReader {
     }
   }
 
-  /** Reads a length and as many bytes. Returns a view: copy it to keep it. */
+  /** Reads length-prefixed bytes. Returns a view: copy it to keep it. */
   data(): Uint8Array {
     const start = this.skip(this.uint());
     return this.bytes.subarray(start, this.at);
   }
 
-  /** Reads a length and as many bytes of UTF-8. */
+  /** Reads a length-prefixed UTF-8 string. */
   text(): string {
     return this.utf8(this.uint());
   }
@@ -64,13 +64,15 @@ export class ByteReader {
     return this.bytes.toString('utf8', start, this.at);
   }
 
-  /** Reads a length and as many bytes, as a string with one character per byte. */
+  /** Reads length-prefixed bytes as a string with one character per byte. */
   latin1(): string {
     const start = this.skip(this.uint());
     return this.bytes.toString('latin1', start, this.at);
   }
 
-  /** Reads a count and as many items, which `read` reads. An item takes at least a byte, so a false count costs no memory. */
+  /**
+   * Reads a count, then that many items with `read`. An item takes at least 1 byte, so a bogus count costs no memory.
+   */
   list<T>(read: (reader: ByteReader) => T): T[] {
     const count = this.uint();
     if (count > this.bytes.length - this.at) throw new MalformedBytes('a count is too large');

@@ -73,7 +73,7 @@ export class ByteWriter {
     this.end += value.length;
   }
 
-  /** Writes the length in UTF-8 and the text. */
+  /** Writes a length-prefixed UTF-8 string. */
   text(value: string): void {
     if (value.length < 0x80 && this.shortText(value)) return;
     const size = Buffer.byteLength(value);
@@ -92,7 +92,7 @@ export class ByteWriter {
     this.end += this.bytes.write(value, this.end, 'latin1');
   }
 
-  /** Writes a text without its length. `sizeBytes` is its length in UTF-8. */
+  /** Writes a string without a length prefix. `sizeBytes` is its length in UTF-8. */
   utf8(value: string, sizeBytes: number): void {
     this.reserve(sizeBytes);
     this.end += this.bytes.write(value, this.end);
@@ -132,7 +132,7 @@ export class ByteWriter {
     return copy;
   }
 
-  /** Writes a short ASCII text, as most are, without a call into the runtime. Returns false for any other text. */
+  /** Fast path for short ASCII strings, which avoids a native call. Returns false for any other string. */
   private shortText(value: string): boolean {
     const { length } = value;
     this.reserve(1 + length);
@@ -172,8 +172,8 @@ export function uintBytes(value: number): number {
 }
 
 /**
- * Copies `source[start, end)` to `target` at `at`, where there must be room. The two must not overlap. `Buffer.copy` makes a view of
- * the range first, which takes as long as copying some dozen bytes one by one.
+ * Copies `source[start, end)` to `target` at `at`, which must have enough space and must not overlap the source.
+ * Short ranges are copied in a loop, because `Buffer.copy` first allocates a view.
  */
 export function copyBytes(source: Buffer, start: number, end: number, target: Uint8Array, at: number): void {
   if (end - start > SHORT_BYTES) source.copy(target, at, start, end);

@@ -4,7 +4,7 @@
  */
 export type Crc32 = (bytes: Uint8Array, seed?: number) => number;
 
-/** Computes it in JavaScript, for a runtime without a native function, which would be about twenty times faster. */
+/** A much slower JavaScript fallback for runtimes without `zlib.crc32`. */
 export const tableCrc32: Crc32 = (bytes, seed = 0) => {
   let crc = ~seed;
   for (let at = 0; at < bytes.length; at += 1) {
@@ -19,7 +19,7 @@ export const CRC_FRAME_BYTES = 64 * 1024;
 /**
  * The CRC-32 of a payload up to the end of a frame, computed from the CRC-32 `before` the frame and that of
  * the frame itself. This is `crc32_combine` of zlib: appending zeros changes a CRC by a linear map M, and CRC(a + b) is
- * M(CRC(a)) XOR CRC(b), with M for the length of b. It saves a second pass over each frame of the full size.
+ * M(CRC(a)) XOR CRC(b), with M for the length of b. It saves a second pass over each full-size frame.
  */
 export function combineCrc32(before: number, payload: Uint8Array, frame: number, crc32: Crc32): number {
   return payload.length === CRC_FRAME_BYTES ? (applyMap(before, FRAME_OF_ZEROS) ^ frame) >>> 0 : crc32(payload, before);

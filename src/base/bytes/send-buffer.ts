@@ -26,7 +26,7 @@ export class SendBuffer {
   bytes: Buffer;
   /** Offset of the first unsent byte. */
   start = 0;
-  /** Offset behind the last committed byte. */
+  /** Offset after the last committed byte. */
   end = 0;
   /** The stream's own block. It replaces a larger one when that is empty. */
   private own: Buffer;
@@ -41,9 +41,9 @@ export class SendBuffer {
     return this.end - this.start;
   }
 
-  /** Makes room for `size` more bytes and returns the offset in `bytes` at which to write them. */
+  /** Reserves `size` more bytes and returns the offset in `bytes` at which to write them. */
   reserve(size: number): number {
-    if (this.end + size > this.bytes.length) this.makeRoom(size);
+    if (this.end + size > this.bytes.length) this.compactOrGrow(size);
     return this.end;
   }
 
@@ -80,7 +80,7 @@ export class SendBuffer {
     this.bytes = this.own;
   }
 
-  private makeRoom(size: number): void {
+  private compactOrGrow(size: number): void {
     const waiting = this.end - this.start;
     if (waiting + size <= this.bytes.length && this.start >= this.bytes.length >>> 1) {
       this.bytes.copyWithin(0, this.start, this.end);
@@ -99,9 +99,9 @@ export class SendBuffer {
   }
 }
 
-/** Returns a block for `size` bytes that is at least twice as long as the present one. */
-function blockFor(size: number, presentBytes: number): Buffer {
-  let capacity = 2 * presentBytes;
+/** Returns a block for `size` bytes that is at least twice the size of the current one. */
+function blockFor(size: number, currentBytes: number): Buffer {
+  let capacity = 2 * currentBytes;
   while (capacity < size) capacity *= 2;
   if (capacity <= OWN_BYTES_MAX) return Buffer.allocUnsafeSlow(capacity);
   return pools.acquire(capacity) ?? Buffer.allocUnsafeSlow(capacity);

@@ -1,25 +1,25 @@
 /** Application error codes of CONNECTION_CLOSE, RESET_STREAM and STOP_SENDING (book: wire protocol, codes). */
 export const CLOSE_CODES = {
-  /** Nothing is wrong. */
+  /** No error. */
   NONE: 0,
-  /** The node is shutting down or the connection has reached its maximum age: reconnect. */
+  /** The node is shutting down, or the connection has reached its maximum age. Reconnect. */
   GOING_AWAY: 1,
-  /** The peer broke the wire protocol. */
+  /** The peer violated the wire protocol. */
   PROTOCOL_VIOLATION: 2,
-  /** The certificate, the role or the id was refused. */
+  /** The certificate, role or id was rejected. */
   UNAUTHENTICATED: 3,
   /** The two sides have no protocol version in common. */
   VERSION_UNSUPPORTED: 4,
   /** A limit of the receiver was exceeded. */
   EXCESSIVE_LOAD: 5,
-  /** The sender has given up the call or the stream. */
+  /** The sender has cancelled the call or stream. */
   CANCELLED: 6,
-  /** A message is longer than the receiver accepts. This version does not send the code. */
+  /** A message exceeds the receiver's limit. This version does not send the code. */
   MESSAGE_TOO_LARGE: 7,
-  /** The client uses a newer connection, or has heard nothing on this one. */
+  /** The client has switched to a newer connection, or this one went silent. */
   REPLACED: 8,
-  /** The receiver failed; details are in its log only. */
+  /** Internal error; details are only in the log of the node that failed. */
   INTERNAL: 9,
-  /** The time for the call has run out at the caller. */
+  /** The caller's deadline has passed. */
   DEADLINE_EXCEEDED: 10,
 } as const;

@@ -1,6 +1,6 @@
 /**
- * All error reasons of Flotilla and their meaning. The types, the defaults of the error classes, the decisions about
- * retries and the book's page of errors (`book/src/reference/errors.md`) are derived from these rows. `ReasonRow`
+ * All error reasons of Flotilla and their meaning. The types, the defaults of the error classes, retry
+ * decisions and the error reference (`book/src/reference/errors.md`) are derived from these rows. `ReasonRow`
  * describes the columns.
  */
 
@@ -8,7 +8,7 @@ import { CONSENSUS_REASONS } from './consensus-reasons.js';
 import { FINAL_REJECTION, type ReasonRow } from './reason-row.js';
 import { SETUP_REASONS } from './setup-reasons.js';
 
-/** The reasons of errors with which a call can fail. */
+/** The reasons for which a call can fail. */
 export const RPC_REASONS = {
   APPLICATION: {
     code: 'UNKNOWN',
@@ -17,8 +17,8 @@ export const RPC_REASONS = {
     arrived: 'atHandler',
     againstPeer: false,
     passing: 'unknown',
-    meaning: 'the handler threw an error of its own',
-    remedy: 'read the message and details; the handler also chooses the code',
+    meaning: 'the handler threw an application error',
+    remedy: 'see the message and details; the handler chooses the code',
   },
   HANDLER_FAILED: {
     code: 'INTERNAL',
@@ -28,7 +28,7 @@ export const RPC_REASONS = {
     againstPeer: true,
     passing: 'unknown',
     meaning: 'the handler threw an error that is not an RpcError',
-    remedy: 'read the server’s log; the text of the error is not sent to callers',
+    remedy: 'see the server log; the error text is not sent to callers',
   },
   CANCELLED_BY_CALLER: {
     code: 'CANCELLED',
@@ -38,7 +38,7 @@ export const RPC_REASONS = {
     againstPeer: false,
     passing: 'unknown',
     meaning: 'the caller aborted the signal, stopped reading the stream or closed the client',
-    remedy: 'nothing: the caller wanted it',
+    remedy: 'no action needed',
   },
   DEADLINE: {
     code: 'DEADLINE_EXCEEDED',
@@ -47,8 +47,8 @@ export const RPC_REASONS = {
     arrived: 'unknown',
     againstPeer: true,
     passing: 'unknown',
-    meaning: 'the call’s time ran out before an answer came',
-    remedy: 'raise timeoutMs, or find out why the worker is slow',
+    meaning: 'the call timed out',
+    remedy: 'raise `timeoutMs`, or find out why the worker is slow',
   },
   METHOD_UNKNOWN: {
     code: 'UNIMPLEMENTED',
@@ -57,8 +57,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'no',
-    meaning: 'the node, or every worker of the service, has no method of that name',
-    remedy: 'check the name, which the message may suggest, and that the workers have the newest version',
+    meaning: 'no node that could serve the call has a method of that name',
+    remedy: 'check the name and the deployed version',
   },
   MESSAGE_TOO_LARGE: {
     code: 'OUT_OF_RANGE',
@@ -67,8 +67,8 @@ export const RPC_REASONS = {
     arrived: 'unknown',
     againstPeer: false,
     passing: 'no',
-    meaning: 'a message is longer than messageBytesMax, or has too many values',
-    remedy: 'send it in parts over a stream, or raise rpc.messageBytesMax on both sides',
+    meaning: 'a message exceeds messageBytesMax or has too many values',
+    remedy: 'stream it in parts, or raise `rpc.messageBytesMax` on both sides',
   },
   MESSAGE_UNDECODABLE: {
     code: 'INVALID_ARGUMENT',
@@ -77,8 +77,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'no',
-    meaning: 'the bytes are not a message of the agreed encoding',
-    remedy: 'check the encoding against the wire protocol page',
+    meaning: 'the message cannot be decoded',
+    remedy: 'check the encoding against the wire protocol',
   },
   INPUT_INVALID: {
     code: 'INVALID_ARGUMENT',
@@ -87,7 +87,7 @@ export const RPC_REASONS = {
     arrived: 'unknown',
     againstPeer: false,
     passing: 'no',
-    meaning: 'the input or an option of the call is invalid; details.issues lists what the method’s schema rejects',
+    meaning: 'the input or a call option is invalid; details.issues lists schema violations',
     remedy: 'correct the input',
   },
   OUTPUT_INVALID: {
@@ -98,7 +98,7 @@ export const RPC_REASONS = {
     againstPeer: true,
     passing: 'unknown',
     meaning: 'the handler’s output does not match the method’s schema',
-    remedy: 'correct the handler',
+    remedy: 'fix the handler',
   },
   KIND_MISMATCH: {
     code: 'FAILED_PRECONDITION',
@@ -107,7 +107,7 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'no',
-    meaning: 'the method was called as another kind than it is, such as unary instead of streaming',
+    meaning: 'the method was called as the wrong kind, such as unary instead of streaming',
     remedy: 'use the same service definition on both sides',
   },
   OVERLOADED: {
@@ -117,8 +117,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the node has reached its limit of calls in progress',
-    remedy: 'wait for retryAfterMs, add workers or raise rpc.concurrentCallsMax',
+    meaning: 'the node has reached its concurrency limit',
+    remedy: 'wait for `retryAfterMs`, add workers or raise `rpc.concurrentCallsMax`',
   },
   CALLS_EXHAUSTED: {
     code: 'RESOURCE_EXHAUSTED',
@@ -127,7 +127,7 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the connection has no free call id, because too many calls are in progress',
+    meaning: 'in-flight calls use all call ids of the connection',
     remedy: 'lower the concurrency or use more clients',
   },
   DRAINING: {
@@ -137,8 +137,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the node finishes its calls before it closes, and accepts no new ones',
-    remedy: 'nothing: the client tries another worker',
+    meaning: 'the node is shutting down and accepts no new calls',
+    remedy: 'the client tries another worker automatically',
   },
   STARTING: {
     code: 'UNAVAILABLE',
@@ -147,8 +147,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the worker has started, but no director has told it yet who may call it',
-    remedy: 'nothing: the client tries another worker, or this one again',
+    meaning: 'the worker has not received the access rules from a director yet',
+    remedy: 'the client retries automatically',
   },
   CONNECT_FAILED: {
     code: 'UNAVAILABLE',
@@ -157,8 +157,8 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: true,
     passing: 'yes',
-    meaning: 'no connection to the node could be made; the call was not sent',
-    remedy: 'check that the node runs and that its address and certificates are right',
+    meaning: 'the connection to the node failed; the call was not sent',
+    remedy: 'check that the node is running, and its address and certificates',
   },
   CONNECTION_LOST: {
     code: 'UNAVAILABLE',
@@ -167,8 +167,8 @@ export const RPC_REASONS = {
     arrived: 'unknown',
     againstPeer: true,
     passing: 'yes',
-    meaning: 'the connection ended while the call was in progress, so it may have been executed',
-    remedy: 'retry it only if the method is idempotent',
+    meaning: 'the connection was lost during the call, which may have been executed',
+    remedy: 'retry only idempotent methods',
   },
   NOT_CONNECTED: {
     code: 'UNAVAILABLE',
@@ -177,8 +177,8 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: true,
     passing: 'yes',
-    meaning: 'the node cannot be reached at the moment, and the call does not wait for it',
-    remedy: 'set waitForReady, or try later',
+    meaning: 'the node is unreachable, and the call does not wait for it',
+    remedy: 'set `waitForReady`, or retry later',
   },
   NO_WORKER: {
     code: 'UNAVAILABLE',
@@ -187,8 +187,8 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: false,
     passing: 'unknown',
-    meaning: 'no worker serves the method, matches the filter and accepts calls',
-    remedy: 'check the filter, and the workers with `flotilla members`',
+    meaning: 'no available worker serves the method and matches the filter',
+    remedy: 'check the filter and `flotilla members`',
   },
   EARLY_DATA_REFUSED: {
     code: 'FAILED_PRECONDITION',
@@ -197,8 +197,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'a call of a method that is not idempotent came as 0-RTT data, which can be replayed',
-    remedy: 'nothing: the client sends it again after the handshake',
+    meaning: 'a non-idempotent call arrived as 0-RTT data, which can be replayed',
+    remedy: 'the client resends it after the handshake',
   },
   STREAM_LIMIT: {
     code: 'RESOURCE_EXHAUSTED',
@@ -207,8 +207,8 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the peer allows no further stream at the moment',
-    remedy: 'close streams, or raise transport.streamsMax or the streamsMax of the class on the server',
+    meaning: 'the peer’s stream limit is reached',
+    remedy: 'close streams, or raise `streamsMax` (of `transport` or the class) on the server',
   },
   PEER_VIOLATION: {
     code: 'INTERNAL',
@@ -227,8 +227,8 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: true,
     passing: 'no',
-    meaning: 'the peer’s certificate is missing, expired, denied or not the one it claims',
-    remedy: 'renew the certificate or take it off the deny list',
+    meaning: 'the peer’s certificate is missing, expired, denied or does not match its claimed identity',
+    remedy: 'renew the certificate or remove it from the deny list',
   },
   QUEUE_FULL: {
     code: 'RESOURCE_EXHAUSTED',
@@ -237,14 +237,14 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the client already has rpc.queuedCallsMax calls of the method waiting for a slot',
-    remedy: 'add workers, submit calls more slowly, or raise rpc.queuedCallsMax',
+    meaning: 'rpc.queuedCallsMax calls of the method are already waiting for a slot',
+    remedy: 'add workers, slow down or raise the option',
   },
   FORBIDDEN: {
     code: 'PERMISSION_DENIED',
     ...FINAL_REJECTION,
-    meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right',
-    remedy: 'use another certificate, or add the permission with `flotilla access grant`',
+    meaning: 'the certificate lacks a permission, which `details.right` names',
+    remedy: 'use another certificate, or run `flotilla access grant`',
   },
   CLOSED: {
     code: 'CANCELLED',
@@ -254,7 +254,7 @@ export const RPC_REASONS = {
     againstPeer: false,
     passing: 'unknown',
     meaning: 'the client, worker or director was closed',
-    remedy: 'do not use it after close()',
+    remedy: 'do not use it after `close()`',
   },
   ACTOR_MOVED: {
     code: 'UNAVAILABLE',
@@ -263,8 +263,8 @@ export const RPC_REASONS = {
     arrived: 'atNode',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'the worker does not own the actor; `details.worker` names the owner, if there is one',
-    remedy: 'nothing: the client calls the owner, or waits for one',
+    meaning: 'the worker does not own the actor; `details.worker` names the owner, if any',
+    remedy: 'the client calls the owner, or waits for one',
   },
   ACTOR_LOST: {
     code: 'UNAVAILABLE',
@@ -274,7 +274,7 @@ export const RPC_REASONS = {
     againstPeer: false,
     passing: 'yes',
     meaning: 'the actor was deactivated during the call, which may have saved its change',
-    remedy: 'open a stream again; retry a call only if it is idempotent',
+    remedy: 'reopen streams; retry only idempotent calls',
   },
   ACTOR_CYCLE: {
     code: 'FAILED_PRECONDITION',
@@ -283,8 +283,8 @@ export const RPC_REASONS = {
     arrived: 'atHandler',
     againstPeer: false,
     passing: 'no',
-    meaning: 'an actor called itself, directly or through others, so the call would wait forever',
-    remedy: 'pass the data along with the call instead of calling back',
+    meaning: 'an actor called itself, directly or indirectly, which would deadlock',
+    remedy: 'pass the data with the call instead of calling back',
   },
   ...CONSENSUS_REASONS,
 } as const satisfies Record<string, ReasonRow>;

@@ -7,11 +7,11 @@ export { FlotillaError };
 export interface RpcErrorOptions {
   /** The precise cause. Its row in the error table has the defaults of `retryable` and `maybeExecuted`. */
   readonly reason?: RpcReason;
-  /** Data for the caller, which has to be plain so that it can be encoded. */
+  /** Data for the caller. It must be serialisable. */
   readonly details?: unknown;
-  /** Whether a retry may succeed. Default: that of the reason. */
+  /** Whether a retry may succeed. Default: set by the reason. */
   readonly retryable?: boolean;
-  /** False only when the request was certainly not executed. Default: that of the reason. */
+  /** False only when the request was certainly not executed. Default: set by the reason. */
   readonly maybeExecuted?: boolean;
   /** How long the server asks the caller to wait before a retry. */
   readonly retryAfterMs?: number;
@@ -31,8 +31,8 @@ export interface FailedAttempt {
 /**
  * The error with which calls fail.
  *
- * `code` is one of the sixteen gRPC codes. `reason` says more precisely what happened, and is explained on the book's page
- * of errors. When `maybeExecuted` is false, no handler has run, so that the call can be repeated safely.
+ * `code` is one of the 16 gRPC status codes. `reason` is the precise cause, listed in the error reference. When
+ * `maybeExecuted` is false, no handler has run and the call is safe to retry.
  */
 export class RpcError extends Error {
   override readonly name = 'RpcError';
@@ -67,7 +67,7 @@ export class RpcError extends Error {
     return this.maybeExecuted ? this : this.copy({ maybeExecuted: true, cause: this });
   }
 
-  /** Returns a new error with the same fields, but for those in `changes`. */
+  /** Returns a new error with the same fields, except those in `changes`. */
   copy(changes: RpcErrorOptions = {}, message = this.message): RpcError {
     const { reason, details, retryable, maybeExecuted, retryAfterMs, cause, attempts } = this;
     return new RpcError(this.code, message, {
@@ -82,7 +82,7 @@ export class RpcError extends Error {
     });
   }
 
-  /** Converts any thrown value to an `RpcError`. One that is an `RpcError` already is returned unchanged. */
+  /** Converts any thrown value to an `RpcError`. An `RpcError` is returned unchanged. */
   static from(error: unknown): RpcError {
     if (error instanceof RpcError) return error;
     // The caller has passed a wrong option or filter, and nothing was sent.
@@ -95,8 +95,8 @@ export class RpcError extends Error {
 }
 
 /**
- * Whether the request was refused for good: it fails until somebody changes the request, a certificate, an option or a
- * version. Report such an error instead of waiting for its end.
+ * Whether the request was rejected permanently: it fails until it, a certificate, an option or a version is changed.
+ * Report such an error instead of retrying.
  */
 export function isRefusal({ reason, retryable }: RpcError): boolean {
   return !retryable && REASONS[reason].passing === 'no';
@@ -123,29 +123,29 @@ export function unsupportedFormat(what: string, found: number, known: number, re
 }
 
 /**
- * Rejects with the error of a call, whose stack then has the lines of the caller: those that await the promise which was
- * resolved with this one. An error is created where the answer arrives, far from the caller, and the stack at the time of the
- * call would cost every call some microseconds. This costs only those that fail.
+ * Rejects with a call's error after giving it the caller's async stack trace. Resolve the call's promise with the
+ * result. Errors are created where the reply arrives, far from the caller; capturing a stack when each call starts
+ * would slow down all calls, whereas this affects only failed ones.
  */
 export async function rejectAtCaller(error: unknown): Promise<never> {
-  // The engine follows a promise to who awaits it, once the promise of the caller has been linked with this one.
+  // V8 can trace this promise to its awaiter only after the caller's promise has adopted it.
   await undefined;
   await undefined;
   throw atCaller(error, rejectAtCaller);
 }
 
 /**
- * Gives an error the lines of who awaits the async function or generator that runs now. Calls that fail together may share an
- * error, so each but the first gets a copy.
+ * Gives an error the stack trace of the code that awaits the running async function or generator. Calls that fail
+ * together may share an error, so all but the first get a copy.
  *
- * @param from the function that runs now, which is left out
+ * @param from the running function, which is omitted from the trace
  */
 export function atCaller(error: unknown, from: (...args: never[]) => unknown): unknown {
   if (!(error instanceof RpcError)) return error;
-  const own = given.has(error) ? error.copy() : error;
-  given.add(own);
+  const own = traced.has(error) ? error.copy() : error;
+  traced.add(own);
   Error.captureStackTrace(own, from);
   return own;
 }
 
-const given = new WeakSet<RpcError>();
+const traced = new WeakSet<RpcError>();

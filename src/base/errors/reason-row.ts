@@ -21,29 +21,29 @@ export const RPC_CODES = [
 export type RpcCode = (typeof RPC_CODES)[number];
 
 /**
- * How far the request of a failed call came:
+ * How far the request of a failed call got:
  *
  * - `no`: it was not sent
- * - `unknown`: the error does not tell, because no answer came or because either side may have made it
- * - `atNode`: the peer refused it before a handler ran
- * - `atHandler`: the peer's handler answered
+ * - `unknown`: no reply arrived, or either side can raise this error
+ * - `atNode`: the peer rejected it before a handler ran
+ * - `atHandler`: the peer's handler replied
  */
 export type Arrival = 'no' | 'unknown' | 'atNode' | 'atHandler';
 
-/** The properties of an error reason. Code decides about retries by them, and the book's page of errors shows them. */
+/** The properties of an error reason. They drive retry decisions and appear in the error reference. */
 export interface ReasonRow {
   /** The gRPC code that an `RpcError` of this reason carries. */
   readonly code: RpcCode;
-  /** Whether a later attempt may succeed. When `passing` is `no`, somebody has to act first. */
+  /** Whether a later attempt may succeed. When `passing` is `no`, the cause must be fixed first. */
   readonly retryable: boolean;
-  /** Whether the request may have been executed. False is certain. */
+  /** Whether the request may have been executed. If false, it certainly was not. */
   readonly maybeExecuted: boolean;
   readonly arrived: Arrival;
   /** Whether the node that was called may be broken, so that other calls to it are likely to fail too. */
   readonly againstPeer: boolean;
   /**
-   * Whether the cause ends by itself, usually within seconds. `no`: the same request fails until somebody changes the
-   * request, a certificate, an option or a version, or frees space.
+   * Whether the cause is transient, usually lasting seconds. With `no`, the request fails until it, a certificate, an
+   * option or a version is changed, or space is freed.
    */
   readonly passing: 'yes' | 'unknown' | 'no';
   readonly meaning: string;
@@ -51,7 +51,7 @@ export interface ReasonRow {
 }
 
 const REJECTION = { maybeExecuted: false, arrived: 'atHandler', againstPeer: false } as const;
-/** The columns of a request that a healthy peer's handler has rejected without executing it, for a cause that ends soon. */
+/** A healthy peer's handler rejected the request without executing it, for a transient cause. */
 export const TRANSIENT_REJECTION = { ...REJECTION, retryable: true, passing: 'yes' } as const;
-/** The same for a cause that remains until somebody acts. */
+/** The same for a permanent cause. */
 export const FINAL_REJECTION = { ...REJECTION, retryable: false, passing: 'no' } as const;

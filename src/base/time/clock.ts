@@ -4,7 +4,7 @@ export interface Timer {
 }
 
 /**
- * The time and the timers of the system, or simulated ones. Protocol cores get `nowMs` as an argument instead.
+ * System or simulated time and timers. Protocol cores get `nowMs` as an argument instead.
  */
 export interface Clock {
   /** Monotonic milliseconds with fractions, from an arbitrary origin: for deadlines and latencies. */
@@ -15,8 +15,8 @@ export interface Clock {
    */
   wallMs(): number;
   /**
-   * Calls `fire` once after at least `delayMs`, which may be of any length. With `unref` the timer does not keep the process
-   * alive.
+   * Calls `fire` once after at least `delayMs`, which has no upper limit. With `unref` the timer does not keep the
+   * process alive.
    */
   setTimer(delayMs: number, fire: () => void, options?: { readonly unref?: boolean }): Timer;
   /** Calls `run` when the event loop has handled its pending events, like `setImmediate`. */
@@ -33,8 +33,8 @@ export interface LoopDelay {
 /** Measures the event loop of this process. */
 export interface LoopMeter {
   /**
-   * Returns the delays since the measurement began. It begins with the first call, which returns `undefined`, and again with
-   * the first call after ten seconds.
+   * Returns the delays in the current measurement window. The first call starts a window and returns `undefined`; the
+   * first call after 10 s starts a new one.
    */
   delayMs(nowMs: number): LoopDelay | undefined;
 }

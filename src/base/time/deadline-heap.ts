@@ -16,9 +16,9 @@ export interface Deadline<T> {
  *   3: 9 ms  4: 8 ms
  * ```
  *
- * Every entry knows its index, so `remove` takes O(log n) and needs no search. Cancelled deadlines, which are most of those
- * of a call table, therefore leave no garbage behind. Equal deadlines are returned in the order in which they were added, so
- * that simulations are repeatable.
+ * Every entry knows its index, so `remove` takes O(log n) and needs no search. Most call deadlines are
+ * cancelled, and this way they leave no garbage. Equal deadlines are returned in the order in which they were added, so
+ * that simulations are deterministic.
  */
 export class DeadlineHeap<T> {
   private readonly entries: Entry<T>[] = [];

@@ -1,8 +1,8 @@
 import type { Clock, Timer } from './clock.js';
 
 /**
- * One timer for all deadlines of a connection or a protocol core. `fireBy` sets it again only for an earlier deadline. A call
- * that ends in time, or an election that every heartbeat postpones, therefore needs no new timer.
+ * One timer for all deadlines of a connection or a protocol core. `fireBy` rearms it only for an earlier deadline. A
+ * call that ends in time, or an election that every heartbeat postpones, therefore needs no new timer.
  */
 export class DeadlineTimer {
   private readonly clock: Clock;
@@ -10,7 +10,7 @@ export class DeadlineTimer {
   private timer: Timer | undefined;
   private armedForMs = Number.POSITIVE_INFINITY;
 
-  /** `onDue` may be called although nothing is due any more. It asks for the next call with `fireBy` or `fireAt`. */
+  /** `onDue` may be called although nothing is due any more. It schedules the next call with `fireBy` or `fireAt`. */
   constructor(clock: Clock, onDue: (nowMs: number) => void) {
     this.clock = clock;
     this.onDue = onDue;
@@ -27,7 +27,7 @@ export class DeadlineTimer {
 
   /**
    * Calls `onDue` at `deadlineMs` and at most 1 ms earlier. `Infinity` stops the timer. Use this for deadlines that rarely
-   * change, because a new timer then costs less than a needless call.
+   * change, because a new timer then costs less than a spurious wakeup.
    */
   fireAt(deadlineMs: number, nowMs?: number): void {
     if (deadlineMs > this.armedForMs + SLACK_MS) this.stop();

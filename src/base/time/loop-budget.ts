@@ -1,12 +1,13 @@
 import type { Clock } from './clock.js';
 
 /**
- * Returns the share of a traffic class in the event loop's time. Everything that uses the same clock shares one event loop, and
+ * Returns a traffic class's share of event-loop time. Everything that uses the same clock shares one event loop, and
  * with it one budget of {@link ITERATION_MS} per iteration.
  *
- * Work that can wait asks the budget for the length of its slice, and reports the time that it took. Alone, each kind of work gets
- * its full slice. When the sum exceeds the budget, all slices of a class shrink in proportion from the next iteration on. Control
- * work, such as a heartbeat, has no slice and never waits for one: it waits for at most one iteration.
+ * Deferrable work asks the budget for the length of its slice, and reports the time that it took. Alone, each kind of
+ * work gets its full slice. When the sum exceeds the budget, all slices of a class shrink in proportion from the next
+ * iteration on. Control work, such as a heartbeat, has no slice and never waits for one: it waits for at most one
+ * iteration.
  */
 export function loopBudget(clock: Clock, trafficClass: 'data' | 'bulk'): LoopBudget {
   let scheduler = schedulers.get(clock);
@@ -21,13 +22,16 @@ export function loopBudget(clock: Clock, trafficClass: 'data' | 'bulk'): LoopBud
 export interface LoopBudget {
   /** How long this kind of work may run now. It always does at least one step, so that nothing starves. */
   sliceMs(work: SlicedWork): number;
-  /** Reports time that the work took. Work that runs within another slice is reported by that one. */
+  /** Reports time that the work took. Work that runs within another slice is reported with that slice. */
   spend(work: SlicedWork, ms: number): void;
 }
 
 export type SlicedWork = keyof typeof SLICES_MS;
 
-/** The full slices, per iteration of the event loop. A call needs several iterations, so longer ones delay every call. */
+/**
+ * The full slices, per iteration of the event loop. A call spans several iterations, so longer slices delay every
+ * call.
+ */
 const SLICES_MS = {
   /** Datagrams of one peer as they arrive. Enough for several hundred that cause no work. */
   peerDatagrams: 1,
@@ -41,7 +45,7 @@ const SLICES_MS = {
   transfer: 0.5,
   /** Keep-alives and timeouts of all connections of a socket. */
   housekeeping: 3,
-  /** All Raft groups but that of the metadata. */
+  /** All Raft groups except the metadata group. */
   raftGroups: 5,
   /** Range reads and watch histories of the metadata. */
   metadataReads: 2,
@@ -55,9 +59,9 @@ const SLICES_MS = {
 
 /** The budget of one iteration for all sliced work. */
 const ITERATION_MS = 10;
-/** The part of it that bulk keeps when data wants all. Either class may use what the other leaves. */
+/** The share guaranteed to bulk when data is saturated. Either class may use what the other leaves. */
 const BULK_MS = 2.5;
-/** Slices shrink to no less than this part. Below it, the fixed cost of an iteration would dominate. */
+/** Slices shrink to no less than this fraction. Below it, the fixed cost of an iteration would dominate. */
 const SCALE_MIN = 0.25;
 /** Less work than this is carried over to the next iteration, so that a lightly loaded process pays for no callback. */
 const NOTABLE_MS = 0.5;
@@ -112,7 +116,7 @@ class ClassBudget implements LoopBudget {
     if (this.spentMs >= NOTABLE_MS) this.onNotable();
   }
 
-  /** Begins the next iteration with slices in which the work of this one would have taken `allowedMs`. */
+  /** Scales the next iteration's slices so that this iteration's work would have taken `allowedMs`. */
   fitInto(allowedMs: number): void {
     this.scale = Math.max(SCALE_MIN, Math.min(1, (this.scale * allowedMs) / this.spentMs));
     this.spentMs = 0;

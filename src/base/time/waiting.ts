@@ -1,7 +1,7 @@
 import { offAbort, onAbort } from '../linked-signals.js';
 import type { Clock, Timer } from './clock.js';
 
-/** Resolves after `delayMs`, or at once when `signal` is aborted. Does not keep the process alive. */
+/** Resolves after `delayMs`, or immediately when `signal` is aborted. Does not keep the process alive. */
 export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted === true) {
@@ -19,17 +19,17 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 }
 
 /**
- * Calls `isDone` now and then every `everyMs`, and resolves when it returns true. Its timer keeps the process alive, because
- * nothing else may do so during an orderly shutdown.
+ * Calls `isDone` immediately and then every `everyMs`, and resolves when it returns true. Its timer keeps the process
+ * alive, because nothing else may do so during a graceful shutdown.
  */
 export async function pollUntil(clock: Clock, everyMs: number, isDone: () => boolean): Promise<void> {
   while (!isDone()) await new Promise<void>((resolve) => void clock.setTimer(everyMs, resolve));
 }
 
 /**
- * Calls `giveUp` after `delayMs`, because something has not arrived by then. When this process has stood still, for example
- * without a free processor core, the timer is late and what has arrived meanwhile is not read yet. Then `giveUp` is called a
- * moment later, so that it can be cancelled. The timer does not keep the process alive.
+ * A timeout that tolerates stalls of this process. If the timer fires late, for example because of CPU starvation,
+ * the awaited data may have arrived but be unread, so `giveUp` is delayed briefly and can still be cancelled.
+ * The timer does not keep the process alive.
  */
 export function patientTimer(clock: Clock, delayMs: number, giveUp: () => void): Timer {
   const dueMs = clock.nowMs() + delayMs;
@@ -44,7 +44,7 @@ export function patientTimer(clock: Clock, delayMs: number, giveUp: () => void):
   return { cancel: () => timer.cancel() };
 }
 
-/** When a timer is later than this, the process was stopped or had no processor. */
+/** A timer that is later than this indicates that the process was paused or starved of CPU. */
 export const STALL_MS = 100;
-/** Time to read what has arrived while the process stood still. */
+/** Time to read data that arrived during a stall. */
 export const READ_MS = 5;

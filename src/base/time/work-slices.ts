@@ -2,8 +2,7 @@ import type { Clock } from './clock.js';
 import { type LoopBudget, loopBudget } from './loop-budget.js';
 
 /**
- * Divides long work, so that the event loop turns to other work in between, and reports the progress of work that takes
- * seconds.
+ * Splits long-running work into slices that yield to the event loop, and reports progress if it takes seconds.
  *
  * ```ts
  * for (const step of steps) {
@@ -19,7 +18,7 @@ export class WorkSlices {
   private sinceMs: number;
   private reportedMs: number;
 
-  /** @param onProgress called about every two seconds while the work goes on */
+  /** @param onProgress called about every 2 s while the work runs */
   constructor(clock: Clock, onProgress: () => void = () => undefined) {
     this.clock = clock;
     this.budget = loopBudget(clock, 'bulk');
@@ -28,12 +27,12 @@ export class WorkSlices {
     this.reportedMs = this.sinceMs;
   }
 
-  /** Whether the work has taken long enough since the last pause. */
+  /** Whether the current slice is used up. */
   get isOver(): boolean {
     return this.clock.nowMs() - this.sinceMs >= this.budget.sliceMs('background');
   }
 
-  /** Resolves when the event loop has done its other work. */
+  /** Yields to the event loop and starts the next slice. */
   async next(): Promise<void> {
     this.budget.spend('background', this.clock.nowMs() - this.sinceMs);
     if (this.sinceMs - this.reportedMs >= REPORT_MS) {

@@ -1,4 +1,4 @@
-/** Options for calls: limits, retries, balancing and compression. The lease of a worker's registration is here too. */
+/** Options for calls (limits, retries, balancing and compression), and for the lease of a worker's registration. */
 import * as v from 'valibot';
 import { LIMITS } from '../../base/index.js';
 import { choice, duration, integer, ratio, size, sizeOr, word } from './field.js';
@@ -8,23 +8,15 @@ const MINUTE_MS = 60_000;
 
 export const rpcSchema = v.strictObject({
   timeoutMs: v.optional(
-    duration(
-      { min: 1, max: 24 * 60 * MINUTE_MS },
-      {
-        what: 'Time for a whole call, including retries, when the call sets no timeout itself.',
-        larger: 'a stuck call is noticed later',
-        smaller: 'slow calls fail',
-      },
-    ),
+    duration({ min: 1, max: 24 * 60 * MINUTE_MS }, { what: 'Default timeout of a call, including retries.' }),
     30_000,
   ),
   silenceMs: v.optional(
     duration(
       { min: 100, max: 24 * 60 * MINUTE_MS },
       {
-        what: 'Time without any packet of a node after which the calls in progress there fail. A node that only lacks processor time still sends packets.',
-        larger: 'calls that must not be repeated wait longer for a dead node',
-        smaller: 'they also fail when a node is paused for a moment, for example because its virtual machine moves',
+        what: 'Time without any packet from a node after which the in-flight calls to it fail. A CPU-starved node still sends packets.',
+        smaller: 'calls also fail when a node is briefly paused, as in a VM migration',
       },
     ),
     5_000,
@@ -33,9 +25,7 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: LIMITS.outstandingCallsMax },
       {
-        what: 'Calls of users that a node handles at the same time, to their services and to the metadata. It refuses further ones with `OVERLOADED`, and the client tries another worker.',
-        larger: 'more memory under load, and longer queues',
-        smaller: 'calls are refused sooner',
+        what: 'Concurrency limit for service and metadata calls. Further calls are rejected with `OVERLOADED`, and the client tries another worker.',
       },
     ),
     8_192,
@@ -44,10 +34,8 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: LIMITS.outstandingCallsMax },
       {
-        what: 'Calls that a node handles at the same time for the holders of one certificate.',
-        larger: 'one client can take more of the places from others',
-        smaller: 'a busy client, or many that share a certificate, are refused while the node could do more',
-        defaultText: '2048, a quarter of `rpc.concurrentCallsMax` but at least 64',
+        what: 'Concurrency limit per certificate. Raise it if one busy client, or many that share a certificate, make most calls.',
+        defaultText: '25 % of `concurrentCallsMax`, at least 64',
       },
     ),
   ),
@@ -55,9 +43,7 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: 10_000_000 },
       {
-        what: 'Calls of one method that may wait in a client for a slot or a worker. Further ones fail with `QUEUE_FULL`.',
-        larger: 'waiting calls and their inputs take more memory',
-        smaller: 'a burst of calls fails although workers would serve it in time',
+        what: 'Maximum number of calls per method that wait in a client for a slot or a worker. Further calls fail with `QUEUE_FULL`.',
       },
     ),
     100_000,
@@ -65,22 +51,14 @@ export const rpcSchema = v.strictObject({
   connectionsPerPeerMax: v.optional(
     integer(
       { min: 1, max: 1_000_000 },
-      {
-        what: 'Connections to a node that may use the same certificate, including those for bulk.',
-        larger: 'more processes can share a certificate, but one client can use up more of `transport.connectionsMax`',
-        smaller: 'one client leaves more connections for others',
-      },
+      { what: 'Maximum number of incoming connections per certificate, including bulk connections.' },
     ),
     1_024,
   ),
   messageBytesMax: v.optional(
     size(
       { min: 1 * KiB, max: LIMITS.messageBytesMax },
-      {
-        what: 'Size of the largest message that a node accepts, measured after decompression.',
-        larger: 'a peer can make the node use this much memory for each message',
-        smaller: 'large data must be sent over a stream in several messages',
-      },
+      { what: 'Maximum size of a received message after decompression. Stream larger data in several messages.' },
     ),
     LIMITS.messageBytesDefault,
   ),
@@ -88,9 +66,8 @@ export const rpcSchema = v.strictObject({
     integer(
       { min: 1, max: 64 },
       {
-        what: 'Number of long-lived streams that carry the unary calls of one connection.',
-        larger: 'a lost packet delays fewer calls, but each call costs more processor time',
-        smaller: 'calls cost less processor time, but a lost packet delays more of them',
+        what: 'Number of long-lived streams that carry the unary calls of a connection.',
+        larger: 'a lost packet delays fewer calls, but each call costs more CPU time',
       },
     ),
     4,
@@ -102,9 +79,7 @@ export const retrySchema = v.strictObject({
     integer(
       { min: 1, max: 10 },
       {
-        what: 'Attempts for a call, including the first one, hedges and rescues; 1 means a single attempt.',
-        larger: 'calls survive more simultaneous failures, but add load to a cluster in trouble',
-        smaller: 'callers see more failures',
+        what: 'Maximum number of attempts per call, including the first, hedged attempts and failovers from silent workers.',
       },
     ),
     3,
@@ -115,9 +90,8 @@ export const retrySchema = v.strictObject({
         integer(
           { min: 0, max: 1_000_000 },
           {
-            what: 'Number of retries that a burst of failures may cause.',
-            larger: 'a cluster in trouble gets more load',
-            smaller: 'some calls fail when a worker dies that has more calls in progress than this',
+            what: 'Number of retries available for a burst of failures.',
+            smaller: 'calls fail when a worker dies with more in-flight calls than this',
           },
         ),
         1_000,
@@ -126,9 +100,7 @@ export const retrySchema = v.strictObject({
         ratio(
           { min: 0, max: 1 },
           {
-            what: 'Number of retries that each successful call adds to the budget. In the long run this is the highest ratio of retries to successful calls.',
-            larger: 'a cluster in trouble gets more load',
-            smaller: 'fewer retries after a burst has used up the budget',
+            what: 'Retries that each successful call adds to the budget. This caps the long-term ratio of retries to successes.',
           },
         ),
         0.1,
@@ -139,12 +111,12 @@ export const retrySchema = v.strictObject({
   backoff: v.optional(backoffSchema(10, 1_000), {}),
 });
 
-/** Delays before a lost connection is established again. */
+/** Backoff between attempts to reconnect. */
 export const reconnectSchema = backoffSchema(
   50,
   5_000,
-  ' Between directors it is 20 ms at most.',
-  ' Between directors it is a second at most.',
+  ' Capped at 20 ms between directors.',
+  ' Capped at 1 s between directors.',
 );
 
 export const leaseSchema = v.strictObject({
@@ -153,8 +125,7 @@ export const leaseSchema = v.strictObject({
       { min: 200, max: 10 * MINUTE_MS },
       {
         what: 'Time after which directors remove a worker that has not renewed its registration.',
-        larger: 'a dead worker stays listed for longer',
-        smaller: 'a short stall removes a healthy worker, and workers send more renewals',
+        smaller: 'a short stall removes a healthy worker',
       },
     ),
     3_000,
@@ -162,12 +133,7 @@ export const leaseSchema = v.strictObject({
   renewRatio: v.optional(
     ratio(
       { min: 0.05, max: 0.8 },
-      {
-        what: 'Fraction of the lease after which a worker renews it.',
-        larger: 'fewer messages, but fewer attempts before the lease ends',
-        smaller: 'more messages',
-        defaultText: '1/3',
-      },
+      { what: 'Fraction of the lease after which a worker renews it.', defaultText: '1/3' },
     ),
     1 / 3,
   ),
@@ -175,30 +141,23 @@ export const leaseSchema = v.strictObject({
     duration(
       { min: 1_000, max: 60 * MINUTE_MS, zero: 'off' },
       {
-        what: 'Time for which a worker keeps its registration and its calls while a handler blocks its event loop. After that it counts as hung.',
-        larger: 'a handler in an endless loop occupies its worker for longer',
-        smaller: 'long computations on the event loop lose their calls',
+        what: 'How long a worker keeps its registration and its calls while a handler blocks its event loop. After that it counts as hung.',
       },
     ),
     10 * MINUTE_MS,
   ),
 });
 
-/** Names of the built-in strategies for balancing. */
+/** Names of the built-in load-balancing strategies. */
 export const STRATEGY_NAMES = ['leastConnections', 'roundRobin', 'random', 'p2c', 'consistentHash'] as const;
 
 export type StrategyName = (typeof STRATEGY_NAMES)[number];
 
 export const balancingSchema = v.strictObject({
-  strategy: v.optional(
-    choice(STRATEGY_NAMES, {
-      what: 'Strategy that chooses the worker for a call.',
-    }),
-    'leastConnections',
-  ),
+  strategy: v.optional(choice(STRATEGY_NAMES, { what: 'Load-balancing strategy.' }), 'leastConnections'),
   zone: v.optional(
     word(64, {
-      what: 'Prefer workers whose tag `zone` has this value. Other workers get calls when none of them is usable, or when they are overloaded.',
+      what: 'Prefer workers whose `zone` tag has this value. Other workers get calls only if these are unavailable or overloaded.',
       defaultText: 'no preference',
     }),
   ),
@@ -206,9 +165,7 @@ export const balancingSchema = v.strictObject({
     ratio(
       { min: 0, max: 1_000 },
       {
-        what: 'Calls leave the preferred zone while its load per worker is more than this factor times that of the other zones, plus 8 calls; 0 keeps them in the zone whatever its load.',
-        larger: 'calls wait longer in an overloaded zone',
-        smaller: 'more calls go to other zones',
+        what: 'Calls spill over to other zones while the load per worker in the preferred zone exceeds theirs times this factor, plus 8 calls. 0 disables spillover.',
       },
     ),
     2,
@@ -220,9 +177,7 @@ export const outlierSchema = v.strictObject({
     integer(
       { min: 0, max: 10_000 },
       {
-        what: 'Consecutive failures after which a worker is ejected, which means that it gets no calls for a while; 0 turns ejection off.',
-        larger: 'a faulty worker fails more calls before it is ejected',
-        smaller: 'a few failures by chance eject a healthy worker',
+        what: 'Consecutive failures after which a worker is ejected (temporarily gets no calls). 0 disables ejection.',
       },
     ),
     5,
@@ -230,34 +185,16 @@ export const outlierSchema = v.strictObject({
   ejectionBaseMs: v.optional(
     duration(
       { min: 10, max: 60 * MINUTE_MS },
-      {
-        what: 'Length of the first ejection. Each further one is twice as long.',
-        larger: 'a worker that has recovered stays idle for longer',
-        smaller: 'a faulty worker is tried more often',
-      },
+      { what: 'Duration of the first ejection. It doubles with each further one.' },
     ),
     1_000,
   ),
   ejectionMaxMs: v.optional(
-    duration(
-      { min: 10, max: 24 * 60 * MINUTE_MS },
-      {
-        what: 'Length of the longest ejection.',
-        larger: 'a worker that has recovered stays idle for longer',
-        smaller: 'a faulty worker is tried more often',
-      },
-    ),
+    duration({ min: 10, max: 24 * 60 * MINUTE_MS }, { what: 'Maximum duration of an ejection.' }),
     30_000,
   ),
   ejectedShareMax: v.optional(
-    ratio(
-      { min: 0, max: 1 },
-      {
-        what: 'Fraction of the workers that may be ejected at the same time.',
-        larger: 'the remaining workers may be overloaded',
-        smaller: 'faulty workers stay in use',
-      },
-    ),
+    ratio({ min: 0, max: 1 }, { what: 'Maximum fraction of workers that are ejected at the same time.' }),
     0.5,
   ),
 });
@@ -273,23 +210,21 @@ export const compressionSchema = v.strictObject({
     size(
       { min: 64, max: LIMITS.messageBytesMax },
       {
-        what: 'Size above which messages are compressed where the setting is `auto`.',
-        larger: 'less processor time, more bytes on the network',
-        smaller: 'more processor time, fewer bytes on the network',
+        what: 'Size above which `auto` compresses a message. The option for each kind of message takes `off`, `auto` or a threshold in bytes; the `compress` option of a call overrides it.',
       },
     ),
     16 * KiB,
   ),
-  requests: kindOfMessage('off', 'Requests of unary calls.'),
-  responses: kindOfMessage('off', 'Replies of unary calls of your services.'),
-  streams: kindOfMessage('off', 'Messages of streaming calls of your services.'),
-  registry: kindOfMessage('auto', 'Snapshots and changes of the worker registry, and other answers of directors.'),
-  metadata: kindOfMessage('auto', 'What directors answer to reads and watches of the metadata.'),
+  requests: kindOfMessage('off', 'Unary requests.'),
+  responses: kindOfMessage('off', 'Unary replies of your services.'),
+  streams: kindOfMessage('off', 'Stream messages of your services.'),
+  registry: kindOfMessage('auto', 'Worker registry updates and other director replies.'),
+  metadata: kindOfMessage('auto', 'Replies to metadata reads and watches.'),
   replication: kindOfMessage(
     'off',
-    'Log entries on their way to other directors, and writes that these pass on to the leader. Useful between regions.',
+    'Replicated log entries, and writes forwarded to the leader. Useful between regions.',
   ),
-  snapshots: kindOfMessage('auto', 'Chunks of Raft snapshots between directors, always in the format `deflate-raw`.'),
+  snapshots: kindOfMessage('auto', 'Raft snapshot chunks, always as `deflate-raw`.'),
 });
 
 /**
@@ -324,16 +259,7 @@ export function settleCompression(parsed: v.InferOutput<typeof compressionSchema
 }
 
 function kindOfMessage(setting: 'off' | 'auto', what: string) {
-  return v.optional(
-    sizeOr(
-      ['off', 'auto'],
-      { min: 0, max: LIMITS.messageBytesMax },
-      {
-        what: `${what} The value is \`off\`, \`auto\` (compress above \`compression.aboveBytes\`) or a size above which to compress. The option \`compress\` of a call overrides it.`,
-      },
-    ),
-    setting,
-  );
+  return v.optional(sizeOr(['off', 'auto'], { min: 0, max: LIMITS.messageBytesMax }, { what }), setting);
 }
 
 function backoffSchema(baseMs: number, maxMs: number, baseNote = '', maxNote = '') {
@@ -342,22 +268,13 @@ function backoffSchema(baseMs: number, maxMs: number, baseNote = '', maxNote = '
       duration(
         { min: 1, max: MINUTE_MS },
         {
-          what: `Upper bound of the first delay. It doubles with every attempt, and each delay is a random time between half of the bound and the bound.${baseNote}`,
-          larger: 'recovery is noticed later',
-          smaller: 'a recovering peer gets more load',
+          what: `Upper bound of the first delay. It doubles per attempt; the actual delay is a random 50 to 100 % of it.${baseNote}`,
         },
       ),
       baseMs,
     ),
     maxMs: v.optional(
-      duration(
-        { min: 1, max: 60 * MINUTE_MS },
-        {
-          what: `Upper bound of all delays.${maxNote}`,
-          larger: 'recovery from a long outage is noticed later',
-          smaller: 'a peer gets more load during a long outage',
-        },
-      ),
+      duration({ min: 1, max: 60 * MINUTE_MS }, { what: `Upper bound of all delays.${maxNote}` }),
       maxMs,
     ),
   });

@@ -14,13 +14,13 @@ import {
   type Size,
 } from '../../base/index.js';
 
-/** The documentation of one option, except for what its schema says already. */
+/** The documentation of one option, apart from what its schema implies. */
 export interface FieldText {
-  /** Explains the option. */
+  /** What the option does. */
   readonly what: string;
-  /** The effect of a larger value. For flags and choices it is a sentence about one of the values. */
+  /** The effect of a larger value, if it is not obvious. */
   readonly larger?: string;
-  /** The effect of a smaller value. For flags and choices it is a sentence about another of the values. */
+  /** The effect of a smaller value, if it is not obvious. */
   readonly smaller?: string;
   /** Describes the default of an option when it depends on other options. */
   readonly defaultText?: string;
@@ -92,7 +92,7 @@ export function word(lengthMax: number, text: FieldText) {
   );
 }
 
-/** Any text without control characters. An empty one means that the option is not set. */
+/** Any text without control characters. An empty string means that the option is not set. */
 export function text(lengthMax: number, documentation: FieldText) {
   const allowed = `up to ${lengthMax} characters`;
   return v.pipe(
@@ -117,7 +117,7 @@ function numeric<Input>(
   );
 }
 
-/** The message of a numeric option. Only for a value that was given as text does it add the units. */
+/** The error message of a numeric option. It lists the units only if the value was a string. */
 function explained(kind: FieldMetadata['kind'], allowed: string): (issue: { readonly input: unknown }) => string {
   const forms = FORMS[kind] ?? 'a number without a unit';
   return ({ input }) => (typeof input === 'string' ? `${allowed} (${forms})` : allowed);

@@ -1,8 +1,7 @@
-/** Options of the membership protocol. An option that is not set has the value of the profile. */
+/** Options of the membership protocol. Unset options take their value from the profile. */
 import * as v from 'valibot';
 import { choice, duration, flag, integer, ratio, size } from './field.js';
 
-/** The values of the gossip options in each profile. Where memberlist has an option, they are those that it publishes. */
 type GossipProfile = 'local' | 'lan' | 'wan';
 
 const LAN = {
@@ -34,6 +33,7 @@ const LAN = {
 
 type GossipProfileValues = Readonly<typeof LAN>;
 
+/** Options that also exist in HashiCorp's memberlist have its published defaults. */
 const GOSSIP_PROFILES: Readonly<Record<GossipProfile, GossipProfileValues>> = {
   local: {
     ...LAN,
@@ -63,7 +63,7 @@ const GOSSIP_PROFILES: Readonly<Record<GossipProfile, GossipProfileValues>> = {
   },
 };
 
-/** The default of an option in the documentation: `1 (local), 3 (lan, wan)`, or the value alone when all have the same. */
+/** The documented default of an option: `1 (local), 3 (lan, wan)`, or just the value if all profiles agree. */
 function profileText(option: keyof GossipProfileValues): string {
   const profilesByValue = new Map<string, string[]>();
   for (const [profile, values] of Object.entries(GOSSIP_PROFILES)) {
@@ -81,9 +81,7 @@ const HOUR_MS = 60 * MINUTE_MS;
 export const gossipSchema = v.strictObject({
   profile: v.optional(
     choice(['local', 'lan', 'wan'], {
-      what: 'Defaults for the other options of this group: `local` for one machine, `lan` for one datacentre, `wan` for several regions.',
-      larger:
-        '`wan` waits longer before it suspects a node and declares it dead; `local` is faster, but needs a reliable network',
+      what: 'Sets the defaults of this group: `local` for one machine, `lan` for one datacentre, `wan` for several regions.',
     }),
     'lan',
   ),
@@ -91,10 +89,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 10, max: HOUR_MS },
       {
-        what: 'Each node probes one other node in every interval. The length of suspicions is a multiple of it.',
+        what: 'Interval at which each node probes one other node. Suspicion timeouts scale with it.',
         defaultText: profileText('probeIntervalMs'),
-        larger: 'failures are detected later, and fewer datagrams are sent (two for each probe)',
-        smaller: 'more datagrams are sent, and a short stall looks like a failure',
       },
     ),
   ),
@@ -102,10 +98,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 1, max: HOUR_MS },
       {
-        what: 'Time that a probed node has to answer before other nodes are asked to probe it. At most `gossip.probeIntervalMs`, and more than the 99th percentile of round-trip times.',
+        what: 'Timeout of a direct probe, after which indirect probes start. At most `probeIntervalMs`; keep it above the p99 round-trip time.',
         defaultText: profileText('probeTimeoutMs'),
-        larger: 'fewer unnecessary indirect probes, but less time for them',
-        smaller: 'more unnecessary indirect probes',
       },
     ),
   ),
@@ -113,22 +107,21 @@ export const gossipSchema = v.strictObject({
     integer(
       { min: 0, max: 32 },
       {
-        what: 'Number of nodes that are asked to probe a node that does not answer.',
+        what: 'Number of nodes asked to probe an unresponsive node.',
+        smaller: 'one broken link looks like a dead node',
         defaultText: profileText('indirectChecks'),
-        larger: 'fewer false suspicions when packets are lost, at two to four datagrams for each node asked',
-        smaller: 'a broken link between two nodes looks like a dead node',
       },
     ),
   ),
   fallbackProbes: v.optional(
     flag({
-      what: 'Probe a node over a connection when datagrams brought no answer. Without this, a cluster of 1,000 nodes declares healthy ones dead at 25% packet loss.',
+      what: 'Probe over a connection when datagrams get no reply. This prevents false failures under heavy packet loss.',
       defaultText: profileText('fallbackProbes'),
     }),
   ),
   nacks: v.optional(
     flag({
-      what: 'Nodes that were asked to probe another one report when they got no answer (Lifeguard). This lets a slow node find out that it is the slow one.',
+      what: 'Nodes report failed indirect probes, so that a slow node can detect its own slowness (Lifeguard).',
       defaultText: profileText('nacks'),
     }),
   ),
@@ -136,10 +129,8 @@ export const gossipSchema = v.strictObject({
     integer(
       { min: 1, max: 64 },
       {
-        what: 'Largest factor by which a node extends its timeouts while it appears to be slow itself (Lifeguard); 1 turns this off.',
+        what: 'Maximum factor by which a node extends its timeouts while it is slow itself (Lifeguard). 1 disables this.',
         defaultText: profileText('awarenessMax'),
-        larger: 'an overloaded node suspects fewer healthy ones, but detects failures later',
-        smaller: 'an overloaded node suspects healthy ones',
       },
     ),
   ),
@@ -147,10 +138,8 @@ export const gossipSchema = v.strictObject({
     integer(
       { min: 1, max: 100 },
       {
-        what: 'Shortest time between the suspicion that a node has failed and the decision that it has. The unit is `max(1, log10(N))` probe intervals, where N is the number of nodes.',
+        what: 'Minimum time before a suspected node is declared dead, in units of `max(1, log10(N))` probe intervals for N nodes.',
         defaultText: profileText('suspicionMult'),
-        larger: 'a suspected node has more time to refute, and failures are detected later',
-        smaller: 'slow nodes are declared dead',
       },
     ),
   ),
@@ -158,10 +147,8 @@ export const gossipSchema = v.strictObject({
     integer(
       { min: 1, max: 100 },
       {
-        what: 'Factor by which a suspicion lasts longer than the shortest time when no other node confirms it (Lifeguard); 1 turns this off.',
+        what: 'Factor by which that time grows if no other node confirms the suspicion (Lifeguard). 1 disables this.',
         defaultText: profileText('suspicionMaxTimeoutMult'),
-        larger: 'a suspicion that only one node has lasts longer',
-        smaller: 'a node that is cut off declares the others dead sooner',
       },
     ),
   ),
@@ -169,10 +156,8 @@ export const gossipSchema = v.strictObject({
     integer(
       { min: 1, max: 100 },
       {
-        what: 'Each node sends every update this many times, multiplied by `ceil(log10(N + 1))`, where N is the number of nodes.',
+        what: 'Each node sends an update `retransmitMult * ceil(log10(N + 1))` times.',
         defaultText: profileText('retransmitMult'),
-        larger: 'an update reaches all nodes more surely, and costs more bytes',
-        smaller: 'more nodes get an update only by the next push-pull exchange',
       },
     ),
   ),
@@ -180,32 +165,23 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 1, max: HOUR_MS },
       {
-        what: 'Interval at which a node sends updates while it has any. An update reaches all N nodes after about `2 * log2(N)` intervals.',
+        what: 'Interval at which pending updates are sent. An update reaches all N nodes in about `2 * log2(N)` intervals.',
         defaultText: profileText('gossipIntervalMs'),
-        larger: 'updates spread more slowly',
-        smaller: 'more datagrams after each change',
       },
     ),
   ),
   gossipNodes: v.optional(
     integer(
       { min: 1, max: 64 },
-      {
-        what: 'Number of nodes to which updates are sent in each interval.',
-        defaultText: profileText('gossipNodes'),
-        larger: 'updates spread faster, with more datagrams',
-        smaller: 'updates spread more slowly',
-      },
+      { what: 'Number of nodes that receive updates per interval.', defaultText: profileText('gossipNodes') },
     ),
   ),
   gossipToTheDeadMs: v.optional(
     duration(
       { min: 0, max: 24 * HOUR_MS },
       {
-        what: 'Time for which a failed node still receives updates, so that it can refute its failure.',
+        what: 'How long a failed node still receives updates, so that it can refute its failure.',
         defaultText: profileText('gossipToTheDeadMs'),
-        larger: 'more datagrams are sent to dead nodes',
-        smaller: 'a node that was unreachable comes back only by a push-pull exchange',
       },
     ),
   ),
@@ -213,10 +189,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 100, max: 24 * HOUR_MS, zero: 'never' },
       {
-        what: 'Interval at which a node compares its list of members with that of another node, over a connection (push-pull). Above 32 nodes the interval grows with `log2(N)`.',
+        what: 'Interval between full member list exchanges (push-pull) with another node. Above 32 nodes it grows with `log2(N)`.',
         defaultText: profileText('pushPullIntervalMs'),
-        larger: 'a node that missed an update learns of it later',
-        smaller: 'more connections',
       },
     ),
   ),
@@ -224,10 +198,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 100, max: 24 * HOUR_MS, zero: 'never' },
       {
-        what: 'Interval at which some node of the cluster tries to reach each failed node.',
+        what: 'Interval at which some node tries to reach each failed node. This heals partitions.',
         defaultText: profileText('reconnectIntervalMs'),
-        larger: 'the parts of a partitioned cluster find each other later',
-        smaller: 'more attempts to connect to dead nodes',
       },
     ),
   ),
@@ -235,10 +207,9 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 1_000, max: 30 * 24 * HOUR_MS },
       {
-        what: 'Time after which a node that failed or left is removed from the list of members. It is not contacted any more.',
+        what: 'Time after which a node that failed or left is removed from the member list.',
+        smaller: 'after a longer partition, nodes find each other only through their join addresses',
         defaultText: profileText('forgetAfterMs'),
-        larger: 'failed nodes stay listed for longer',
-        smaller: 'after a longer partition, nodes find each other only by their configured addresses to join',
       },
     ),
   ),
@@ -246,10 +217,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 0, max: 24 * HOUR_MS },
       {
-        what: 'Time after which a node at another address may use the id of a failed node.',
+        what: 'Time after which a node at another address may reuse the id of a failed node.',
         defaultText: profileText('reclaimAfterMs'),
-        larger: 'a node that restarts at another address must wait',
-        smaller: 'two nodes with the same id are noticed less often',
       },
     ),
   ),
@@ -257,10 +226,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 0, max: HOUR_MS },
       {
-        what: 'Longest time that a leaving node waits until others know that it leaves. Workers wait 1.5 seconds at most, because directors tell the others.',
+        what: 'How long a leaving node waits for its departure to spread. Workers wait at most 1.5 s, because directors announce it.',
         defaultText: profileText('leaveTimeoutMs'),
-        larger: 'a node that can reach no other one stops later',
-        smaller: 'other nodes may have to detect its end by probes',
       },
     ),
   ),
@@ -268,10 +235,8 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 1, max: HOUR_MS, zero: 'off' },
       {
-        what: 'When a timer fires later than this, the node assumes that it was stalled itself, and extends all timeouts by the delay.',
+        what: 'If a timer fires this late, the node assumes that it was paused and extends all timeouts by the delay.',
         defaultText: profileText('stallToleranceMs'),
-        larger: 'a node that was stalled suspects others',
-        smaller: 'short delays of a busy node slow down the detection of failures',
       },
     ),
   ),
@@ -279,10 +244,8 @@ export const gossipSchema = v.strictObject({
     size(
       { min: 1_200, max: 65_507 },
       {
-        what: 'Maximum size of a gossip datagram, after encryption. The default fits every path that carries QUIC. Above 1350, all nodes must have the same value.',
+        what: 'Maximum size of an encrypted gossip datagram. The default fits every path that carries QUIC. Above 1350, all nodes need the same value.',
         defaultText: profileText('datagramBytesMax'),
-        larger: "above the path's MTU, datagrams are fragmented and lost more often",
-        smaller: 'fewer updates fit into a datagram',
       },
     ),
   ),
@@ -290,10 +253,8 @@ export const gossipSchema = v.strictObject({
     ratio(
       { min: 0.01, max: 1 },
       {
-        what: 'A partition is suspected when this fraction of the nodes is lost within `gossip.partitionWindowMs`.',
+        what: 'Fraction of nodes that must be lost within `partitionWindowMs` for a partition to be suspected.',
         defaultText: profileText('partitionShare'),
-        larger: 'a small partition looks like many failures',
-        smaller: 'a rack that loses power looks like a partition',
       },
     ),
   ),
@@ -301,10 +262,8 @@ export const gossipSchema = v.strictObject({
     integer(
       { min: 1, max: 65_536 },
       {
-        what: 'A partition is suspected only when at least this many nodes are lost.',
+        what: 'Minimum number of lost nodes for a partition to be suspected.',
         defaultText: profileText('partitionMembersMin'),
-        larger: 'small clusters never suspect a partition',
-        smaller: 'a single failure looks like a partition',
       },
     ),
   ),
@@ -312,39 +271,30 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 1, max: 24 * HOUR_MS },
       {
-        what: 'Time within which lost nodes count towards the same partition. It should be about as long as the longest suspicion.',
-        defaultText: profileText('partitionWindowMs'),
+        what: 'Window in which lost nodes count towards one partition. Keep it close to the longest suspicion timeout.',
         larger: 'a rolling restart may look like a partition',
-        smaller: 'a partition is missed, because its losses are noticed too far apart',
+        defaultText: profileText('partitionWindowMs'),
       },
     ),
   ),
   partitionPolicy: v.optional(
     choice(['fail', 'hold'], {
-      what: 'Treatment of suspected nodes during a suspected partition. With `fail` they are declared dead as usual. With `hold` they stay suspected, for `gossip.partitionHoldMs` at most.',
-      larger: 'with `hold`, calls may go to dead workers when no better ones are left',
+      what: 'During a suspected partition, `fail` declares suspected nodes dead as usual. `hold` keeps them suspected, so calls may go to dead workers if no others are left.',
     }),
     'fail',
   ),
   partitionHoldMs: v.optional(
     duration(
       { min: 0, max: 24 * HOUR_MS },
-      {
-        what: 'Longest time that nodes stay suspected with the partition policy `hold`.',
-        defaultText: profileText('partitionHoldMs'),
-        larger: 'dead nodes stay listed for longer',
-        smaller: 'nodes are declared dead during a long partition',
-      },
+      { what: 'Maximum time for which `hold` keeps nodes suspected.', defaultText: profileText('partitionHoldMs') },
     ),
   ),
   phiThreshold: v.optional(
     ratio(
       { min: 0.1, max: 300 },
       {
-        what: 'Value of phi (Hayashibara et al. 2004) at which the health of a node is 0. A failed probe then counts as a sign of a partition.',
+        what: "Value of the phi accrual failure detector at which a node's health is 0. A failed probe then counts as evidence of a partition.",
         defaultText: profileText('phiThreshold'),
-        larger: 'late answers lower the health of a node less',
-        smaller: 'late answers lower the health of a node more',
       },
     ),
   ),
@@ -352,9 +302,7 @@ export const gossipSchema = v.strictObject({
     duration(
       { min: 1_000, max: HOUR_MS },
       {
-        what: 'Largest difference between the clocks of two nodes, and largest age of a gossip datagram.',
-        larger: 'more memory for the detection of replayed datagrams',
-        smaller: 'a node with a wrong clock is excluded from the gossip',
+        what: 'Maximum clock skew between nodes, and maximum age of a datagram. A node with a larger skew is excluded from gossip.',
       },
     ),
     120_000,

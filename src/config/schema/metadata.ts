@@ -1,4 +1,4 @@
-/** Options of the metadata, which directors keep in memory. */
+/** Options of the metadata store, which directors keep in memory. */
 import * as v from 'valibot';
 import { duration, integer, size, sizeOr } from './field.js';
 
@@ -10,9 +10,8 @@ const etcdSchema = v.strictObject({
     size(
       { min: 1 * KiB, max: 3 * MiB },
       {
-        what: "Maximum size of a write request of an etcd client, like etcd's `--max-request-bytes`. A single value has at most 2,000 KiB.",
-        larger: 'other writes wait longer behind a large one',
-        smaller: 'Kubernetes cannot store a full ConfigMap with less than about 1.1 MiB',
+        what: "Maximum size of a write request, like etcd's `--max-request-bytes`. A single value is limited to 2,000 KiB.",
+        smaller: 'Kubernetes may be unable to store a full ConfigMap, which needs about 1.1 MiB',
       },
     ),
     1536 * KiB,
@@ -21,9 +20,8 @@ const etcdSchema = v.strictObject({
     integer(
       { min: 1, max: 16_384 },
       {
-        what: "Maximum number of comparisons in a transaction of an etcd client, and of operations in each branch, like etcd's `--max-txn-ops`. A request has at most 50,000 protobuf fields, which is 12,500 plain puts.",
-        larger: 'a single request can block the directors for longer',
-        smaller: 'clients must split their transactions',
+        what: "Maximum number of comparisons in a transaction, and of operations per branch, like etcd's `--max-txn-ops`. A request is also limited to 50,000 protobuf fields (12,500 plain puts).",
+        larger: 'one request can block the directors for longer',
       },
     ),
     128,
@@ -32,9 +30,7 @@ const etcdSchema = v.strictObject({
     duration(
       { min: 100, max: 3_600_000 },
       {
-        what: "Interval of progress notifications for idle watches that set `progress_notify`, like etcd's `--watch-progress-notify-interval`. Keep it below half of `raft.history.ageMs`.",
-        larger: 'an idle watch may find its last revision compacted when it reconnects',
-        smaller: 'more messages',
+        what: "Interval between notifications to idle watches that set `progress_notify`, like etcd's `--watch-progress-notify-interval`. Keep it below half of `raft.history.ageMs`, so that a watch can resume before its revision is compacted.",
       },
     ),
     5_000,
@@ -47,9 +43,7 @@ export const metadataSchema = v.strictObject({
       ['auto'],
       { min: 16 * MiB, max: 1024 * 1024 * MiB },
       {
-        what: 'Memory that keys, values and their history may take at a director. When the leader has used it up, it refuses writes with `KV_FULL`; deletions, leases and the registration of workers go on. `auto` is half of the memory of the machine, or of its container. The process needs about a quarter more, and 150 MiB. Give all directors the same value.',
-        larger: 'more keys, but the system may end the process when it has no memory left',
-        smaller: 'fewer keys',
+        what: 'Memory for keys, values and their history. When the leader reaches it, writes fail with `KV_FULL`; deletes, leases and worker registration still work. `auto` is 50 % of the memory of the machine or container. The process needs about 25 % more, plus 150 MiB. Use the same value on all directors.',
       },
     ),
     'auto',

@@ -33,7 +33,7 @@ export const optionsSchema = v.strictObject({
   backup: v.optional(backupSchema, {}),
 });
 
-/** Options as users write them. All are optional; durations and sizes may be text with a unit. */
+/** Options as users write them. All are optional; durations and sizes may be strings with a unit. */
 export type Options = v.InferInput<typeof optionsSchema>;
 
 /** Options after validation. Defaults that depend on other options are still missing. */

@@ -1,4 +1,4 @@
-/** Options of the groups that Raft replicates: elections, replication, storage, batching, reads, snapshots, history. */
+/** Options of Raft groups: elections, replication, storage, batching, reads, snapshots, history. */
 import * as v from 'valibot';
 import { choice, duration, flag, integer, ratio, size } from './field.js';
 
@@ -10,96 +10,61 @@ const MINUTE_MS = 60_000;
 const persistenceSchema = v.strictObject({
   strategy: v.optional(
     choice(['diskFirst', 'memFirst'], {
-      what: 'When a write is acknowledged. With `diskFirst` it is on the disks of a majority of the directors; with `memFirst`, which is unsafe, only in their memory.',
-      larger: '`memFirst` answers sooner, but may lose acknowledged writes when directors end without warning',
+      what: 'When a write is acknowledged: once a majority has it on disk (`diskFirst`) or in memory (`memFirst`). `memFirst` is unsafe: crashes can lose acknowledged writes.',
     }),
     'diskFirst',
   ),
   flushPolicy: v.optional(
     choice(['immediate', 'batch'], {
-      what: 'When `memFirst` writes entries to the disk. This has no effect on `diskFirst`, which always writes at once and collects entries only while the disk is busy.',
+      what: 'When `memFirst` flushes entries to disk. `diskFirst` always flushes immediately, and batches only while the disk is busy.',
     }),
     'batch',
   ),
   flushThreshold: v.optional(
-    integer(
-      { min: 1, max: 1_000_000 },
-      {
-        what: 'With the flush policy `batch`, entries are written when this many are waiting.',
-        larger: 'fewer disk writes, but more entries may be lost',
-        smaller: 'more disk writes',
-      },
-    ),
+    integer({ min: 1, max: 1_000_000 }, { what: 'With `batch`, flush when this many entries are waiting.' }),
     1_000,
   ),
   flushIntervalMs: v.optional(
-    duration(
-      { min: 1, max: MINUTE_MS },
-      {
-        what: 'With the flush policy `batch`, entries are written after this time at the latest.',
-        larger: 'more entries may be lost',
-        smaller: 'more disk writes',
-      },
-    ),
+    duration({ min: 1, max: MINUTE_MS }, { what: 'With `batch`, flush after this time at the latest.' }),
     100,
   ),
   segmentBytes: v.optional(
     size(
       { min: 64 * KiB, max: 1 * GiB },
       {
-        what: 'Largest size of the files of the write-ahead log. The first one has 256 KiB, and each further one twice as much. The next file is allocated when half of the current one is used.',
+        what: 'Maximum size of a write-ahead log segment. Segments start at 256 KiB and double; the next is preallocated when the current one is half full.',
         larger: 'disk space is freed later',
-        smaller: 'a pause of about a millisecond for a new file comes more often',
       },
     ),
     64 * MiB,
   ),
   /** @deprecated It has no effect. */
   journal: v.optional(
-    flag({
-      what: 'Deprecated, and without effect: each group writes its own log. A journal that exists in the data directory is replayed at startup regardless of this option.',
-    }),
+    flag({ what: 'Deprecated; has no effect. An existing journal is always replayed at startup.' }),
     false,
   ),
 });
 
 const batchSchema = v.strictObject({
-  enabled: v.optional(
-    flag({
-      what: 'Put several commands into one log entry.',
-      smaller: 'with `false`, each command has an entry of its own, and 200 writes are 200 entries',
-    }),
-    true,
-  ),
+  enabled: v.optional(flag({ what: 'Batch several commands into one log entry.' }), true),
   commandsMax: v.optional(
     integer(
       { min: 1, max: 65_536 },
       {
-        what: 'Largest number of commands in one log entry. The puts that a client makes in one turn of its event loop stay together in any case, unless `raft.batch.enabled` is `false`.',
-        larger: 'less work for each command, but larger steps of replication',
-        smaller: 'more log entries',
+        what: 'Maximum number of commands per entry. Puts that a client issues in one event-loop iteration are never split.',
       },
     ),
     512,
   ),
   bytesMax: v.optional(
-    size(
-      { min: 1 * KiB, max: 16 * MiB },
-      {
-        what: 'Largest size of the commands in one log entry. A single command may be larger.',
-        larger: 'a large entry delays the next one',
-        smaller: 'more log entries',
-      },
-    ),
+    size({ min: 1 * KiB, max: 16 * MiB }, { what: 'Maximum size of a batch. A single command may be larger.' }),
     256 * KiB,
   ),
   sizeThreshold: v.optional(
     integer(
       { min: 1, max: 65_536 },
       {
-        what: 'While earlier entries are being replicated, new commands are collected until there are this many. An idle group never waits.',
-        larger: 'larger batches under load',
-        smaller: 'smaller batches, more of which are replicated at the same time',
+        what: 'While earlier entries are replicating, a batch is proposed when it has this many commands. An idle group never waits.',
       },
     ),
     64,
@@ -108,9 +73,7 @@ const batchSchema = v.strictObject({
     duration(
       { min: 0, max: 1_000, zero: 'never wait' },
       {
-        what: 'Longest time for which commands are collected while an earlier entry is being replicated. Many busy groups share it, so each of them waits longer.',
-        larger: 'larger batches under load',
-        smaller: 'smaller batches',
+        what: 'Maximum time to fill a batch while earlier entries are replicating. With many busy groups, each waits longer.',
       },
     ),
     1,
@@ -120,26 +83,19 @@ const batchSchema = v.strictObject({
 const readSchema = v.strictObject({
   defaultConsistency: v.optional(
     choice(['linearizable', 'lease', 'eventual'], {
-      what: 'Consistency of a metadata read that does not ask for one.',
-      larger:
-        '`lease` relies on clocks that drift apart by at most `raft.clockDriftMax`; `eventual` may return an old state',
+      what: 'Default consistency of metadata reads. `lease` relies on `raft.clockDriftMax`; `eventual` reads may be stale.',
     }),
     'linearizable',
   ),
   allowClientOverride: v.optional(
-    flag({
-      what: 'Let a read choose its own consistency.',
-      smaller: 'with `false`, all reads use `raft.read.defaultConsistency`',
-    }),
+    flag({ what: 'Let a read choose its consistency. With `false`, all reads use `defaultConsistency`.' }),
     true,
   ),
   sizeThreshold: v.optional(
     integer(
       { min: 1, max: 65_536 },
       {
-        what: 'Linearizable reads wait for the previous round of confirmations from a majority. When this many are waiting, the next round begins at once; 1 turns this batching off.',
-        larger: 'fewer rounds under load',
-        smaller: 'more rounds under load',
+        what: 'Linearizable reads are batched while a quorum check is in flight. This many waiting reads start the next check immediately. 1 disables batching.',
       },
     ),
     100,
@@ -147,11 +103,7 @@ const readSchema = v.strictObject({
   timeThresholdMs: v.optional(
     duration(
       { min: 0, max: 1_000, zero: 'never wait' },
-      {
-        what: 'Longest time that linearizable reads wait for the previous round. An idle group never waits.',
-        larger: 'fewer rounds',
-        smaller: 'a slow round delays later reads less, but there are more rounds',
-      },
+      { what: 'Maximum time that linearizable reads wait for the previous quorum check.' },
     ),
     10,
   ),
@@ -162,55 +114,32 @@ const snapshotSchema = v.strictObject({
     size(
       { min: 64 * KiB, max: 16 * GiB },
       {
-        what: 'A snapshot is taken, and older log entries are removed, after this many bytes of log.',
-        larger: 'restarts take longer, and the log needs more disk space and memory',
-        smaller: 'more snapshots, each of which reads the whole state',
+        what: 'Take a snapshot and truncate the log after this many log bytes.',
+        larger: 'restarts are slower, and the log needs more disk space and memory',
       },
     ),
     64 * MiB,
   ),
   logEntries: v.optional(
-    integer(
-      { min: 100, max: 100_000_000 },
-      {
-        what: 'A snapshot is also taken after this many log entries.',
-        larger: 'restarts take longer',
-        smaller: 'more snapshots',
-      },
-    ),
+    integer({ min: 100, max: 100_000_000 }, { what: 'Also take a snapshot after this many entries.' }),
     100_000,
   ),
   keepEntries: v.optional(
     integer(
       { min: 0, max: 10_000_000 },
-      {
-        what: 'Number of older log entries that are kept after a snapshot, so that a director that was offline for a short time can catch up without one. They are at most 16 MiB.',
-        larger: 'more memory',
-        smaller: 'more transfers of snapshots',
-      },
+      { what: 'Entries kept after a snapshot (at most 16 MiB), so that a lagging director can catch up without one.' },
     ),
     5_000,
   ),
   chunkBytes: v.optional(
     size(
       { min: 4 * KiB, max: 1 * MiB },
-      {
-        what: 'Size of the chunks in which a snapshot is sent to another director. An interrupted transfer continues after the last complete chunk.',
-        larger: 'fewer messages',
-        smaller: 'less data is sent again after an interruption',
-      },
+      { what: 'Chunk size of snapshot transfers. An interrupted transfer resumes after the last complete chunk.' },
     ),
     256 * KiB,
   ),
   bytesPerSecond: v.optional(
-    size(
-      { min: 64 * KiB, max: 16 * GiB, zero: 'no limit' },
-      {
-        what: 'Highest rate at which a director sends a snapshot.',
-        larger: 'the receiving director catches up sooner',
-        smaller: 'less load on the network and the sender',
-      },
-    ),
+    size({ min: 64 * KiB, max: 16 * GiB, zero: 'no limit' }, { what: 'Rate limit for sending a snapshot.' }),
     0,
   ),
 });
@@ -218,43 +147,23 @@ const snapshotSchema = v.strictObject({
 const historySchema = v.strictObject({
   autoCompact: v.optional(
     flag({
-      what: 'Whether the leader compacts the history of the metadata according to the other options of this group. Give all directors the same value.',
-      smaller:
-        'with `false`, the history stays until a client compacts it, as Kubernetes does, or until the store is 95 % full',
+      what: 'Compact the metadata history by the other options of this group. With `false`, history stays until a client such as Kubernetes compacts it, or the store is 95 % full. Use the same value on all directors.',
     }),
     true,
   ),
   ageMs: v.optional(
     duration(
       { min: 1_000, max: 7 * 24 * 60 * MINUTE_MS },
-      {
-        what: 'Time for which old revisions of the metadata can be read, and for which a watch can resume after an interruption.',
-        larger: 'more memory',
-        smaller: 'a watcher must read everything again after a shorter interruption',
-      },
+      { what: 'How long old revisions stay readable, and so how long an interrupted watch can resume.' },
     ),
     5 * MINUTE_MS,
   ),
   revisionsMax: v.optional(
-    integer(
-      { min: 100, max: 100_000_000 },
-      {
-        what: 'Largest number of old revisions that are kept.',
-        larger: 'more memory',
-        smaller: 'a watcher must read everything again after fewer changes',
-      },
-    ),
+    integer({ min: 100, max: 100_000_000 }, { what: 'Maximum number of old revisions.' }),
     100_000,
   ),
   bytesMax: v.optional(
-    size(
-      { min: 1 * MiB, max: 16 * GiB },
-      {
-        what: 'Largest total size of the values that are kept only for old revisions.',
-        larger: 'more memory',
-        smaller: 'a watcher must read everything again after fewer changes',
-      },
-    ),
+    size({ min: 1 * MiB, max: 16 * GiB }, { what: 'Maximum total size of values that only old revisions need.' }),
     128 * MiB,
   ),
 });
@@ -262,11 +171,9 @@ const historySchema = v.strictObject({
 const membersSchema = v.strictObject({
   voters: v.optional(
     integer(
-      { min: 1, max: 9, zero: 'only operators make voters' },
+      { min: 1, max: 9, zero: 'manual promotion' },
       {
-        what: 'While fewer directors vote, learners that have caught up become voters by themselves. An odd number is best.',
-        larger: 'more directors may fail, but writes are slower',
-        smaller: 'fewer directors may fail',
+        what: 'Target number of voters. Below it, learners that have caught up are promoted automatically. Use an odd number.',
       },
     ),
     0,
@@ -275,8 +182,7 @@ const membersSchema = v.strictObject({
     duration(
       { min: 1_000, max: 7 * 24 * 60 * MINUTE_MS, zero: 'never' },
       {
-        what: 'A voting director that has not answered for this long changes places with a learner that has caught up. If it returns, it is a learner. This never happens while the directors run different versions.',
-        larger: 'the next failure may come before the replacement',
+        what: 'A voter that is unreachable for this long swaps roles with a learner that has caught up. Suspended while directors run different versions.',
         smaller: 'a director that only restarts is replaced',
       },
     ),
@@ -289,9 +195,9 @@ export const raftSchema = v.strictObject({
     duration(
       { min: 50, max: 10 * MINUTE_MS },
       {
-        what: 'A director starts an election when it has not heard from the leader for a random time between this value and twice this value.',
-        larger: 'writes stop for longer after the leader has failed',
-        smaller: 'a short stall causes an unnecessary election',
+        what: 'A follower starts an election after a random 1 to 2 times this value without contact from the leader.',
+        larger: 'writes pause for longer when the leader fails',
+        smaller: 'short stalls cause elections',
       },
     ),
     600,
@@ -299,11 +205,7 @@ export const raftSchema = v.strictObject({
   heartbeatIntervalMs: v.optional(
     duration(
       { min: 5, max: MINUTE_MS },
-      {
-        what: 'Interval at which the leader sends heartbeats; at most half of `raft.electionTimeoutMs`.',
-        larger: 'fewer lost heartbeats cause an election',
-        smaller: 'more messages when there is nothing to replicate',
-      },
+      { what: 'Interval between leader heartbeats; at most half of `electionTimeoutMs`.' },
     ),
     150,
   ),
@@ -311,9 +213,8 @@ export const raftSchema = v.strictObject({
     duration(
       { min: 0, max: 100 },
       {
-        what: 'How long heartbeats and the answers to them wait for those of other groups, to leave in one message. Without it, only those of the same moment do.',
-        larger: 'fewer messages with many busy groups; linearizable reads take up to twice this time longer',
-        smaller: 'more messages',
+        what: 'How long heartbeats and their replies wait to be coalesced with those of other groups.',
+        larger: 'many busy groups send fewer messages, but linearizable reads take up to twice this time longer',
       },
     ),
     0,
@@ -322,8 +223,7 @@ export const raftSchema = v.strictObject({
     duration(
       { min: 100, max: 60 * MINUTE_MS, zero: 'never' },
       {
-        what: 'A group of yours that had nothing to do for this long is quiet: it sends no heartbeats until there is work again. Its directors still notice at once when the leader’s director fails.',
-        larger: 'idle groups cost processor time for longer',
+        what: 'Idle time after which a custom Raft group is quiesced: it sends no heartbeats until there is work. A failed leader is still detected.',
         smaller: 'more `lease` reads need a round trip',
       },
     ),
@@ -333,9 +233,7 @@ export const raftSchema = v.strictObject({
     ratio(
       { min: 1, max: 2 },
       {
-        what: 'Largest ratio between the speeds of two directors’ clocks. The leader’s lease, on which `lease` reads rely, is shortened by it.',
-        larger: 'leases end sooner',
-        smaller: '`lease` reads may return old data when clocks differ by more',
+        what: 'Maximum ratio between the clock rates of two directors. The leader lease is shortened by this factor. With more drift, `lease` reads may be stale.',
       },
     ),
     1.1,
@@ -343,55 +241,35 @@ export const raftSchema = v.strictObject({
   diskStallMs: v.optional(
     duration(
       { min: 50, max: 10 * MINUTE_MS },
-      {
-        what: 'A leader gives up leadership when a write to its disk takes longer than this.',
-        larger: 'a faulty disk delays writes for longer',
-        smaller: 'a slow disk causes unnecessary changes of the leader',
-      },
+      { what: 'The leader steps down when a disk write takes longer than this.' },
     ),
     3_000,
   ),
   appendBytesMax: v.optional(
     size(
       { min: 1 * KiB, max: 2 * MiB },
-      {
-        what: 'Largest size of a replication message. A single entry may be larger.',
-        larger: 'fewer messages',
-        smaller: 'less data is sent again after a lost connection',
-      },
+      { what: 'Maximum size of a replication message. A single entry may be larger.' },
     ),
     256 * KiB,
   ),
   inFlightEntriesMax: v.optional(
     integer(
       { min: 1, max: 1_000_000 },
-      {
-        what: 'Number of entries that may be on their way to one director without an acknowledgement.',
-        larger: 'higher throughput over a path with a long round-trip time',
-        smaller: 'less data is sent again after a lost connection',
-      },
+      { what: 'Maximum number of unacknowledged entries per follower. Raise it on high-latency links.' },
     ),
     1_024,
   ),
   inFlightBytesMax: v.optional(
     size(
       { min: 1 * KiB, max: 1 * GiB },
-      {
-        what: 'Number of bytes that may be on their way to one director without an acknowledgement; at least `raft.appendBytesMax`.',
-        larger: 'higher throughput over a path with a long round-trip time',
-        smaller: 'less memory',
-      },
+      { what: 'Maximum unacknowledged bytes per follower; at least `appendBytesMax`. Raise it on high-latency links.' },
     ),
     4 * MiB,
   ),
   uncommittedBytesMax: v.optional(
     size(
       { min: 64 * KiB, max: 4 * GiB },
-      {
-        what: 'Total size of the commands that may wait to be committed. Further writes fail with `PROPOSALS_FULL`.',
-        larger: 'more memory when a majority of the directors is slow',
-        smaller: 'writes are refused sooner',
-      },
+      { what: 'Maximum total size of uncommitted commands. Further writes fail with `PROPOSALS_FULL`.' },
     ),
     64 * MiB,
   ),
@@ -399,21 +277,15 @@ export const raftSchema = v.strictObject({
     duration(
       { min: 10, max: 10 * MINUTE_MS },
       {
-        what: 'Time for a command or read in a Raft group when it sets no timeout itself. It includes waiting for a leader. Calls of the metadata API always set one, by default 10 seconds.',
-        larger: 'the loss of a majority is reported later',
-        smaller: 'reads and writes fail during an election',
+        what: 'Default timeout of a command or read in a Raft group, including the wait for a leader. Metadata calls set their own, by default 10 s.',
       },
     ),
     10_000,
   ),
   foundingTimeoutMs: v.optional(
     duration(
-      { min: 100, max: 24 * 60 * MINUTE_MS, zero: 'wait for ever' },
-      {
-        what: 'Time that a new director waits until it has reached all its `--peers`, or one director of `--join`.',
-        larger: 'the directors need not be started at the same time',
-        smaller: 'a wrong address is reported sooner',
-      },
+      { min: 100, max: 24 * 60 * MINUTE_MS, zero: 'no timeout' },
+      { what: 'Bootstrap timeout: how long a new director waits to reach all `--peers`, or one `--join` address.' },
     ),
     0,
   ),

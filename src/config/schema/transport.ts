@@ -13,32 +13,26 @@ const ENGINES = ['auto', 'addon', 'matrixai'] as const;
 export const transportSchema = v.strictObject({
   protocol: v.optional(
     choice(PROTOCOLS, {
-      what: '`auto` uses QUIC, and TLS over TCP where no QUIC engine loads or UDP does not get through. Directors and workers listen for both at the same port number.',
-      larger: 'with `quic`, a node opens no TCP port, and does not start without an engine',
-      smaller: 'with `tcp`, there is no 0-RTT, and a lost packet delays all streams of its connection',
-      defaultText: 'auto, or the variable FLOTILLA_PROTOCOL',
+      what: '`auto` uses QUIC, and falls back to TLS over TCP on the same port number if no QUIC engine loads or UDP is blocked. `quic` opens no TCP port and requires an engine. With `tcp` there is no 0-RTT, and a lost packet delays all streams of its connection.',
+      defaultText: '`FLOTILLA_PROTOCOL`, else auto',
     }),
   ),
   engine: v.optional(
     choice(ENGINES, {
-      what: 'The QUIC implementation: `addon` is built by `npm run build:engine`, and `matrixai` is the package `@matrixai/quic`. `auto` prefers the addon. A node does not start if an engine that is named here does not load.',
-      defaultText: 'auto, or the variable FLOTILLA_ENGINE',
+      what: 'QUIC implementation: `addon` (built by `npm run build:engine`) or `matrixai` (the package `@matrixai/quic`). `auto` prefers the addon. Startup fails if a named engine does not load.',
+      defaultText: '`FLOTILLA_ENGINE`, else auto',
     }),
   ),
   congestionControl: v.optional(
     choice(['cubic', 'reno', 'bbr'], {
-      what: 'Congestion control algorithm. Use `bbr` for long paths on which packets are lost at random. It is BBRv2 with the addon, and BBRv1 with `@matrixai/quic`.',
+      what: 'Congestion control algorithm. Use `bbr` on high-latency paths with random packet loss. It is BBRv2 with the addon and BBRv1 with `@matrixai/quic`.',
     }),
     'cubic',
   ),
   idleTimeoutMs: v.optional(
     duration(
       { min: 100, max: HOUR_MS },
-      {
-        what: 'Time without packets after which a connection is closed. The shorter time of both sides applies.',
-        larger: 'connections to dead peers use memory for longer',
-        smaller: 'short network outages end connections',
-      },
+      { what: 'Time without packets after which a connection is closed. The lower value of the two sides applies.' },
     ),
     30_000,
   ),
@@ -46,32 +40,18 @@ export const transportSchema = v.strictObject({
     duration(
       { min: 1, max: HOUR_MS, zero: 'off' },
       {
-        what: 'Time without packets after which the side that opened the connection sends a keep-alive packet; less than `idleTimeoutMs`.',
-        larger: 'NATs and the idle timeout may end idle connections',
-        smaller: 'more packets on idle connections',
-        defaultText: '10000, at most a third of `idleTimeoutMs`',
+        what: 'Idle time before the connecting side sends a keep-alive packet. Must be below `idleTimeoutMs`; keep it below the timeout of any NAT on the path.',
+        defaultText: '10000, at most `idleTimeoutMs / 3`',
       },
     ),
   ),
-  handshakeTimeoutMs: v.optional(
-    duration(
-      { min: 100, max: 60_000 },
-      {
-        what: 'Longest time for a handshake.',
-        larger: 'an unfinished handshake counts towards `halfOpenMax` for longer',
-        smaller: 'connections over slow paths fail',
-      },
-    ),
-    5_000,
-  ),
+  handshakeTimeoutMs: v.optional(duration({ min: 100, max: 60_000 }, { what: 'Handshake timeout.' }), 5_000),
   datagramBytesMax: v.optional(
     sizeOr(
       ['auto'],
       { min: LIMITS.initialDatagramBytesMin, max: LIMITS.datagramBytesLoopback },
       {
-        what: 'Maximum size of a datagram. `auto` means 65507 over loopback and 1350 elsewhere. A connection whose path carries less finds a smaller size, down to 1200.',
-        larger: 'fewer packets, but a connection over a narrower path loses some before it has found its size',
-        smaller: 'more packets, and more processor time for each byte',
+        what: 'Maximum datagram size. `auto` is 65507 on loopback and 1350 elsewhere. On a path with a smaller MTU, a connection reduces its size automatically, down to 1200.',
       },
     ),
     'auto',
@@ -80,9 +60,7 @@ export const transportSchema = v.strictObject({
     size(
       { min: 64 * KiB, max: 256 * MiB },
       {
-        what: 'Receive window of a connection: the number of bytes that a peer may send before they are read.',
-        larger: 'more memory for each connection in the worst case',
-        smaller: 'one round trip transfers at most this much',
+        what: 'Receive window of a connection. It limits both the bytes per round trip and the memory for unread data.',
       },
     ),
     16 * MiB,
@@ -91,10 +69,9 @@ export const transportSchema = v.strictObject({
     size(
       { min: 16 * KiB, max: 256 * MiB },
       {
-        what: 'Receive window of a single stream; at most `connectionWindowBytes`.',
-        larger: 'one stream can use up the window of the connection',
-        smaller: 'one round trip transfers at most this much on a stream',
-        defaultText: '4194304, at most a quarter of the window of the connection',
+        what: 'Receive window of one stream; at most `connectionWindowBytes`.',
+        larger: 'one unread stream can block its connection',
+        defaultText: '4194304, at most 25 % of the connection window',
       },
     ),
   ),
@@ -102,9 +79,7 @@ export const transportSchema = v.strictObject({
     integer(
       { min: 8, max: 100_000 },
       {
-        what: 'Number of bidirectional streams, and of unidirectional ones, that a peer may have open.',
-        larger: 'a hostile peer can use about 2 KiB of memory for each stream',
-        smaller: 'fewer streaming calls at the same time; further ones fail with `STREAM_LIMIT`',
+        what: 'Maximum number of open streams per connection, counted separately for bidirectional and unidirectional ones. Further streaming calls fail with `STREAM_LIMIT`.',
       },
     ),
     1_024,
@@ -113,27 +88,21 @@ export const transportSchema = v.strictObject({
     size(
       { min: 0, max: 1024 * MiB },
       {
-        what: 'Size of the send buffer and of the receive buffer to request for each socket; 0 keeps the system’s default. The kernel may grant less.',
-        larger: 'control datagrams may wait longer behind bulk datagrams on the same socket',
-        smaller: 'datagrams are lost in bursts',
+        what: 'Send and receive buffer size to request for each socket; 0 keeps the system default. The kernel may grant less.',
+        smaller: 'bursts of datagrams are dropped',
       },
     ),
     4 * MiB,
   ),
   segmentation: v.optional(
     flag({
-      what: 'Let the kernel cut and join datagrams (UDP_SEGMENT and UDP_GRO). It needs Linux and the optional addon of `koffi`; without them, the option changes nothing.',
-      smaller: 'with `false`, transfers between machines need about twice the processor time',
+      what: 'Use UDP GSO and GRO, which save CPU time on transfers. Has no effect without Linux and the optional `koffi` addon.',
     }),
     true,
   ),
   longPackets: v.optional(
     choice(['auto', 'off', 'bulk', 'directors', 'all'], {
-      what: 'Which connections send QUIC packets of up to 16 KB, each in several datagrams: `bulk` those for transfers, `directors` also those between directors. `auto` is `off` with the addon and `directors` with `@matrixai/quic`. It needs `segmentation` and this option on both sides, and applies only to private addresses. A path that loses datagrams gets ordinary packets.',
-      larger:
-        'less processor time for each byte, but a connection takes more than its share of a narrow link, and with `all` a lost datagram also delays more calls',
-      smaller:
-        'with `off`, every datagram is standard QUIC; with `@matrixai/quic`, transfers then reach about a third of the speed',
+      what: 'Which connections send long packets (up to 16 KB, split over several datagrams), a non-standard extension: `bulk` connections, also those between `directors`, or `all`. `auto` is `off` with the addon and `directors` with `@matrixai/quic`. They save CPU time, but take more than a fair share of a slow link. They need `segmentation`, this option on both sides, and private addresses. Lossy paths get standard packets.',
     }),
     'auto',
   ),
@@ -141,9 +110,8 @@ export const transportSchema = v.strictObject({
     size(
       { min: 0, max: 1024 * MiB },
       {
-        what: 'During a transfer, the young generation of the JavaScript heap is collected whenever buffers have grown by this many bytes. That briefly sets the V8 flag `--expose-gc` in the process. 0 leaves collection to V8. `flotilla director` and `flotilla worker` default to 6 MiB.',
-        larger: 'above about 12 MiB, and with 0, V8 starts full collections, whose pauses delay other calls',
-        smaller: 'more collections, of less than a millisecond each',
+        what: 'During transfers, force a young-generation garbage collection whenever buffers have grown by this much; 0 leaves collection to V8. This briefly sets the V8 flag `--expose-gc`. `flotilla director` and `flotilla worker` default to 6 MiB.',
+        larger: 'full collections delay other calls (above about 12 MiB, and also with 0)',
       },
     ),
     0,
@@ -151,11 +119,7 @@ export const transportSchema = v.strictObject({
   halfOpenMax: v.optional(
     integer(
       { min: 1, max: 65_536 },
-      {
-        what: 'Largest number of incoming connections with an unfinished handshake. Further ones are dropped without an answer.',
-        larger: 'a flood of connection attempts can use more memory, about 50 KiB for each',
-        smaller: 'a flood of connection attempts keeps others from connecting sooner',
-      },
+      { what: 'Maximum number of unfinished incoming handshakes. Further attempts are dropped silently.' },
     ),
     256,
   ),
@@ -163,39 +127,25 @@ export const transportSchema = v.strictObject({
     integer(
       { min: 0, max: 65_536 },
       {
-        what: 'When more handshakes than this are unfinished, new clients must first prove their address with a Retry packet.',
-        larger: 'forged addresses can use up more of `halfOpenMax`',
-        smaller: 'new connections need one more round trip under less load',
+        what: 'Number of unfinished handshakes above which new clients must validate their address with a QUIC Retry, which costs a round trip.',
       },
     ),
     32,
   ),
   connectionsMax: v.optional(
-    integer(
-      { min: 1, max: 1_000_000 },
-      {
-        what: 'Largest number of connections of one socket, outgoing and incoming.',
-        larger: 'more memory in the worst case',
-        smaller: 'peers are refused sooner',
-      },
-    ),
+    integer({ min: 1, max: 1_000_000 }, { what: 'Maximum number of incoming and outgoing connections per socket.' }),
     4_096,
   ),
   earlyData: v.optional(
     flag({
-      what: 'Send and accept 0-RTT data. It can be replayed, so only calls of idempotent methods are sent in it.',
-      smaller: 'with `false`, a resumed connection needs one more round trip before its first call',
+      what: 'Send and accept 0-RTT data, which saves a round trip on resumed connections. It can be replayed, so only idempotent calls use it.',
     }),
     true,
   ),
   connectionAgeMsMax: v.optional(
     duration(
       { min: 1_000, max: 30 * 24 * HOUR_MS, zero: 'off' },
-      {
-        what: 'Age at which a connection is replaced by a new one. No calls are lost.',
-        larger: 'the native state of a connection can grow for longer',
-        smaller: 'more handshakes',
-      },
+      { what: 'Age at which a connection is replaced, to bound its native memory. No calls are lost.' },
     ),
     HOUR_MS,
   ),
@@ -204,8 +154,6 @@ export const transportSchema = v.strictObject({
       { min: 10, max: HOUR_MS },
       {
         what: 'Interval at which the certificates of open connections are checked for expiry and against the deny list.',
-        larger: 'a denied peer stays connected for longer',
-        smaller: 'more processor time',
       },
     ),
     5_000,
@@ -223,7 +171,7 @@ export type TransportSettings = Omit<Parsed, 'protocol' | 'engine' | 'keepAliveM
 };
 
 /**
- * Fills in the defaults that follow from other options or from the environment.
+ * Fills in the defaults that depend on other options or on the environment.
  *
  * @param sharedWindowBytes the window of the connection that control and data share
  */
@@ -234,7 +182,7 @@ export function settleTransport(parsed: Parsed, sharedWindowBytes = parsed.conne
     protocol: parsed.protocol ?? fromEnvironment('FLOTILLA_PROTOCOL', PROTOCOLS),
     engine: parsed.engine ?? fromEnvironment('FLOTILLA_ENGINE', ENGINES),
     keepAliveMs: parsed.keepAliveMs ?? Math.min(10_000, idleTimeoutMs / 3),
-    // A stream that nobody reads must leave room for the others of its connection.
+    // An unread stream must not use up the window of its connection.
     streamWindowBytes: parsed.streamWindowBytes ?? Math.min(4 * MiB, Math.floor(sharedWindowBytes / 4)),
   };
 }

@@ -18,12 +18,12 @@ describe('OPTION_DOCS', () => {
     }
   });
 
-  it('says what a larger and a smaller value costs, for every number', () => {
-    for (const { key, kind, larger, smaller } of OPTION_DOCS) {
-      if (kind === 'choice' || kind === 'flag' || kind === 'text') continue;
-      if (key.startsWith('compression.') && key !== 'compression.aboveBytes') continue;
-      expect(larger, key).to.be.a('string');
-      expect(smaller, key).to.be.a('string');
+  it('states the effect of a larger or smaller value only for numbers, as a clause', () => {
+    const docs = OPTION_DOCS.filter(({ larger, smaller }) => larger !== undefined || smaller !== undefined);
+    expect(docs.find(({ key }) => key === 'raft.electionTimeoutMs')).to.include.keys('larger', 'smaller');
+    for (const { key, kind, larger, smaller } of docs) {
+      expect(kind, key).to.be.oneOf(['duration', 'size', 'integer', 'ratio']);
+      for (const text of [larger, smaller]) if (text !== undefined) expect(text, key).to.match(/^[^\n]+[^.\n]$/);
     }
   });
 
