@@ -4,17 +4,15 @@ import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
-import type { EtcdTarget } from '../systems/etcd/client.js';
-import { etcdSystem } from '../systems/etcd/cluster.js';
-import { measureWatches } from '../systems/etcd/watch-load.js';
 import { gatewaySystem } from '../systems/flotilla/raft-cluster.js';
 import { makeDataDirectory } from '../systems/raft/data-directory.js';
-import { TestedSystem } from '../systems/raft/tested-system.js';
+import { etcdSystem } from '../systems/raft/etcd.js';
+import { startTested, type TestedSystem } from '../systems/raft/tested-system.js';
 import type { RaftJob } from '../systems/raft/types.js';
 
 /**
- * Compares directors that speak etcd with etcd itself: the same clients, the same plaintext connections to the leader, three
- * members each. `memberCpuUsPerOp` tells how much processor time the three members together take for an operation.
+ * Compares directors that serve etcd clients with etcd itself. Both have three members, and etcd's Go client connects to
+ * the leader with mutual TLS. `memberCpuUsPerOp` is the CPU time that the three members together use for an operation.
  */
 export const etcdSuite: Suite = {
   cases: ['put-c1', 'put-c64', 'put-c512', 'linearizableRead-c256', 'serializableRead-c256', 'watches-1000'],
@@ -30,18 +28,19 @@ export const etcdSuite: Suite = {
   ],
   describe: (options) =>
     `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up, systems in turn, ` +
-    'median of rounds; 3 members, 3 client processes with the API of etcd over plaintext',
+    'median of rounds; 3 members, 3 client processes with the Go client of etcd, mutual TLS',
   datagrams: ({ datagramBytes }) =>
     `${datagramBytes === undefined ? 'those of loopback' : `at most ${datagramBytes} bytes`} between directors; the clients and etcd use TCP`,
   run: runEtcd,
 };
 
-const OPERATIONS: Readonly<Record<string, Pick<RaftJob, 'operation' | 'concurrency'>>> = {
+const OPERATIONS: Readonly<Record<string, Omit<RaftJob, 'warmupMs' | 'measureMs'>>> = {
   'put-c1': { operation: 'write', concurrency: 1 },
   'put-c64': { operation: 'write', concurrency: 64 },
   'put-c512': { operation: 'write', concurrency: 512 },
   'linearizableRead-c256': { operation: 'linearizable', concurrency: 256 },
   'serializableRead-c256': { operation: 'eventual', concurrency: 256 },
+  'watches-1000': { operation: 'watch', concurrency: 1_000, clients: 'one' },
 };
 
 async function runEtcd(options: BenchOptions, progress: Progress): Promise<Row[]> {
@@ -51,10 +50,10 @@ async function runEtcd(options: BenchOptions, progress: Progress): Promise<Row[]
   const isWanted = (name: string): boolean =>
     options.systems.length === 0 ? name === 'flotilla' || !options.smoke : options.systems.includes(name);
   try {
-    if (isWanted('flotilla')) tested.set('flotilla', await TestedSystem.start('gateway', gatewaySystem, dir));
-    const missing = etcdSystem.missing();
-    if (isWanted('etcd') && missing !== undefined) progress.show(`etcd is skipped: ${missing}`);
-    else if (isWanted('etcd')) tested.set('etcd', await TestedSystem.start('etcd', etcdSystem, dir));
+    for (const [name, find] of Object.entries({ flotilla: gatewaySystem, etcd: etcdSystem })) {
+      const started = isWanted(name) ? await startTested(name, find, dir, progress) : undefined;
+      if (started !== undefined) tested.set(name, started);
+    }
     for (const [name, system] of tested) {
       progress.show(`connecting and warming up the clients of ${name}`);
       await system.connect();
@@ -80,10 +79,12 @@ async function runEtcd(options: BenchOptions, progress: Progress): Promise<Row[]
 
 async function measure(name: string, system: TestedSystem, options: BenchOptions): Promise<Figure[]> {
   const [warmupMs, measureMs] = [options.warmupSeconds * 1_000, options.seconds * 1_000];
-  const operation = OPERATIONS[name];
-  if (operation !== undefined) return await system.measure({ ...operation, warmupMs, measureMs });
-  const { calls, elapsedMs } = await measureWatches(system.cluster.target as EtcdTarget, { warmupMs, measureMs });
-  return [{ metric: 'opsPerS', value: (calls * 1_000) / elapsedMs, unit: 'events/s' }];
+  const job = OPERATIONS[name];
+  if (job === undefined) throw new Error(`unknown case ${name}`);
+  const figures = await system.measure({ ...job, warmupMs, measureMs });
+  if (job.operation !== 'watch') return figures;
+  // Each write is an event for every watch.
+  return [{ metric: 'opsPerS', value: (figures[0]?.value ?? 0) * job.concurrency, unit: 'events/s' }];
 }
 
 const SETTLE_MS = 8_000;

@@ -89,12 +89,7 @@ async function runRaft(
   try {
     for (const system of selected(Object.keys(systems), options.systems)) {
       progress.show(`${name}: starting directors with ${system}`);
-      const started = await TestedSystem.start(
-        system.replace('/', '-'),
-        raftSystemWith(systems[system]),
-        dir,
-        'flotilla',
-      );
+      const started = await TestedSystem.start(system.replace('/', '-'), raftSystemWith(systems[system]), dir);
       tested.push(started);
       await started.connect();
       await started.settle(options.smoke ? 200 : SETTLE_MS);

@@ -6,77 +6,90 @@ import { type Figure, median, medianRows, type Row } from '../harness/row.js';
 import { caseOfStart, rowsOfStarts } from '../harness/starts.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
+import { runnableSystems } from '../systems/flotilla/engines.js';
+import { raftSystemWith } from '../systems/flotilla/raft-cluster.js';
 import { makeDataDirectory } from '../systems/raft/data-directory.js';
+import { etcdSystem } from '../systems/raft/etcd.js';
 import { measureFdatasync } from '../systems/raft/fdatasync-floor.js';
-import { RAFT_SYSTEMS } from '../systems/raft/registry.js';
-import { TestedSystem } from '../systems/raft/tested-system.js';
-import type { RaftJob } from '../systems/raft/types.js';
+import { jetStreamSystem } from '../systems/raft/jetstream.js';
+import { startTested, type TestedSystem } from '../systems/raft/tested-system.js';
+import type { RaftJob, RaftSystem } from '../systems/raft/types.js';
 
 /**
- * Compares durable, replicated key-value stores: Flotilla, and etcd with its default options, as it is installed (`etcd`) and
- * in its current release (`etcd-current`). Each has three members
- * and three client processes. Keys have 8 bytes, values 256. All systems run during the whole suite, and every round
- * measures each in turn.
+ * Compares replicated key-value stores: Flotilla with each engine, etcd and NATS JetStream. Each has three members with
+ * default options, three client processes with its native client, and mutual TLS on all connections. Keys have 8 bytes,
+ * values 256. All systems run during the whole suite, and every round measures each of them.
  *
- * Flotilla uses mutual TLS 1.3 on all connections. The connections to etcd are plaintext, and all its load goes to the
- * leader, because etcd is fastest that way. The case `fdatasync-floor` measures durable writes of a single writer to a
- * file.
+ * Flotilla and etcd acknowledge a write after an fsync on a majority. JetStream does so only as `jetstream-fsync`. The
+ * case `fdatasync-floor` measures durable writes of a single writer to a file, and `coldWrite-c1` the first writes of
+ * new processes.
  */
 export const raftSuite: Suite = {
   cases: [
     'fdatasync-floor',
     'idle',
+    'coldWrite-c1',
     'write-c1',
     'write-c64',
+    'write-clients64',
     'write-c512',
+    'write-c512-oneClient',
+    'linearizableRead-c1',
     'linearizableRead-c256',
     'leaseRead-c256',
     'eventualRead-c256',
     'embeddedWrite-c512',
     'leaderKill',
   ],
-  systems: [...Object.keys(RAFT_SYSTEMS), 'disk'],
+  systems: ['addon', 'matrixai', 'etcd', 'jetstream', 'disk'],
+  onRequest: ['flotilla', 'tcp', 'jetstream-fsync'],
   goals: [
-    ...goalsAgainst('etcd'),
-    ...goalsAgainst('etcd-current'),
+    rateGoal('write-c1', 'addon', 1),
+    rateGoal('write-c1', 'matrixai', 0.8),
+    rateGoal('linearizableRead-c1', 'addon', 1),
+    rateGoal('linearizableRead-c1', 'matrixai', 0.8),
+    rateGoal('write-clients64', 'addon', 1.5),
+    rateGoal('write-clients64', 'matrixai', 1),
+    rateGoal('write-c512-oneClient', 'addon', 5),
+    rateGoal('write-c512-oneClient', 'addon', 1.5, 'jetstream'),
+    // Five times as many writes are a goal for each start, too.
+    rateGoal('write-c512', 'flotilla', 5),
+    ...Array.from({ length: STARTS_MAX }, (_, i) => rateGoal(caseOfStart('write-c512', i + 1), 'flotilla', 5)),
+    { case: 'write-c512', metric: 'p99Ms', system: 'flotilla', against: { system: 'etcd' }, atMost: 1 },
     { case: 'write-c1', metric: 'p50Ms', system: 'flotilla', atMost: 1.5 },
     { case: 'linearizableRead-c256', metric: 'opsPerS', system: 'flotilla', atLeast: 40_000 },
     { case: 'leaderKill', metric: 'p99Ms', system: 'flotilla', atMost: 1_300 },
-    { case: 'idle', metric: 'cpuPercentMax', system: 'flotilla', atMost: 2 },
+    { case: 'idle', metric: 'cpuPercentMax', system: 'addon', against: { system: 'etcd' }, atMost: 1 },
+    { case: 'idle', metric: 'cpuPercentMax', system: 'matrixai', atMost: 2 },
   ],
   describe: (options) =>
-    `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up, systems in turn, ` +
-    `median of rounds; 3 members, 3 client processes; leaderKill: ${killRounds(options)} rounds; ` +
-    'flotilla: mutual TLS 1.3, etcd: plaintext',
+    `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up (${CASE_WARMUP_FACTOR} times as long in the first), ` +
+    `systems interleaved, median of rounds; 3 members, 3 client processes; leaderKill: ${killRounds(options)} rounds; ` +
+    'mutual TLS; Go clients for etcd and JetStream; jetstream has the default sync_interval of 2 minutes, all others fsync each write',
   run: runRaft,
 };
 
-const OPERATIONS: Readonly<
-  Record<string, Pick<RaftJob, 'operation' | 'concurrency'> & { readonly systems?: string[] }>
-> = {
+const PEERS: Readonly<Record<string, () => Promise<RaftSystem>>> = {
+  etcd: etcdSystem,
+  jetstream: () => jetStreamSystem('2m'),
+  'jetstream-fsync': () => jetStreamSystem('always'),
+};
+
+const OPERATIONS: Readonly<Record<string, Omit<RaftJob, 'warmupMs' | 'measureMs'>>> = {
   'write-c1': { operation: 'write', concurrency: 1 },
   'write-c64': { operation: 'write', concurrency: 64 },
   'write-c512': { operation: 'write', concurrency: 512 },
+  'write-clients64': { operation: 'write', concurrency: 64, clients: 'separate' },
+  'write-c512-oneClient': { operation: 'write', concurrency: 512, clients: 'one' },
+  'linearizableRead-c1': { operation: 'linearizable', concurrency: 1 },
   'linearizableRead-c256': { operation: 'linearizable', concurrency: 256 },
-  'leaseRead-c256': { operation: 'lease', concurrency: 256, systems: ['flotilla'] },
+  'leaseRead-c256': { operation: 'lease', concurrency: 256 },
   'eventualRead-c256': { operation: 'eventual', concurrency: 256 },
-  'embeddedWrite-c512': { operation: 'write', concurrency: 512, systems: ['flotilla'] },
+  'embeddedWrite-c512': { operation: 'write', concurrency: 512 },
 };
 
-/** Five times as many writes are a goal for each start, too. */
-function goalsAgainst(system: string): Goal[] {
-  const ofStarts = Array.from({ length: STARTS_MAX }, (_, i) => caseOfStart('write-c512', i + 1));
-  const against = { system };
-  return [
-    ...['write-c512', ...ofStarts].map((name) => ({
-      case: name,
-      metric: 'opsPerS',
-      system: 'flotilla',
-      against,
-      atLeast: 5,
-    })),
-    { case: 'write-c512', metric: 'p99Ms', system: 'flotilla', against, atMost: 1 },
-  ];
+function rateGoal(name: string, system: string, atLeast: number, peer = 'etcd'): Goal {
+  return { case: name, metric: 'opsPerS', system, against: { system: peer }, atLeast };
 }
 
 async function runRaft(options: BenchOptions, progress: Progress): Promise<Row[]> {
@@ -91,17 +104,18 @@ async function runStart(options: BenchOptions, progress: Progress): Promise<Row[
   const rows: Row[] = [];
   const cases = selected(raftSuite.cases, options.cases);
   try {
-    if (cases.includes('fdatasync-floor') && isRequested('disk', options)) rows.push(...(await runFloor(dir, options)));
-    for (const name of systemsToRun(options, progress)) {
-      const system = RAFT_SYSTEMS[name];
-      if (system === undefined) continue;
-      progress.show(`starting ${name}`);
-      testedSystems.push(await TestedSystem.start(name, system, dir));
+    const systems = await systemsToRun(options);
+    if (cases.includes('fdatasync-floor') && systems.includes('disk')) rows.push(...(await runFloor(dir, options)));
+    for (const name of systems.filter((each) => each !== 'disk')) {
+      const find = PEERS[name] ?? (async () => raftSystemWith(undefined, name));
+      const started = await startTested(name, find, dir, progress);
+      if (started !== undefined) testedSystems.push(started);
     }
     if (cases.includes('idle')) rows.push(...(await runIdle(testedSystems, options, progress)));
     for (const tested of testedSystems) {
       progress.show(`connecting and warming up the clients of ${tested.name}`);
       await tested.connect();
+      if (cases.includes('coldWrite-c1')) rows.push(...(await runCold(tested, options)));
       await tested.settle(options.smoke ? 200 : SETTLE_MS);
     }
     for (const name of cases) rows.push(...(await runCase(name, testedSystems, options, progress)));
@@ -113,18 +127,15 @@ async function runStart(options: BenchOptions, progress: Progress): Promise<Row[
   return rows;
 }
 
-/** The requested systems that can run on this machine. With `--smoke`, other systems run only when they are named. */
-function systemsToRun(options: BenchOptions, progress: Progress): string[] {
-  return Object.entries(RAFT_SYSTEMS)
-    .filter(
-      ([name]) => isRequested(name, options) && (!options.smoke || name === 'flotilla' || options.systems.length > 0),
-    )
-    .filter(([name, system]) => {
-      const missing = system.missing((text) => progress.show(text));
-      if (missing !== undefined) progress.show(`${name} is skipped: ${missing}`);
-      return missing === undefined;
-    })
-    .map(([name]) => name);
+/** With `--smoke`, only Flotilla with its default options runs, unless systems are named. */
+async function systemsToRun(options: BenchOptions): Promise<string[]> {
+  if (options.smoke && options.systems.length === 0) return ['flotilla', 'disk'];
+  return await runnableSystems(raftSuite, options);
+}
+
+async function runCold(tested: TestedSystem, { seconds }: BenchOptions): Promise<Row[]> {
+  const figures = await tested.measure({ operation: 'write', concurrency: 1, warmupMs: 0, measureMs: seconds * 1000 });
+  return medianRows({ suite: 'raft', case: 'coldWrite-c1', system: tested.name }, [figures]);
 }
 
 async function runFloor(dir: string, options: BenchOptions): Promise<Row[]> {
@@ -142,13 +153,16 @@ async function runIdle(
 ): Promise<Row[]> {
   const rows: Row[] = [];
   await new Promise((resolve) => setTimeout(resolve, options.smoke ? 100 : IDLE_SETTLE_MS));
-  for (const tested of testedSystems) {
-    const percents = await tested.cpuPercents(options.smoke ? 300 : Math.max(5, options.seconds * 2) * 1000);
+  const forMs = options.smoke ? 300 : Math.max(10, options.seconds * 2) * 1000;
+  const measured = await Promise.all(testedSystems.map((tested) => tested.cpuPercents(forMs)));
+  for (const [index, tested] of testedSystems.entries()) {
+    const percents = measured[index];
     if (percents === undefined) continue;
     progress.show(`idle ${tested.name}: ${percents.map(formatValue).join(', ')} % of a core`);
     const of = { suite: 'raft', case: 'idle', system: tested.name, unit: '% core' };
     rows.push({ ...of, metric: 'cpuPercentMax', value: Math.max(...percents) });
     rows.push({ ...of, metric: 'cpuPercentMedian', value: median(percents) });
+    rows.push(...(await tested.memory()).map((figure) => ({ ...of, ...figure })));
   }
   return rows;
 }
@@ -161,16 +175,11 @@ async function runCase(
 ): Promise<Row[]> {
   const spec = OPERATIONS[name];
   if (spec === undefined) return [];
-  const { operation, concurrency, systems } = spec;
-  const job: RaftJob = {
-    operation,
-    concurrency,
-    warmupMs: options.warmupSeconds * 1000,
-    measureMs: options.seconds * 1000,
-  };
-  const able = testedSystems.filter((tested) => systems?.includes(tested.name) ?? true);
+  const able = testedSystems.filter((tested) => tested.has(spec.operation));
   const rounds = new Map<string, Figure[][]>(able.map((tested) => [tested.name, []]));
   for (let round = 1; round <= options.rounds; round++) {
+    const warmupMs = options.warmupSeconds * 1000 * (round === 1 && !options.smoke ? CASE_WARMUP_FACTOR : 1);
+    const job: RaftJob = { ...spec, warmupMs, measureMs: options.seconds * 1000 };
     for (const tested of able) {
       const isEmbedded = name.startsWith('embedded');
       const figures = isEmbedded ? await tested.measureEmbedded(job) : await tested.measure(job);
@@ -179,6 +188,7 @@ async function runCase(
       progress.show(`${name} ${tested.name} round ${round}/${options.rounds}: ${formatValue(figures[0]?.value)} ops/s`);
     }
   }
+  for (const tested of able) await tested.closeSeparate();
   return able.flatMap((tested) =>
     medianRows({ suite: 'raft', case: name, system: tested.name }, rounds.get(tested.name) ?? []),
   );
@@ -218,15 +228,13 @@ function percentileOf(sorted: readonly number[], share: number): number {
   return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0;
 }
 
-function isRequested(system: string, { systems }: BenchOptions): boolean {
-  return systems.length === 0 || systems.includes(system);
-}
-
 function killRounds({ smoke, rounds }: BenchOptions): number {
   return smoke ? 1 : rounds * KILLS_PER_ROUND;
 }
 
 const KILLS_PER_ROUND = 7;
+/** V8 compiles again when the shape of the load changes. */
+const CASE_WARMUP_FACTOR = 5;
 const SETTLE_MS = 8_000;
 /**
  * Time until the work after a start is over, such as compilation and the first election. V8 frees memory after ten

@@ -2,43 +2,54 @@ import { join } from 'node:path';
 import { BenchCertificates } from '../../harness/certificates.js';
 import { Child } from '../../harness/child.js';
 import type { LoadOptions, LoadResult } from '../../harness/load.js';
-import type { EtcdTarget } from '../etcd/client.js';
+import { ETCD_READS } from '../raft/etcd.js';
 import { freeTcpPorts, freeUdpPorts } from '../raft/free-port.js';
+import { goClient, type StoreTarget } from '../raft/go-client.js';
 import type { RaftCluster, RaftJob, RaftSystem } from '../raft/types.js';
 import type { TlsMaterial } from '../types.js';
 import type { DirectorStart } from './raft-director-process.js';
 
 /** Runs three directors with default options. Each is a process with a data directory. */
-export const flotillaRaftSystem: RaftSystem = {
-  missing: () => undefined,
-  start: (dir) => DirectorCluster.start(dir),
-};
+export const flotillaRaftSystem: RaftSystem = raftSystemWith(undefined);
 
-/** The same directors for clients of etcd. All of them get the same connections and requests as a real etcd. */
-export const gatewaySystem: RaftSystem = {
-  missing: () => undefined,
-  start: async (dir) => await DirectorCluster.start(dir, await freeTcpPorts(MEMBERS)),
-};
+/**
+ * The same directors for etcd clients, which connect to them as to etcd.
+ *
+ * @throws Error with the reason for skipping them
+ */
+export async function gatewaySystem(): Promise<RaftSystem> {
+  return {
+    reads: ETCD_READS,
+    start: async (dir) => await DirectorCluster.start(dir, await freeTcpPorts(MEMBERS)),
+    startClient: await goClient('etcd'),
+  };
+}
 
-/** Directors with these options. */
-export function raftSystemWith(raft: DirectorStart['raft']): RaftSystem {
-  return { missing: () => undefined, start: (dir) => DirectorCluster.start(dir, undefined, { raft }) };
+/** Directors with these options, on the transport that `system` names. */
+export function raftSystemWith(raft: DirectorStart['raft'], system = 'flotilla'): RaftSystem {
+  return {
+    reads: ['linearizable', 'lease', 'eventual'],
+    start: (dir) => DirectorCluster.start(dir, undefined, { raft, system }),
+    startClient: (name, number) => new Child(name, '../raft/load-process.js', import.meta.url, [String(number)]),
+  };
 }
 
 /** The data that the client processes need to connect. */
 export interface FlotillaTarget {
+  /** The system whose transport is used. */
+  readonly system: string;
   readonly directors: readonly string[];
   /** Certificates, one for each client process. */
   readonly tls: readonly TlsMaterial[];
 }
 
 export class DirectorCluster implements RaftCluster {
-  readonly target: FlotillaTarget | EtcdTarget;
+  readonly target: FlotillaTarget | StoreTarget;
   private readonly starts: readonly DirectorStart[];
   private readonly directors: Child[];
   private timeoutMs = 0;
 
-  private constructor(starts: readonly DirectorStart[], target: FlotillaTarget | EtcdTarget) {
+  private constructor(starts: readonly DirectorStart[], target: FlotillaTarget | StoreTarget) {
     this.starts = starts;
     this.target = target;
     this.directors = starts.map(({ id }) => directorChild(id));
@@ -48,7 +59,7 @@ export class DirectorCluster implements RaftCluster {
   static async start(
     dir: string,
     etcdPorts?: readonly number[],
-    { raft, userGroups }: Pick<DirectorStart, 'raft' | 'userGroups'> = {},
+    { raft, userGroups, system = 'flotilla' }: Partial<Pick<DirectorStart, 'raft' | 'userGroups' | 'system'>> = {},
   ): Promise<DirectorCluster> {
     const certificates = new BenchCertificates();
     const ports = await freeUdpPorts(MEMBERS);
@@ -56,6 +67,7 @@ export class DirectorCluster implements RaftCluster {
     const peers = ids.map((id, i) => `${id}=127.0.0.1:${ports[i]}`).join(',');
     const starts = await Promise.all(
       ids.map(async (id, i) => ({
+        system,
         id,
         listen: `127.0.0.1:${ports[i]}`,
         dataDir: join(dir, id),
@@ -68,7 +80,9 @@ export class DirectorCluster implements RaftCluster {
     );
     const tls = await Promise.all(CLIENT_IDS.map((id) => certificates.issue('client', id)));
     const target =
-      etcdPorts === undefined ? { directors: starts.map(({ listen }) => listen), tls } : { ports: etcdPorts };
+      etcdPorts === undefined
+        ? { system, directors: starts.map(({ listen }) => listen), tls }
+        : { ports: etcdPorts, tls: tls[0] as TlsMaterial };
     const cluster = new DirectorCluster(starts, target);
     try {
       const starting = cluster.directors.map((director, i) => director.request<number>('start', starts[i]));

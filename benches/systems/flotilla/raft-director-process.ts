@@ -9,9 +9,11 @@ import { keySequence, textOf, VALUE } from '../raft/keys.js';
 import type { RaftJob } from '../raft/types.js';
 import type { TlsMaterial } from '../types.js';
 import { countingMachine } from './counting-machine.js';
-import { benchTransport } from './transport.js';
+import { benchTransport, useTransportOf } from './transport.js';
 
 export interface DirectorStart {
+  /** The system whose transport is used. */
+  readonly system: string;
   readonly id: string;
   readonly listen: string;
   readonly dataDir: string;
@@ -30,7 +32,8 @@ letHeapGrow();
 
 serveRequests({
   /** Resolves to the election timeout. */
-  start: async ({ userGroups = 0, ...options }: DirectorStart) => {
+  start: async ({ system, userGroups = 0, ...options }: DirectorStart) => {
+    useTransportOf(system);
     const groups = Array.from({ length: userGroups }, (_, i) => ({ id: i + 1, machine: countingMachine() }));
     director = await Director.start({ ...options, groups, transport: benchTransport() });
     return parseDirectorOptions({}).raft.electionTimeoutMs;

@@ -1,61 +1,91 @@
 /**
- * Entry point of the client processes of the raft suite. The arguments are the name of the system and the process
- * number.
+ * Entry point of Flotilla's client processes in the raft suite. The argument is the process number. Each client is a
+ * `ClusterClient` with default options: it finds the leader automatically, and applies each write exactly once.
  */
 import { performance } from 'node:perf_hooks';
 import { setTimeout } from 'node:timers/promises';
+import { ClusterClient } from '../../../src/index.js';
 import { serveRequests } from '../../harness/child.js';
-import { closedLoop } from '../../harness/load.js';
-import { connectRaftClient } from './clients.js';
-import { KEY_COUNT, keySequence, VALUE } from './keys.js';
-import type { RaftClient, RaftJob } from './types.js';
+import { closedLoop, type LoadResult } from '../../harness/load.js';
+import type { FlotillaTarget } from '../flotilla/raft-cluster.js';
+import { benchTransport, useTransportOf } from '../flotilla/transport.js';
+import { KEY_COUNT, keySequence, textOf, VALUE } from './keys.js';
+import type { RaftJob } from './types.js';
 
-const [system = '', number = '0'] = process.argv.slice(2);
-let client: RaftClient | undefined;
+const number = Number(process.argv[2]);
+const nextKey = keySequence(number);
+let target: FlotillaTarget;
+let shared: ClusterClient;
+/** Further clients, for jobs in which each caller has its own. */
+const separate: ClusterClient[] = [];
 
 serveRequests({
-  connect: async (target: unknown) => {
-    client = await connectRaftClient(system, target, Number(number));
+  connect: async (given: FlotillaTarget) => {
+    target = given;
+    useTransportOf(target.system);
+    shared = await connect();
   },
-  refresh: () => connected().refresh(),
+  /** Other clients reconnect to restarted members, and find the leader. */
+  refresh: () => undefined,
   /** Writes every key once, so that reads find them. */
   fill: async () => {
     let next = 0;
     const writer = async () => {
-      while (next < KEY_COUNT) await connected().write(next++, VALUE);
+      while (next < KEY_COUNT) await shared.metadata.put(textOf(next++), VALUE);
     };
     await Promise.all(Array.from({ length: FILL_CONCURRENCY }, writer));
   },
-  measure: (job: RaftJob, emit) =>
-    closedLoop(operationOf(connected(), job), { ...job, onMeasuring: () => emit('measuring') }),
+  measure: (job: RaftJob, emit) => measure(job, () => emit('measuring')),
+  closeSeparate: async () => {
+    await Promise.all(separate.splice(0).map((client) => client.close()));
+  },
   /** Kills a member, and resolves to the milliseconds until the next successful write. */
-  killAndWrite: (pid: number) => killAndWrite(connected(), pid),
+  killAndWrite,
 });
 
-function connected(): RaftClient {
-  if (client === undefined) throw new Error('call connect first');
-  return client;
+function connect(): Promise<ClusterClient> {
+  const tls = target.tls[number];
+  if (tls === undefined) throw new Error(`expected: a certificate for client ${number}`);
+  return ClusterClient.connect({ directors: target.directors, tls, transport: benchTransport() });
 }
 
-function operationOf(raft: RaftClient, { operation }: RaftJob): () => Promise<unknown> {
-  const key = keySequence(Number(number));
-  if (operation === 'write') return () => raft.write(key(), VALUE);
-  return () => raft.read(key(), operation);
+async function measure(job: RaftJob, onMeasuring: () => void): Promise<LoadResult> {
+  const call = operationOf(job);
+  if (job.clients !== 'separate') return await closedLoop(() => call(shared), { ...job, onMeasuring });
+  while (separate.length < job.concurrency) separate.push(await connect());
+  const idle = [...separate];
+  const callIdle = async () => {
+    const client = idle.pop() as ClusterClient;
+    await call(client);
+    idle.push(client);
+  };
+  return await closedLoop(callIdle, { ...job, onMeasuring });
+}
+
+function operationOf({ operation }: RaftJob): (client: ClusterClient) => Promise<unknown> {
+  if (operation === 'write') return write;
+  if (operation === 'watch') throw new Error('only etcd clients measure watches');
+  return async ({ metadata }) => {
+    const entry = await metadata.get(textOf(nextKey()), { consistency: operation });
+    if (entry === undefined) throw new Error('a key of the benchmark does not exist');
+  };
+}
+
+function write({ metadata }: ClusterClient): Promise<unknown> {
+  return metadata.put(textOf(nextKey()), VALUE);
 }
 
 /**
  * Kills the member under a steady load of writes. From then on a new write starts every few milliseconds, whether or not earlier ones
  * have ended. So the retries and pauses of a client do not affect the result.
  */
-async function killAndWrite(raft: RaftClient, pid: number): Promise<number> {
-  const key = keySequence(Number(number));
-  let attempt = 0;
+async function killAndWrite(pid: number): Promise<number> {
   const loadUntilMs = performance.now() + LOAD_MS;
-  const write = async () => {
-    while (performance.now() < loadUntilMs) await raft.attemptWrite(key(), VALUE, attempt++);
+  const load = async () => {
+    while (performance.now() < loadUntilMs) await write(shared);
   };
   // A write that is in progress at the kill may fail late or never.
-  for (let writer = 0; writer < LOAD_CONCURRENCY; writer += 1) write().catch(() => undefined);
+  for (let writer = 0; writer < LOAD_CONCURRENCY; writer += 1) load().catch(() => undefined);
   await setTimeout(LOAD_MS / 2);
   const startMs = performance.now();
   process.kill(pid, 'SIGKILL');
@@ -66,7 +96,7 @@ async function killAndWrite(raft: RaftClient, pid: number): Promise<number> {
         reject(new Error('no write succeeded within half a minute after a member was killed'));
         return;
       }
-      raft.attemptWrite(key(), VALUE, attempt++).then(
+      write(shared).then(
         () => {
           clearInterval(timer);
           resolve(performance.now() - startMs);

@@ -12,5 +12,12 @@ export async function processCpuMs(pid: number): Promise<number | undefined> {
   return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
 }
 
+/** The resident memory of any process, in MiB. `undefined` on systems without `/proc`. */
+export async function residentMiB(pid: number): Promise<number | undefined> {
+  const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => '');
+  const kiB = /^VmRSS:\s*(\d+)/m.exec(status)?.[1];
+  return kiB === undefined ? undefined : Number(kiB) / 1024;
+}
+
 /** USER_HZ, which is 100 on every Linux. */
 const MS_PER_TICK = 10;

@@ -1,5 +1,5 @@
+import type { Child } from '../../harness/child.js';
 import type { LoadOptions, LoadResult } from '../../harness/load.js';
-import type { BenchKey } from './keys.js';
 
 /**
  * The consistency of a read, in Flotilla's terms. For etcd, `eventual` is a serializable read, and there is no `lease`.
@@ -23,28 +23,19 @@ export interface RaftCluster {
   stop(): Promise<void>;
 }
 
-/** The client in a client process. */
-export interface RaftClient {
-  write(key: BenchKey, value: Uint8Array): Promise<unknown>;
-  /** Rejects when the key does not exist. */
-  read(key: BenchKey, kind: ReadKind): Promise<unknown>;
-  /**
-   * Writes while members are being killed. A client that does not find the leader itself derives the member from
-   * `attempt`.
-   */
-  attemptWrite(key: BenchKey, value: Uint8Array, attempt: number): Promise<unknown>;
-  /** Reconnects to restarted members, and finds the leader. */
-  refresh(): Promise<void>;
-}
-
 /** Describes a measurement for a client process. */
 export interface RaftJob extends Omit<LoadOptions, 'onMeasuring'> {
-  readonly operation: 'write' | ReadKind;
+  /** With `watch`, which only etcd clients have, `concurrency` watches receive each write of one caller. */
+  readonly operation: 'write' | 'watch' | ReadKind;
+  /** Whether all callers use one client, or each has its own. Default: one client in each client process. */
+  readonly clients?: 'one' | 'separate';
 }
 
 export interface RaftSystem {
-  /** Says why the system cannot run on this machine, and what to do; `undefined` when it can. `report` hears of its version. */
-  missing(report?: (text: string) => void): string | undefined;
+  /** The kinds of reads that the system has. */
+  readonly reads: readonly ReadKind[];
   /** @param dir an empty directory on the disk under test */
   start(dir: string): Promise<RaftCluster>;
+  /** Starts a process that answers the requests of `load-process.ts` with the system's native client. */
+  startClient(name: string, number: number): Child;
 }

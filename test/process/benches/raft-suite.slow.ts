@@ -9,7 +9,7 @@ describe('npm run bench -- raft', function () {
     const values = new Map(rows.map((row) => [`${row.case} ${row.system} ${row.metric}`, row.value]));
     for (const name of [
       ...['write-c1', 'write-c64', 'write-c512', 'linearizableRead-c256', 'leaseRead-c256', 'eventualRead-c256'],
-      'embeddedWrite-c512',
+      ...['coldWrite-c1', 'write-clients64', 'write-c512-oneClient', 'linearizableRead-c1', 'embeddedWrite-c512'],
     ]) {
       for (const metric of ['opsPerS', 'p50Ms', 'p99Ms']) {
         expect(values.get(`${name} flotilla ${metric}`), `${name} ${metric}`).to.be.greaterThan(0);

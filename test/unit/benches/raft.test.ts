@@ -1,6 +1,6 @@
 import { expect } from 'chai';
-import { putRequest, rangeRequest, statusOf } from '../../../benches/systems/etcd/messages.js';
-import { bytesOf, KEY_COUNT, keySequence, textOf, VALUE } from '../../../benches/systems/raft/keys.js';
+import { loadResultOf } from '../../../benches/systems/raft/go-client.js';
+import { KEY_COUNT, keySequence, textOf, VALUE } from '../../../benches/systems/raft/keys.js';
 import { share } from '../../../benches/systems/raft/tested-system.js';
 
 describe('the raft suite', () => {
@@ -9,10 +9,7 @@ describe('the raft suite', () => {
     const seen = new Set(Array.from({ length: KEY_COUNT }, key));
     expect(seen.size).to.equal(KEY_COUNT);
     expect(new Set([...seen].map(textOf)).size).to.equal(KEY_COUNT);
-    for (const one of seen) {
-      expect(textOf(one)).to.have.length(8);
-      expect(bytesOf(one).toString('latin1')).to.equal(textOf(one));
-    }
+    for (const one of seen) expect(textOf(one)).to.have.length(8);
     expect(VALUE).to.have.length(256);
   });
 
@@ -22,13 +19,9 @@ describe('the raft suite', () => {
     expect(share(1, 1, 0)).to.equal(1);
   });
 
-  it('speaks the protobuf of etcd', () => {
-    expect(putRequest(Buffer.from('k'), Buffer.from('vv')).toString('hex')).to.equal('0a016b12027676');
-    expect(putRequest(Buffer.from('k'), Buffer.alloc(300)).subarray(3, 6).toString('hex')).to.equal('12ac02');
-    expect(rangeRequest(Buffer.from('k'), false).toString('hex')).to.equal('0a016b');
-    expect(rangeRequest(Buffer.from('k'), true).toString('hex')).to.equal('0a016b3801');
-    // header { cluster_id: 1, member_id: 300 }, version "3", dbSize 5, leader 300
-    const status = Buffer.from('0a05080110ac02120133180520ac02', 'hex');
-    expect(statusOf(status)).to.deep.equal({ member: 300n, leader: 300n });
+  it('takes the percentiles of a Go client from its latencies', () => {
+    const { calls, latency } = loadResultOf({ elapsedMs: 10, cpuUs: 5, latenciesMs: [1, 2, 2, 8] });
+    const rounded = new Map(latency.map(({ metric, value }) => [metric, Math.round(value)]));
+    expect([calls, rounded.get('p50Ms'), rounded.get('maxMs')]).to.deep.equal([4, 2, 8]);
   });
 });
