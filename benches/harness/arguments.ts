@@ -7,6 +7,8 @@ export interface BenchOptions {
   /** Length of each measurement. Every round measures each system and case once. */
   readonly seconds: number;
   readonly warmupSeconds: number;
+  /** How long the suite `rpc` loads new Node.js processes before its first round. */
+  readonly settleSeconds: number;
   readonly rounds: number;
   /** How often the suite `raft` runs, each time with new processes and files. */
   readonly starts: number;
@@ -79,6 +81,7 @@ export function parseBenchArguments(
     suite,
     seconds,
     warmupSeconds: numberFlag('warmup', values.warmup, Math.min(1, seconds / 2), 0, 3_600),
+    settleSeconds: numberFlag('settle', values.settle, smoke ? 0 : 10, 0, 3_600),
     rounds: integerFlag('rounds', values.rounds, smoke ? 1 : 3, 1, 100),
     starts: integerFlag('starts', values.starts, 1, 1, STARTS_MAX),
     jsonFile: values.json,
@@ -114,6 +117,7 @@ ${lines.join('\n')}
 options
   --seconds N    length of each measurement (default 2)
   --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 compiles for 10 to 20
+  --settle N     seconds of load for new Node.js processes in the suite rpc (default 10)
   --rounds N     number of rounds; the result is the median (default 3)
   --starts N     run the suite raft N times with new processes, and show each start beside the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
@@ -121,7 +125,7 @@ options
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
   --calls N      number of calls of the suite memory (default 10000000)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
-  --long-packets off|bulk|directors|all   transport.longPackets (default directors); off is what public addresses get
+  --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto, which the suite rpc treats as off)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library has 0
   --plot FILE    draw the results as an SVG image
@@ -140,6 +144,7 @@ function parse(argv: readonly string[]) {
       options: {
         seconds: { type: 'string' },
         warmup: { type: 'string' },
+        settle: { type: 'string' },
         rounds: { type: 'string' },
         starts: { type: 'string' },
         json: { type: 'string' },
@@ -179,7 +184,7 @@ function integerFlag(name: string, text: string | undefined, defaultValue: numbe
   return value;
 }
 
-function longPacketsFlag(text = 'directors'): LongPackets {
+function longPacketsFlag(text = 'auto'): LongPackets {
   const value = LONG_PACKETS.find((allowed) => allowed === text);
   if (value !== undefined) return value;
   throw new UsageError(`--long-packets ${JSON.stringify(text)} is not one of ${LONG_PACKETS.join(', ')}`);

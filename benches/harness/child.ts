@@ -125,6 +125,16 @@ export function cpuUs(): number {
   return usage.user + usage.system;
 }
 
+/** The answer to the request `usage`. `rssBytes` is `null` where a native program cannot read it. */
+export interface Usage {
+  readonly cpuUs: number;
+  readonly rssBytes: number | null;
+}
+
+export function ownUsage(): Usage & { readonly rssBytes: number } {
+  return { cpuUs: cpuUs(), rssBytes: process.memoryUsage.rss() };
+}
+
 function reply(message: ChildMessage): void {
   if (process.connected) process.send?.(message);
 }

@@ -22,7 +22,8 @@ export interface LoadResult {
   readonly histogram: string;
 }
 
-type Call = () => Promise<unknown>;
+/** A closed loop passes the index of the caller. */
+type Call = (caller?: number) => Promise<unknown>;
 
 /**
  * Runs a closed loop: each of `concurrency` callers starts its next call when its previous one has ended. This measures
@@ -33,10 +34,10 @@ type Call = () => Promise<unknown>;
  */
 export async function closedLoop(call: Call, options: LoadOptions): Promise<LoadResult> {
   const window = new MeasureWindow();
-  const caller = async () => {
+  const caller = async (_: unknown, index: number) => {
     while (!window.stopped) {
       const startMs = performance.now();
-      await call();
+      await call(index);
       window.record(performance.now() - startMs);
     }
   };

@@ -1,140 +1,231 @@
+import { messageOf } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
-import { BenchCertificates } from '../harness/certificates.js';
-import { Child } from '../harness/child.js';
-import { figuresOf, type LoadResult } from '../harness/load.js';
+import { CertificateFiles } from '../harness/certificates.js';
+import type { Goal } from '../harness/goal.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 import { formatValue } from '../harness/table.js';
 import { runnableSystems } from '../systems/flotilla/engines.js';
-import type { LoadJob } from '../systems/load-process.js';
-import { SYSTEMS } from '../systems/registry.js';
-import type { BenchServer } from '../systems/types.js';
+import { TRANSPORTS, useTransport } from '../systems/flotilla/transport.js';
+import { Deployment, isFlotilla, NATIVE_PEERS, prepareSystem, type Topology } from '../systems/rpc/deployment.js';
+import { measureLoad } from '../systems/rpc/measure.js';
+import { measureOneCall } from '../systems/rpc/one-call.js';
+import { canCreateVeth } from '../systems/rpc/veth.js';
+import type { LoadJob } from '../systems/types.js';
+
+interface RpcCase {
+  /** Cases with the same topology object share their processes. */
+  readonly topology: Topology;
+  /** Without it, the case measures a process that makes one call. */
+  readonly load?: Pick<LoadJob, 'kind' | 'payloadBytes' | 'concurrency'>;
+  readonly peers: readonly string[];
+}
+
+const PAIR: Topology = { servers: 1, connections: 1 };
+const RPC_PEERS = ['floor', 'grpc-go', 'rpcnet'];
+const unary = (payloadBytes: number, concurrency: number) => ({ kind: 'unary', payloadBytes, concurrency }) as const;
+const TRANSFER = { kind: 'transfer', payloadBytes: 256 * 1_024, concurrency: 1 } as const;
+
+export const RPC_CASES: Readonly<Record<string, RpcCase>> = {
+  'unary-64B-c1': { topology: PAIR, load: unary(64, 1), peers: [...RPC_PEERS, 'http2', 'nats'] },
+  'unary-64B-c64': { topology: PAIR, load: unary(64, 64), peers: [...RPC_PEERS, 'http2', 'nats'] },
+  'unary-64B-c512': { topology: PAIR, load: unary(64, 512), peers: [...RPC_PEERS, 'nats'] },
+  'unary-10KB-c64': { topology: PAIR, load: unary(10_240, 64), peers: [...RPC_PEERS, 'http2', 'nats'] },
+  'stream-1KB': {
+    topology: PAIR,
+    load: { kind: 'stream', payloadBytes: 1_024, concurrency: 1 },
+    peers: ['grpc-go', 'http2'],
+  },
+  'connections-200': { topology: { servers: 1, connections: 200 }, load: unary(64, 200), peers: RPC_PEERS },
+  'workers-100': {
+    topology: { servers: 100, connections: 1, isCluster: true },
+    load: unary(64, 256),
+    peers: ['floor', 'grpc-go'],
+  },
+  'transfer-1GiB': { topology: { ...PAIR, isVeth: true }, load: TRANSFER, peers: ['quic-go', 'http2'] },
+  'one-call-process': { topology: { ...PAIR, isCluster: true }, peers: ['nats'] },
+};
+
+const ratio = (name: string, metric: string, system: string, peer: string, bound: Partial<Goal>): Goal => ({
+  case: name,
+  metric,
+  system,
+  against: { system: peer },
+  ...bound,
+});
 
 /**
- * Measures calls of one client process to one server process over one connection, for Flotilla on each transport, grpc-js, node:http2 and
- * plain UDP datagrams. All systems stay connected, and every round measures each in turn, so that changes in the load
- * of the machine affect all of them.
+ * Measures Flotilla on each transport alongside its peers, each with a server process and its own client in another
+ * process. Every round measures all systems of a case, so that changes in the load of the machine affect all of them.
  */
 export const rpcSuite: Suite = {
-  cases: ['unary-64B-c1', 'unary-64B-c64', 'unary-64B-c512', 'unary-10KB-c64', 'stream-1KB'],
-  systems: Object.keys(SYSTEMS).filter((name) => name !== 'flotilla'),
+  cases: Object.keys(RPC_CASES),
+  systems: [...Object.keys(TRANSPORTS), ...new Set(Object.values(RPC_CASES).flatMap(({ peers }) => peers))],
   onRequest: ['flotilla'],
   goals: [
-    { case: 'unary-64B-c64', metric: 'rps', system: 'flotilla', against: { system: 'grpc-js' }, atLeast: 12 },
-    { case: 'unary-64B-c512', metric: 'rps', system: 'flotilla', against: { system: 'grpc-js' }, atLeast: 20 },
-    { case: 'unary-10KB-c64', metric: 'rps', system: 'flotilla', against: { system: 'grpc-js' }, atLeast: 4 },
-    { case: 'unary-64B-c1', metric: 'p50Ms', system: 'flotilla', against: { system: 'grpc-js' }, atMost: 1 },
-    { case: 'unary-64B-c1', metric: 'p50Ms', system: 'flotilla', against: { system: 'udp-echo' }, atMost: 2.5 },
+    ratio('connections-200', 'serverCpuUsPerCall', 'addon', 'grpc-go', { atMost: 1 }),
+    // 100 us on a machine on which the floor needs 50.
+    ratio('connections-200', 'serverCpuUsPerCall', 'matrixai', 'floor', { atMost: 2 }),
+    ratio('unary-64B-c1', 'p50Ms', 'addon', 'grpc-go', { atMost: 1 }),
+    ratio('unary-64B-c1', 'p50Ms', 'matrixai', 'floor', { atMost: 1.5 }),
+    ratio('unary-10KB-c64', 'rps', 'addon', 'rpcnet', { atLeast: 2 }),
+    ratio('unary-10KB-c64', 'rps', 'matrixai', 'rpcnet', { atLeast: 1 }),
+    ratio('workers-100', 'rps', 'addon', 'floor', { atLeast: 0.6 }),
+    ratio('workers-100', 'rps', 'matrixai', 'floor', { atLeast: 0.35 }),
+    ratio('transfer-1GiB', 'throughput', 'addon', 'quic-go', { atLeast: 1.2 }),
+    // 70 MiB/s on a machine on which quic-go reaches 171.
+    ratio('transfer-1GiB', 'throughput', 'matrixai', 'quic-go', { atLeast: 0.4 }),
+    ratio('one-call-process', 'wallMs', 'addon', 'nats', { atMost: 1.5 }),
+    ratio('one-call-process', 'wallMs', 'matrixai', 'nats', { atMost: 1.5 }),
   ],
-  describe: ({ rounds, seconds, warmupSeconds, ratePerSecond }) =>
-    `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds, ` +
-    `${ratePerSecond === undefined ? 'closed loop' : `open loop at ${ratePerSecond} calls/s`}, mutual TLS 1.3 (udp-echo: none)`,
+  describe: ({ rounds, seconds, warmupSeconds, settleSeconds, ratePerSecond }) =>
+    `new Node.js processes get ${settleSeconds} s of load (cold: its first second), then ${rounds} interleaved rounds of ` +
+    `${seconds} s after ${warmupSeconds} s of warm-up, median of rounds, ` +
+    `${ratePerSecond === undefined ? 'closed loop' : `open loop at ${ratePerSecond} calls/s`}, ` +
+    'mutual TLS 1.3 (rpcnet: server certificate only)',
+  datagrams: ({ datagramBytes = DATAGRAM_BYTES }) =>
+    `at most ${datagramBytes} bytes (quic-go: ${DATAGRAM_BYTES}, rpcnet: 1472); TCP keeps the segments of its device`,
   run: runRpc,
 };
 
-interface RpcCase extends Pick<LoadJob, 'kind' | 'payloadBytes' | 'concurrency'> {
-  /** The system that cannot run the case. */
-  readonly except?: string;
-}
+const DATAGRAM_BYTES = 1_350;
 
-const CASES: Readonly<Record<string, RpcCase>> = {
-  'unary-64B-c1': { kind: 'unary', payloadBytes: 64, concurrency: 1 },
-  'unary-64B-c64': { kind: 'unary', payloadBytes: 64, concurrency: 64 },
-  'unary-64B-c512': { kind: 'unary', payloadBytes: 64, concurrency: 512, except: 'udp-echo' },
-  'unary-10KB-c64': { kind: 'unary', payloadBytes: 10_240, concurrency: 64, except: 'udp-echo' },
-  'stream-1KB': { kind: 'stream', payloadBytes: 1_024, concurrency: 1, except: 'udp-echo' },
-};
-
-const SETTLING = { kind: 'unary', payloadBytes: 64, concurrency: 64 } as const;
-
-interface Pair {
-  readonly system: string;
-  readonly server: Child;
-  readonly load: Child;
+interface Run {
+  readonly options: BenchOptions;
+  readonly progress: Progress;
+  readonly certificates: CertificateFiles;
+  /** The systems that can run, with the programs of the native ones. */
+  readonly programs: ReadonlyMap<string, string | undefined>;
 }
 
 async function runRpc(options: BenchOptions, progress: Progress): Promise<Row[]> {
-  const pairs: Pair[] = [];
+  const { datagramBytes = DATAGRAM_BYTES, longPackets } = options;
+  useTransport({ datagramBytesMax: datagramBytes, longPackets: longPackets === 'auto' ? 'off' : longPackets });
+  const groups = new Map<Topology, string[]>();
+  for (const name of selected(rpcSuite.cases, options.cases)) {
+    const { topology } = caseOf(name);
+    if (topology.isVeth === true && !canCreateVeth()) skip(name, 'it needs Linux, root, unshare, nsenter and ip');
+    else groups.set(topology, [...(groups.get(topology) ?? []), name]);
+  }
+  const programs = await prepareSystems([...groups.values()].flat(), options, progress);
+  const certificates = new CertificateFiles();
   const rows: Row[] = [];
   try {
-    const systems = await runnableSystems(rpcSuite, options);
-    for (const system of systems) pairs.push(startPair(system));
-    await connectAll(pairs);
-    for (const pair of pairs) {
-      progress.show(`warming up ${pair.system}`);
-      await settle(pair, options);
-    }
-    for (const name of selected(rpcSuite.cases, options.cases)) {
-      const spec = CASES[name];
-      if (spec === undefined) continue;
-      const able = pairs.filter(({ system }) => system !== spec.except);
-      rows.push(...(await runCase(name, spec, able, options, progress)));
-    }
+    const run: Run = { options, progress, certificates, programs };
+    for (const [topology, names] of groups) rows.push(...(await runTopology(topology, names, run)));
   } finally {
-    await Promise.all(pairs.flatMap(({ server, load }) => [server.stop(), load.stop()]));
+    certificates.remove();
   }
   return rows;
 }
 
-async function runCase(
-  name: string,
-  spec: RpcCase,
-  pairs: readonly Pair[],
-  options: BenchOptions,
-  progress: Progress,
-): Promise<Row[]> {
-  const rounds = new Map<string, Figure[][]>(pairs.map(({ system }) => [system, []]));
-  for (let round = 1; round <= options.rounds; round++) {
-    for (const pair of pairs) {
-      const figures = await measurePair(pair, spec, options);
-      rounds.get(pair.system)?.push(figures);
-      const rate = formatValue(figures[0]?.value);
-      progress.show(`${name} ${pair.system} round ${round}/${options.rounds}: ${rate} ${figures[0]?.unit}`);
+async function prepareSystems(names: string[], options: BenchOptions, progress: Progress): Promise<Run['programs']> {
+  const programs = new Map<string, string | undefined>();
+  for (const system of await runnableSystems(rpcSuite, options)) {
+    if (!names.some((name) => takesPart(system, name))) continue;
+    try {
+      if (system in NATIVE_PEERS) {
+        if (options.ratePerSecond !== undefined) throw new Error('its client has no open loop');
+        progress.show(`building ${system}, which can take minutes the first time`);
+      }
+      programs.set(system, await prepareSystem(system));
+    } catch (error) {
+      progress.clear();
+      skip(system, messageOf(error));
     }
   }
-  return pairs.flatMap(({ system }) => medianRows({ suite: 'rpc', case: name, system }, rounds.get(system) ?? []));
+  return programs;
 }
 
-/** Makes enough calls for the JIT compilers of new processes. The first case alone would make too few. */
-async function settle({ load }: Pair, { smoke }: BenchOptions): Promise<void> {
-  const settleMs = smoke ? 100 : 2_000;
-  const job: LoadJob = { ...SETTLING, warmupMs: 0, measureMs: settleMs, ratePerSecond: undefined };
-  await load.request('measure', job);
-}
-
-async function measurePair({ server, load }: Pair, spec: RpcCase, options: BenchOptions): Promise<Figure[]> {
-  const { kind, payloadBytes, concurrency } = spec;
-  const job: LoadJob = {
-    kind,
-    payloadBytes,
-    concurrency,
-    warmupMs: options.warmupSeconds * 1000,
-    measureMs: options.seconds * 1000,
-    ratePerSecond: options.ratePerSecond,
-  };
-  let serverCpuBefore: Promise<number> | undefined;
-  const result = await load.request<LoadResult>('measure', job, () => {
-    serverCpuBefore = server.request<number>('cpu');
-  });
-  const serverCpuUs = (await server.request<number>('cpu')) - ((await serverCpuBefore) ?? 0);
-  return figuresOf(result, serverCpuUs, kind === 'stream' ? 'messages/s' : 'calls/s');
-}
-
-function startPair(system: string): Pair {
-  return {
-    system,
-    server: new Child(`${system} server`, '../systems/server-process.js', import.meta.url, [system]),
-    load: new Child(`${system} client`, '../systems/load-process.js', import.meta.url, [system]),
-  };
-}
-
-async function connectAll(pairs: readonly Pair[]): Promise<void> {
-  const certificates = new BenchCertificates();
-  const serverTls = await certificates.issue('worker', 'bench-server');
-  const clientTls = await certificates.issue('client', 'bench-client');
-  for (const { server, load } of pairs) {
-    const { port } = await server.request<BenchServer>('start', serverTls);
-    await load.request('connect', { port, tls: clientTls });
+async function runTopology(topology: Topology, names: readonly string[], run: Run): Promise<Row[]> {
+  const { options, progress } = run;
+  const sized = options.smoke
+    ? { ...topology, servers: Math.min(topology.servers, 3), connections: Math.min(topology.connections, 3) }
+    : topology;
+  const deployments: Deployment[] = [];
+  const [rows, coldRows]: [Row[], Row[]] = [[], []];
+  try {
+    for (const [system, program] of run.programs) {
+      const own = names.filter((name) => takesPart(system, name));
+      if (own.length === 0) continue;
+      progress.show(`starting and warming up ${system} for ${own.join(', ')}`);
+      const deployment = new Deployment(system, program, sized);
+      deployments.push(deployment);
+      await deployment.start(run.certificates);
+      coldRows.push(...(await settle(deployment, own, names[0], options)));
+    }
+    for (const name of names) {
+      const able = deployments.filter(({ system }) => takesPart(system, name));
+      rows.push(...(await runCase(name, able, run)));
+    }
+  } finally {
+    await Promise.all(deployments.map((deployment) => deployment.stop()));
   }
+  return [...rows, ...coldRows];
+}
+
+/** Gives V8 time to compile the code of every case. Returns the figures of the first second, if it belongs to `coldCase`. */
+async function settle(
+  deployment: Deployment,
+  names: readonly string[],
+  coldCase: string | undefined,
+  { settleSeconds, smoke }: BenchOptions,
+): Promise<Row[]> {
+  const { system } = deployment;
+  const coldMs = smoke ? 50 : 1_000;
+  const totalMs = system in NATIVE_PEERS ? 0 : settleSeconds * 1_000 - coldMs;
+  let cold: Figure[] = [];
+  for (const name of names) {
+    const { load } = caseOf(name);
+    if (load === undefined) continue;
+    // A transfer runs little code very often, so it needs less time.
+    const job = { ...load, warmupMs: 0, ratePerSecond: undefined, messages: smoke ? 4 : 512 };
+    if (name === coldCase) cold = await measureLoad(deployment, { ...job, measureMs: coldMs });
+    if (totalMs > 0 && load.kind !== 'transfer')
+      await measureLoad(deployment, { ...job, measureMs: totalMs / names.length });
+  }
+  return cold
+    .filter(({ metric }) => /^(rps|throughput|p50Ms|serverCpuUsPerCall)$/.test(metric))
+    .map((figure) => ({ suite: 'rpc', case: `${coldCase}-cold`, system, ...figure }));
+}
+
+async function runCase(name: string, deployments: readonly Deployment[], run: Run): Promise<Row[]> {
+  const { options, progress, certificates } = run;
+  const { load } = caseOf(name);
+  const { files } = await certificates.issue('client', 'bench-client');
+  const timing = {
+    warmupMs: load?.kind === 'transfer' ? 0 : options.warmupSeconds * 1_000,
+    measureMs: options.seconds * 1_000,
+    ratePerSecond: options.ratePerSecond,
+    // The rounds of a transfer add up to 1 GiB.
+    messages: options.smoke ? 16 : Math.ceil(2 ** 30 / TRANSFER.payloadBytes / options.rounds),
+  };
+  const roundCount = load === undefined && !options.smoke ? 3 * options.rounds : options.rounds;
+  const rounds = new Map<string, Figure[][]>(deployments.map(({ system }) => [system, []]));
+  for (let round = 1; round <= roundCount; round++) {
+    for (const each of deployments) {
+      const figures = await (load === undefined
+        ? measureOneCall(each, files)
+        : measureLoad(each, { ...load, ...timing }));
+      rounds.get(each.system)?.push(figures);
+      const first = `${formatValue(figures[0]?.value)} ${figures[0]?.unit}`;
+      progress.show(`${name} ${each.system} round ${round}/${roundCount}: ${first}`);
+    }
+  }
+  return [...rounds].flatMap(([system, figures]) => medianRows({ suite: 'rpc', case: name, system }, figures));
+}
+
+function caseOf(name: string): RpcCase {
+  const found = RPC_CASES[name];
+  if (found === undefined) throw new Error(`unknown case ${name}`);
+  return found;
+}
+
+function takesPart(system: string, name: string): boolean {
+  return isFlotilla(system) || caseOf(name).peers.includes(system);
+}
+
+function skip(what: string, reason: string): void {
+  process.stdout.write(`skipped: ${what}, because ${reason.trim()}\n\n`);
 }

@@ -6,12 +6,13 @@ const FLOTILLA: BenchSystem = {
   client: () => import('./flotilla/client.js'),
 };
 
-/** The systems of the rpc suite. Their modules are loaded on demand, so that a process loads only what it needs. */
-export const SYSTEMS: Readonly<Record<string, BenchSystem>> = {
+/** The systems that run in Node.js. Their modules are loaded on demand, so that a process loads only what it needs. */
+const SYSTEMS: Readonly<Record<string, BenchSystem>> = {
   ...Object.fromEntries(['flotilla', ...Object.keys(TRANSPORTS)].map((name) => [name, FLOTILLA])),
   'grpc-js': { server: () => import('./grpc-js/server.js'), client: () => import('./grpc-js/client.js') },
   http2: { server: () => import('./http2/server.js'), client: () => import('./http2/client.js') },
-  'udp-echo': { server: () => import('./udp-echo/server.js'), client: () => import('./udp-echo/client.js') },
+  floor: { server: () => import('./floor/server.js'), client: () => import('./floor/client.js') },
+  nats: { server: () => import('./nats/server.js'), client: () => import('./nats/client.js') },
 };
 
 /** @throws Error when there is no such system */

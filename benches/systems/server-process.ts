@@ -1,9 +1,9 @@
-/** Entry point of the server process of the rpc suite. The argument is the name of the system. */
+/** Entry point of the server process of the suites rpc, isolation and resumption. The argument is the name of the system. */
 
-import { cpuUs, serveRequests } from '../harness/child.js';
+import { ownUsage, serveRequests } from '../harness/child.js';
 import { useTransportOf } from './flotilla/transport.js';
 import { systemOf } from './registry.js';
-import type { BenchServer, TlsMaterial } from './types.js';
+import type { BenchServer, ServeArguments, TlsMaterial } from './types.js';
 
 let server: BenchServer | undefined;
 
@@ -17,5 +17,14 @@ serveRequests({
   nameBulkPort: (port: number) => {
     if (server !== undefined) server.bulkPort = port;
   },
-  cpu: () => cpuUs(),
+  serve: async ({ tls, servers, ...site }: ServeArguments) => {
+    const { start } = await systemOf(process.argv[2] ?? '').server();
+    const started = await Promise.all(Array.from({ length: servers }, () => start(tls, site)));
+    server = started[0];
+    return started.map(({ port }) => port);
+  },
+  usage: async () => {
+    const [own, other = { cpuUs: 0, rssBytes: 0 }] = [ownUsage(), await server?.otherUsage?.()];
+    return { cpuUs: own.cpuUs + other.cpuUs, rssBytes: own.rssBytes + other.rssBytes };
+  },
 });

@@ -1,3 +1,5 @@
+import type { LoadOptions } from '../harness/load.js';
+
 /** PEM texts: the certificate of the authority, and the certificate and key of this process. */
 export interface TlsMaterial {
   readonly ca: string;
@@ -13,6 +15,8 @@ export interface BenchServer {
   readonly port: number;
   /** The port that the server names for transfers, if it has one. Set it to that of a proxy before a client connects. */
   bulkPort?: number | undefined;
+  /** The resource usage of another process that is part of the server. */
+  otherUsage?(): Promise<{ readonly cpuUs: number; readonly rssBytes: number }>;
 }
 
 /** A connected client under test. */
@@ -36,6 +40,42 @@ export interface MessageStream {
 }
 
 export interface BenchSystem {
-  server(): Promise<{ start(tls: TlsMaterial): Promise<BenchServer> }>;
-  client(): Promise<{ connect(port: number, tls: TlsMaterial): Promise<BenchClient> }>;
+  server(): Promise<{ start(tls: TlsMaterial, site?: Site): Promise<BenchServer> }>;
+  client(): Promise<{ connect(port: number, tls: TlsMaterial, hosts?: Hosts): Promise<BenchClient> }>;
+}
+
+/** Where a server listens (by default on loopback), and the paths of its certificate files. */
+export interface Site {
+  readonly host: string;
+  readonly files: TlsMaterial;
+}
+
+/** The addresses of a server and its client. Both default to loopback. */
+export interface Hosts {
+  readonly host?: string;
+  readonly clientHost?: string;
+}
+
+// Every process of the rpc suite, native or not, answers the request `usage` and those of its side below.
+
+/** The request `serve` starts servers, and returns their ports. */
+export interface ServeArguments extends Site {
+  readonly tls: TlsMaterial;
+  readonly servers: number;
+}
+
+/** The request `connect` opens a connection for each entry of `ports`. */
+export interface ConnectArguments extends Required<Hosts> {
+  readonly tls: TlsMaterial;
+  readonly files: TlsMaterial;
+  readonly ports: readonly number[];
+}
+
+/** The request `measure` emits an event after the warm-up, and returns a `LoadResult`. */
+export interface LoadJob extends Omit<LoadOptions, 'onMeasuring'> {
+  readonly kind: 'unary' | 'stream' | 'transfer';
+  readonly payloadBytes: number;
+  readonly ratePerSecond: number | undefined;
+  /** The number of messages after which a transfer ends. */
+  readonly messages: number;
 }

@@ -1,6 +1,6 @@
 import { RpcChannel } from '../../../src/node/index.js';
 import { serviceClient } from '../../../src/rpc/index.js';
-import type { MessageStream, TlsMaterial, TransferClient } from '../types.js';
+import type { Hosts, MessageStream, TlsMaterial, TransferClient } from '../types.js';
 import { Echo } from './echo-service.js';
 import { benchBulkEndpoint, benchEndpoint, CLIENT_IDENTITY, type Isolation, PARTS } from './endpoint.js';
 
@@ -12,9 +12,10 @@ import { benchBulkEndpoint, benchEndpoint, CLIENT_IDENTITY, type Isolation, PART
 export async function connect(
   port: number,
   tls: TlsMaterial,
+  hosts: Hosts = {},
   isolation: Isolation = 'sockets',
 ): Promise<TransferClient> {
-  return transferClient(await echoClient(port, tls, isolation));
+  return transferClient(await echoClient(port, tls, isolation, hosts));
 }
 
 export function transferClient(client: Awaited<ReturnType<typeof echoClient>>): TransferClient {
@@ -40,13 +41,14 @@ export function transferClient(client: Awaited<ReturnType<typeof echoClient>>): 
 }
 
 /** The typed client of a channel that is connected. */
-export async function echoClient(port: number, tls: TlsMaterial, isolation: Isolation) {
+export async function echoClient(port: number, tls: TlsMaterial, isolation: Isolation, hosts: Hosts = {}) {
+  const { host = '127.0.0.1', clientHost } = hosts;
   const channel = new RpcChannel({
     ...PARTS,
-    endpoint: await benchEndpoint(tls),
-    bulkEndpoint: await benchBulkEndpoint(tls, isolation),
+    endpoint: await benchEndpoint(tls, undefined, 'main', clientHost),
+    bulkEndpoint: await benchBulkEndpoint(tls, isolation, clientHost),
     identity: CLIENT_IDENTITY,
-    target: { address: { host: '127.0.0.1', port }, role: 'worker' },
+    target: { address: { host, port }, role: 'worker' },
   });
   await channel.ready(10_000);
   return serviceClient(Echo, channel);

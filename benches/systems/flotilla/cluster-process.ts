@@ -1,18 +1,26 @@
 /**
  * Entry point of each process of a bench cluster. Its role depends on the first request: director, worker or client.
+ * An argument names the transport.
  */
 
-import { ClusterClient, Director, formatAddress, implement, type StrategyName, Worker } from '../../../src/index.js';
-import { cpuUs, serveRequests } from '../../harness/child.js';
+import {
+  ClusterClient,
+  Director,
+  formatAddress,
+  implement,
+  type StrategyName,
+  type TlsOptions,
+  Worker,
+} from '../../../src/index.js';
+import { cpuUs, ownUsage, serveRequests } from '../../harness/child.js';
 import { closedLoop, type LoadOptions, type LoadResult, openLoop } from '../../harness/load.js';
 import { measureOutage, type OutageResult } from '../../harness/outage.js';
-import type { TlsMaterial } from '../types.js';
 import { Echo, echoHandlers } from './echo-service.js';
-import { benchTransport } from './transport.js';
+import { benchTransport, useTransportOf } from './transport.js';
 
 export interface StartArguments {
   readonly id: string;
-  readonly tls: TlsMaterial;
+  readonly tls: TlsOptions;
   /** Address of the director, for workers and clients. */
   readonly director?: string;
   /** For the client process: one client is connected for each strategy. Default: `leastConnections` alone. */
@@ -41,6 +49,8 @@ let calls = 0;
 /** Delay of each answer of this worker. */
 let delayMs = 0;
 
+useTransportOf(process.argv[2] ?? '');
+
 serveRequests({
   startDirector: async ({ id, tls }: StartArguments) => {
     const director = await Director.start({ id, listen: '127.0.0.1:0', tls, transport: benchTransport() });
@@ -68,6 +78,7 @@ serveRequests({
     delayMs = ms;
   },
   cpu: () => cpuUs(),
+  usage: ownUsage,
   calls: () => calls,
   rssMb: () => process.memoryUsage.rss() / 2 ** 20,
   measure: (job: ClusterJob, emit): Promise<LoadResult> => {

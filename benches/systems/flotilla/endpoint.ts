@@ -13,16 +13,17 @@ export const PARTS = { clock: systemClock, random: systemRandom, logger: silentL
 export const SERVER_IDENTITY = { id: nodeId('bench-server'), role: 'worker' } as const;
 export const CLIENT_IDENTITY = { id: nodeId('bench-client'), role: 'client' } as const;
 
-/** Creates an endpoint on a free port of loopback, with the transport of the run and the default options of directors and workers. */
+/** Creates an endpoint on a free port, with the transport of the run and the default options of directors and workers. */
 export async function benchEndpoint(
   tls: TlsMaterial,
   sessions?: SessionStore,
   socket: 'main' | 'bulk' = 'main',
+  host = '127.0.0.1',
 ): Promise<NodeEndpoint> {
   const settings = parseOptions({ transport: benchTransport() });
   const options = {
     ...PARTS,
-    listen: { host: '127.0.0.1', port: 0 },
+    listen: { host, port: 0 },
     tls,
     sessions,
     trafficClass: socket === 'bulk' ? 'bulk' : 'data',
@@ -39,9 +40,13 @@ export async function benchEndpoint(
 }
 
 /** Creates the endpoint for bulk traffic, as directors and workers do with this `network.isolation`. TCP needs none. */
-export async function benchBulkEndpoint(tls: TlsMaterial, isolation: Isolation): Promise<StreamEndpoint | undefined> {
+export async function benchBulkEndpoint(
+  tls: TlsMaterial,
+  isolation: Isolation,
+  host?: string,
+): Promise<StreamEndpoint | undefined> {
   if (isolation === 'streams' || benchTransport().protocol === 'tcp') return undefined;
-  return await benchEndpoint(tls, undefined, 'bulk');
+  return await benchEndpoint(tls, undefined, 'bulk', host);
 }
 
 /** The values of `network.isolation`. */

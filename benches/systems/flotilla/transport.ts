@@ -20,6 +20,11 @@ export function useTransportOf(system: string): void {
   useTransport(TRANSPORTS[system] ?? {});
 }
 
+/** The environment of a child process whose nodes use the transport of a system. */
+export function environmentOf(system: string): NodeJS.ProcessEnv {
+  return { ...process.env, [VARIABLE]: JSON.stringify({ ...benchTransport(), ...TRANSPORTS[system] }) };
+}
+
 interface BenchTransport {
   readonly protocol?: 'quic' | 'tcp' | undefined;
   readonly engine?: 'addon' | 'matrixai' | undefined;
@@ -31,7 +36,7 @@ interface BenchTransport {
   readonly collectAfterBytes?: number;
 }
 
-export const LONG_PACKETS = ['off', 'bulk', 'directors', 'all'] as const;
+export const LONG_PACKETS = ['auto', 'off', 'bulk', 'directors', 'all'] as const;
 export type LongPackets = (typeof LONG_PACKETS)[number];
 
 const VARIABLE = 'FLOTILLA_BENCH_TRANSPORT';

@@ -1,11 +1,15 @@
 import { once } from 'node:events';
 import http2 from 'node:http2';
-import { BENCH_SERVER_NAME, type MessageStream, type TlsMaterial, type TransferClient } from '../types.js';
+import { BENCH_SERVER_NAME, type Hosts, type MessageStream, type TlsMaterial, type TransferClient } from '../types.js';
 import { FRAME_HEADER_BYTES, SESSION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from './settings.js';
 
 /** Connects with one session of node:http2, which opens a stream for each call. There is no framework on top. */
-export async function connect(port: number, tls: TlsMaterial): Promise<TransferClient> {
-  const session = http2.connect(`https://127.0.0.1:${port}`, {
+export async function connect(
+  port: number,
+  tls: TlsMaterial,
+  { host = '127.0.0.1' }: Hosts = {},
+): Promise<TransferClient> {
+  const session = http2.connect(`https://${host}:${port}`, {
     ca: tls.ca,
     cert: tls.cert,
     key: tls.key,

@@ -1,14 +1,14 @@
 import http2 from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { makeStreamMessage } from '../stream-message.js';
-import type { BenchServer, TlsMaterial } from '../types.js';
+import type { BenchServer, Site, TlsMaterial } from '../types.js';
 import { FRAME_HEADER_BYTES, SESSION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from './settings.js';
 
 /**
  * Starts a node:http2 server with mutual TLS. `POST /echo` returns the body, `POST /sink` drops it; `GET /stream/BYTES` sends messages of that
  * size until the client closes the stream.
  */
-export async function start(tls: TlsMaterial): Promise<BenchServer> {
+export async function start(tls: TlsMaterial, site?: Site): Promise<BenchServer> {
   const server = http2.createSecureServer({
     ca: tls.ca,
     cert: tls.cert,
@@ -27,7 +27,7 @@ export async function start(tls: TlsMaterial): Promise<BenchServer> {
     else if (path === '/sink') stream.resume();
     else sendMessages(stream, Number(path.slice('/stream/'.length)));
   });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  await new Promise<void>((resolve) => server.listen(0, site?.host ?? '127.0.0.1', resolve));
   return { port: (server.address() as AddressInfo).port };
 }
 

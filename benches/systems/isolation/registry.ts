@@ -24,7 +24,7 @@ export const ISOLATION_SYSTEMS: Readonly<Record<string, IsolationSystem>> = {
   streams: {
     server: 'flotilla',
     connect: async (port, tls) =>
-      same(await (await import('../flotilla/client.js')).connect(port, tls, 'streams'), true),
+      same(await (await import('../flotilla/client.js')).connect(port, tls, {}, 'streams'), true),
   },
   /** Small calls and the transfer on one QUIC stream, on which each message waits for those before it. */
   'single-stream': {

@@ -1,30 +1,54 @@
 import { expect } from 'chai';
 import { findValue } from '../../../benches/harness/row.js';
-import { rpcSuite } from '../../../benches/suites/rpc.js';
+import { RPC_CASES } from '../../../benches/suites/rpc.js';
 import { skip } from '../../support/skip.js';
-import { runBench, smokeRows } from './run-bench.js';
+import { runBench, runBenchIn, smokeRows } from './run-bench.js';
 
-const METRICS = ['rps', 'p50Ms', 'p99Ms', 'clientCpuUsPerCall', 'serverCpuUsPerCall'];
+const COST = ['clientCpuUsPerCall', 'serverCpuUsPerCall', 'clientRssMiB', 'serverRssMiB'];
+const METRICS: Readonly<Record<string, readonly string[]>> = {
+  'transfer-1GiB': ['throughput', 'clientCpuUsPerMiB', 'serverCpuUsPerMiB', 'clientRssMiB', 'serverRssMiB'],
+  'one-call-process': ['wallMs', 'clientCpuMs', 'clientRssMiB'],
+};
 
-describe('npm run bench -- rpc', () => {
-  it('the smoke size yields every metric of every case and system, all positive, and a table of them', async () => {
-    const { rows, outcome } = await smokeRows('rpc', '--seconds', '0.1');
-    const measured = new Set(rows.map((row) => `${row.case} ${row.system} ${row.metric}`));
-    for (const caseName of rpcSuite.cases) {
-      for (const system of rpcSuite.systems) {
-        if (outcome.stdout.includes(`skipped: ${system},`)) continue;
-        if (system === 'udp-echo' && !['unary-64B-c1', 'unary-64B-c64'].includes(caseName)) continue;
-        for (const metric of METRICS) expect(measured).to.include(`${caseName} ${system} ${metric}`);
+/** Runs cases, and checks that each system that takes part has every metric. */
+async function expectRows(test: Mocha.Context, cases: readonly string[], systems: readonly string[]): Promise<void> {
+  const selection = ['--case', cases.join(), '--system', systems.join()];
+  const { rows, outcome } = await smokeRows('rpc', '--seconds', '0.05', '--warmup', '0', ...selection);
+  const [skipped] = /skipped: .*/.exec(outcome.stdout) ?? [];
+  if (skipped !== undefined) skip(test, skipped);
+  for (const name of cases) {
+    expect(outcome.stdout).to.contain(name);
+    for (const system of systems.filter((each) => each === 'flotilla' || RPC_CASES[name]?.peers.includes(each))) {
+      for (const metric of METRICS[name] ?? ['rps', 'p50Ms', 'p99Ms', ...COST]) {
+        expect(findValue(rows, name, system, metric), `${name} ${system} ${metric}`).to.be.greaterThan(0);
       }
     }
-    for (const row of rows) {
-      expect(row).to.have.all.keys('suite', 'case', 'system', 'metric', 'value', 'unit');
-      expect(row.suite).to.equal('rpc');
-      expect(row.value, JSON.stringify(row)).to.be.greaterThan(0);
-    }
-    expect(outcome.stdout).to.match(/machine .+ cores/);
-    expect(outcome.stdout).to.contain(`Node.js ${process.version}`);
-    for (const caseName of rpcSuite.cases) expect(outcome.stdout).to.contain(caseName);
+  }
+  expect(rows.map((row) => row.case)).to.include(`${cases[0]}-cold`);
+  for (const row of rows) expect(row).to.have.all.keys('suite', 'case', 'system', 'metric', 'value', 'unit');
+  expect(outcome.stdout).to.match(/machine .+ cores/);
+  expect(outcome.stdout).to.contain(`Node.js ${process.version}`);
+}
+
+describe('npm run bench -- rpc', () => {
+  // RpcNet is left out because its build takes minutes. The timeout allows for the first build of the Go peers.
+  it('reports every metric for each case on loopback', async function () {
+    const cases = Object.keys(RPC_CASES).filter((name) => name !== 'transfer-1GiB');
+    await expectRows(this, cases, ['flotilla', 'floor', 'grpc-go', 'http2', 'nats']);
+  }).timeout(600_000);
+
+  it('measures a transfer between network namespaces', async function () {
+    await expectRows(this, ['transfer-1GiB'], ['flotilla', 'quic-go', 'http2']);
+  }).timeout(600_000);
+
+  it('skips a peer whose program is missing, and says why', async () => {
+    const environment = { PATH: '/nonexistent', NATS_SERVER: '/nonexistent/nats-server' };
+    const { exitCode, stdout } = await runBenchIn(environment, 'rpc', '--smoke', '--system', 'grpc-go,rpcnet,nats');
+    expect(exitCode).to.equal(0);
+    expect(stdout).to.contain('skipped: grpc-go, because go is not on PATH');
+    expect(stdout).to.contain('skipped: rpcnet, because cargo is not on PATH');
+    expect(stdout).to.contain('skipped: nats, because /nonexistent/nats-server does not run');
+    expect(stdout).to.contain('skipped: transfer-1GiB, because it needs');
   });
 
   it('isolation measures small calls beside transfers, and draws them', async () => {

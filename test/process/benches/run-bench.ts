@@ -12,9 +12,18 @@ export interface BenchOutcome {
 }
 
 /** Runs the bench program as `npm run bench` does, from the same kind of file (source or build) as this one. */
-export async function runBench(...args: string[]): Promise<BenchOutcome> {
+export function runBench(...args: string[]): Promise<BenchOutcome> {
+  return runBenchIn({}, ...args);
+}
+
+/** The same with additional environment variables. */
+export async function runBenchIn(variables: NodeJS.ProcessEnv, ...args: string[]): Promise<BenchOutcome> {
+  const env = { ...process.env, ...variables };
   const main = fileURLToPath(new URL(`../../../benches/main${import.meta.url.slice(-3)}`, import.meta.url));
-  const child = spawn(process.execPath, [...process.execArgv, main, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, [...process.execArgv, main, ...args], {
+    env,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let stdout = '';
   let stderr = '';
   child.stdout.setEncoding('utf8').on('data', (text: string) => {

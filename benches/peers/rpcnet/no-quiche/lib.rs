@@ -1,0 +1,1 @@
+//! Replaces an unused dependency of RpcNet; see ../Cargo.toml.

@@ -1,0 +1,14 @@
+/** A program that connects to a cluster, makes one call and exits. It prints its resource usage. */
+import { ClusterClient, defineService, unary } from '../../../src/index.js';
+import { benchTransport } from './transport.js';
+
+const Echo = defineService('bench', { echo: unary<Uint8Array, Uint8Array>({ idempotent: true }) });
+const [address = '', caFile = '', certFile = '', keyFile = ''] = process.argv.slice(2);
+const client = await ClusterClient.connect({
+  directors: [address],
+  tls: { caFile, certFile, keyFile },
+  transport: benchTransport(),
+});
+await client.service(Echo).echo(Buffer.alloc(64));
+await client.close();
+process.stdout.write(JSON.stringify(process.resourceUsage()));
