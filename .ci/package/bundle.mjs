@@ -1,5 +1,6 @@
 import { existsSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { transform } from 'esbuild';
 import { rollup } from 'rollup';
 import { ENTRIES } from './entries.mjs';
 
@@ -22,7 +23,9 @@ export async function bundle(root, dependencies) {
   const input = Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, compiled(path)]));
   const options = {
     external: (id) => id.startsWith('node:') || dependencies.some((name) => id === name || id.startsWith(`${name}/`)),
-    plugins: [ownParts(root), readSourceMaps],
+    plugins: [ownParts(root), readSourceMaps, compact],
+    // Importing a folder's index must not load the modules whose exports are unused.
+    treeshake: { moduleSideEffects: (id) => !id.startsWith(join(root, 'dist')) },
     onwarn: (warning) => {
       throw new Error(warning.message);
     },
@@ -35,20 +38,25 @@ export async function bundle(root, dependencies) {
   const page = await rollup({ ...options, input: { browser: compiled(browser) }, external: [] });
   const { output: pageOutput } = await page.write({ dir, format: 'es', sourcemap: true });
   const modules = await rollup({ ...options, input });
+  const graph = await importGraph(modules);
   // The other entry points have code of their own, which only those load who import them.
   const core = Object.values(forNode)
     .filter((path) => path === ENTRIES.index || path.startsWith('src/entries/'))
     .map(compiled);
+  // A module goes into the first of these chunks that needs it.
+  const chunks = Object.entries({
+    version: reachable(graph, [compiled('src/node/version')]),
+    'client-core': reachable(graph, [compiled(ENTRIES.client)]),
+    core: reachable(graph, core),
+  });
   const { output } = await modules.write({
     dir,
     format: 'es',
     sourcemap: true,
-    chunkFileNames: ({ name }) => (name === 'core' ? 'core.js' : 'part-[hash].js'),
-    // Rollup adds the static imports of these modules to the chunk.
-    manualChunks: (id, { getModuleInfo }) => {
-      const { isEntry, importers } = getModuleInfo(id);
-      return !isEntry && importers.some((importer) => core.includes(importer)) ? 'core' : null;
-    },
+    hoistTransitiveImports: false,
+    chunkFileNames: ({ name }) => (chunks.some(([chunk]) => chunk === name) ? '[name].js' : 'part-[hash].js'),
+    onlyExplicitManualChunks: true,
+    manualChunks: (id) => (core.includes(id) ? null : chunks.find(([, ids]) => ids.has(id))?.[0]),
   });
   // An entry point that only re-exports needs no source map.
   for (const { fileName, code } of output.filter(({ facadeModuleId }) => core.includes(facadeModuleId))) {
@@ -59,6 +67,35 @@ export async function bundle(root, dependencies) {
     [...output, ...pageOutput].filter(({ isEntry }) => isEntry).map(({ name, exports }) => [name, exports]),
   );
 }
+
+/** The static imports of each module that remain after tree shaking. */
+async function importGraph(modules) {
+  const { output } = await modules.generate({ format: 'es', preserveModules: true, hoistTransitiveImports: false });
+  const ids = new Map(
+    output.map(({ fileName, facadeModuleId, moduleIds }) => [fileName, facadeModuleId ?? moduleIds[0]]),
+  );
+  return new Map(
+    output.map(({ fileName, imports }) => [ids.get(fileName), imports.flatMap((file) => ids.get(file) ?? [])]),
+  );
+}
+
+function reachable(graph, roots) {
+  const ids = new Set(roots);
+  for (const id of ids) for (const imported of graph.get(id)) ids.add(imported);
+  return ids;
+}
+
+/**
+ * Parsing is most of the cost of importing the package. This removes comments and indentation, and escapes the few characters
+ * outside ASCII, any one of which makes V8 store the whole file with two bytes per character. Names stay, for stack traces.
+ */
+const compact = {
+  name: 'compact',
+  renderChunk: (code, _chunk, { preserveModules }) =>
+    preserveModules
+      ? null
+      : transform(code, { charset: 'ascii', minifyWhitespace: true, lineLimit: 120, sourcemap: true }),
+};
 
 /** The licence files of the code in `lib` that comes from other packages. */
 export const LICENSES = {

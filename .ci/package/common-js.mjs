@@ -56,7 +56,7 @@ const CHECKS = {
   Set: 'types.isSet(value)',
   Uint8Array: 'types.isUint8Array(value)',
 };
-const INSTANCE_OF = new RegExp(`\\binstanceof (${Object.keys(CHECKS).join('|')})\\b`, 'g');
+const INSTANCE_OF = new RegExp(`\\binstanceof\\s+(${Object.keys(CHECKS).join('|')})\\b`, 'g');
 const REALMS = 'flotilla:any-realm';
 const REALMS_CODE = [
   "import { types } from 'node:util';",

@@ -6,6 +6,7 @@ export const ENTRIES = {
   balancing: 'src/entries/balancing',
   browser: 'src/entries/browser',
   certs: 'src/entries/certs',
+  client: 'src/entries/client',
   config: 'src/entries/config',
   http: 'src/http/index',
   schedule: 'src/schedule/index',

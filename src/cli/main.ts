@@ -1,17 +1,9 @@
 #!/usr/bin/env node
-import { errorLine } from './failure.js';
-import { flushOutput, printError, watchOutput } from './output/print.js';
-import { run } from './run.js';
-
-function onUnexpected(error: unknown): void {
-  printError(errorLine(error));
-  process.exit(1);
+// Scripts and health checks ask for the version, so that answer loads neither the commands nor the library.
+if (process.argv.length === 3 && process.argv[2] === '--version') {
+  const { VERSION } = await import('../node/version.js');
+  console.log(VERSION);
+} else {
+  const { runProcess } = await import('./run.js');
+  await runProcess();
 }
-
-watchOutput();
-process.on('uncaughtException', onUnexpected);
-process.on('unhandledRejection', onUnexpected);
-
-const exitCode = await run(process.argv.slice(2));
-await flushOutput();
-process.exit(exitCode);

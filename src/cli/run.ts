@@ -2,8 +2,23 @@ import { CommanderError } from 'commander';
 import { toJson } from '../observability/index.js';
 import { EXIT_OK, EXIT_USAGE, errorJson, errorLine, exitCodeOf } from './failure.js';
 import { warnOfNearMisses } from './input/near-misses.js';
-import { printError } from './output/print.js';
+import { flushOutput, printError, watchOutput } from './output/print.js';
 import { createProgram } from './program.js';
+
+/** Runs the command that this process was started with, and exits with its code. */
+export async function runProcess(): Promise<never> {
+  watchOutput();
+  process.on('uncaughtException', onUnexpected);
+  process.on('unhandledRejection', onUnexpected);
+  const exitCode = await run(process.argv.slice(2));
+  await flushOutput();
+  process.exit(exitCode);
+}
+
+function onUnexpected(error: unknown): void {
+  printError(errorLine(error));
+  process.exit(1);
+}
 
 /**
  * Runs one command and prints its error, if any. `args` has neither the program nor the script name. Resolves to the

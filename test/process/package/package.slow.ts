@@ -134,7 +134,7 @@ describe('the npm package', () => {
   it('keeps the library out of the small heap of the watchdog thread, also in its CommonJS copy', () => {
     for (const file of ['lib/watchdog-thread.js', 'lib/watchdog-thread.cjs']) {
       const code = `${installed.packageFiles().get(file)}`;
-      const imported = [...code.matchAll(/\b(?:from |import |import\(|require\()'([^']+)'/g)].map(([, name]) => name);
+      const imported = [...code.matchAll(/\b(?:from|import|require)[\s(]*["']([^"']+)["']/g)].map(([, name]) => name);
       expect(imported, file).to.include('node:worker_threads');
       for (const name of imported) expect(name, file).to.match(/^node:/);
       expect(code.length, file).to.be.below(50_000);
@@ -199,6 +199,28 @@ describe('the npm package', () => {
       installed.write('etcd.cjs', `${names}(async () => {${PRINT_LOADED_ETCD}})();`);
       expect(await installed.node('etcd.cjs'), index).to.equal('false\ntrue\n');
     }
+  });
+
+  it('has a subpath for clients that loads neither the director nor the worker', async () => {
+    installed.write(
+      'light.mjs',
+      `import { readFileSync } from 'node:fs';
+      import { Session } from 'node:inspector';
+      import * as light from 'flotilla-rpc/client';
+      const hasNodes = () => {
+        const [session, files] = [new Session(), []];
+        session.connect();
+        session.on('Debugger.scriptParsed', ({ params: { url } }) => files.push(url));
+        session.post('Debugger.enable');
+        session.disconnect();
+        const own = files.filter((url) => url.includes('flotilla-rpc/lib/'));
+        return own.some((url) => /class (Director|Worker|RaftCore|RpcServer)\\b/.test(readFileSync(new URL(url), 'utf8')));
+      };
+      console.log(hasNodes());
+      const root = await import('flotilla-rpc');
+      console.log(hasNodes(), Object.keys(light).every((name) => light[name] === root[name]));`,
+    );
+    expect(await installed.node('light.mjs')).to.equal('false\ntrue true\n');
   });
 
   it('serves the dashboard', async () => {

@@ -1,0 +1,17 @@
+/**
+ * The export `flotilla-rpc/client`: the part of the root export that a caller needs. It does not load the director or the worker,
+ * so a short-lived process starts faster.
+ */
+export { FlotillaError, RpcError } from '../base/index.js';
+export { ClusterClient, type ClusterClientOptions } from '../client/index.js';
+export {
+  bidiStream,
+  type ClusterCallOptions,
+  clientStream,
+  defineService,
+  type InputOf,
+  type OutputOf,
+  type ServiceClient,
+  serverStream,
+  unary,
+} from '../rpc/index.js';
