@@ -35,7 +35,7 @@ export const rpcSchema = v.strictObject({
       { min: 1, max: LIMITS.outstandingCallsMax },
       {
         what: 'Concurrency limit per certificate. Raise it if one busy client, or many that share a certificate, make most calls.',
-        defaultText: '25 % of `concurrentCallsMax`, at least 64',
+        defaultText: '2048, or 25 % of `concurrentCallsMax` (at least 64)',
       },
     ),
   ),

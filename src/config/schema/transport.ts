@@ -14,13 +14,13 @@ export const transportSchema = v.strictObject({
   protocol: v.optional(
     choice(PROTOCOLS, {
       what: '`auto` uses QUIC, and falls back to TLS over TCP on the same port number if no QUIC engine loads or UDP is blocked. `quic` opens no TCP port and requires an engine. With `tcp` there is no 0-RTT, and a lost packet delays all streams of its connection.',
-      defaultText: '`FLOTILLA_PROTOCOL`, else auto',
+      defaultText: 'auto, or `FLOTILLA_PROTOCOL` if set',
     }),
   ),
   engine: v.optional(
     choice(ENGINES, {
       what: 'QUIC implementation: `addon` (built by `npm run build:engine`) or `matrixai` (the package `@matrixai/quic`). `auto` prefers the addon. Startup fails if a named engine does not load.',
-      defaultText: '`FLOTILLA_ENGINE`, else auto',
+      defaultText: 'auto, or `FLOTILLA_ENGINE` if set',
     }),
   ),
   congestionControl: v.optional(
