@@ -20,6 +20,7 @@ exports.skips = [
     reason: 'Only root can create named network namespaces.',
   },
   ...[
+    { file: 'test/process/benches/rpc-suite.slow.ts', title: 'network namespaces' },
     { file: 'test/process/cli/data-dir-lock.slow.ts' },
     { file: 'test/process/cli/watchdog.slow.ts', title: 'process 1' },
     { file: 'test/process/network/address-matrix.slow.ts' },
