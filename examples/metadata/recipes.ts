@@ -1,7 +1,7 @@
 import type { Metadata } from 'flotilla-rpc';
 
 // ANCHOR: change
-/** Increments a number `steps` times, correctly even while others do the same. */
+/** Increments a counter `steps` times. It is safe to run concurrently. */
 export async function increment(metadata: Metadata, key: string, steps: number): Promise<void> {
   for (let done = 0; done < steps; ) {
     const entry = await metadata.get(key);

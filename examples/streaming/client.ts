@@ -26,10 +26,7 @@ export async function compressed(client: ClusterClient, chunks: Iterable<Uint8Ar
 // ANCHOR_END: client
 
 // ANCHOR: resume
-/**
- * Yields all pages from `from` on, even when workers fail. The client does not repeat a stream that has delivered
- * messages, because only the program knows where to continue. Here that is the next page, which any worker can make.
- */
+/** Yields all pages starting at `from`. If the worker fails, another one resumes at the next page. */
 export async function* pagesFrom(
   client: ClusterClient,
   from: number,

@@ -22,7 +22,7 @@ export const shop = implement(Shop, {
     return { total: price * pieces };
   },
   order: async ({ item, pieces }, context) => {
-    // The signal ends the wait when the deadline of the call passes, or when the caller cancels or disconnects.
+    // The signal aborts when the deadline passes, or when the caller cancels or disconnects.
     await wait(pieces * MS_PER_PIECE, undefined, { signal: context.signal });
     return { number: `${item}-${pieces}` };
   },
