@@ -7,11 +7,12 @@ import { MetadataService } from '../../../src/metadata/service.js';
 import { NodeService } from '../../../src/node/service.js';
 import { RaftService } from '../../../src/raft/network/service.js';
 import { RegistryService } from '../../../src/registry/service.js';
+import { SlotService } from '../../../src/rpc/slot-service.js';
 import { readProjectFile } from './project-root.js';
 
 const page = readProjectFile('book/src/reference/wire-protocol.md');
 const services = [
-  ...[RegistryService, ClusterService, NodeService, MetadataService],
+  ...[RegistryService, ClusterService, NodeService, SlotService, MetadataService],
   ...[DirectorService, AccessService, RaftService, GossipService],
 ];
 
