@@ -3,7 +3,7 @@ import { type KeyValue, prefixRange, singleKey } from '../protocol/key-value.js'
 
 import type { MetadataStore } from './metadata-store.js';
 
-/** The decoded records below a prefix, as they are in this director's copy. They have to be few enough for one read. */
+/** The decoded records below a prefix, as they are in this director's copy. Each change reads all of them again. */
 export class WatchedRecords<T> {
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'>;
   private readonly prefix: string;
@@ -50,11 +50,9 @@ export class WatchedRecords<T> {
   }
 
   private read(): void {
-    const range = prefixRange(this.prefix);
-    const op = { type: 'range', range, limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
     const found = new Map<string, T>();
     const revisions = new Map<string, number>();
-    for (const item of this.metadata.machine.range(op, 'cluster').items) {
+    for (const item of this.items()) {
       const name = item.key.slice(this.prefix.length);
       const known = this.revisions.get(name) === item.modRevision ? this.byName.get(name) : undefined;
       const record = known ?? this.decode(item);
@@ -64,6 +62,18 @@ export class WatchedRecords<T> {
     }
     this.byName = found;
     this.revisions = revisions;
+  }
+
+  /** One reply holds at most `kvReplyBytesMax`. */
+  private *items(): Generator<KeyValue> {
+    const op = { type: 'range', limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
+    for (let range = prefixRange(this.prefix); ; ) {
+      const { items, more } = this.metadata.machine.range({ ...op, range }, 'cluster');
+      yield* items;
+      const last = items.at(-1);
+      if (!more || last === undefined) return;
+      range = { from: `${last.key}\0`, to: range.to };
+    }
   }
 
   private watch(): KvWatch {
