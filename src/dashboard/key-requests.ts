@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
-import { RpcError } from '../base/index.js';
+import { LIMITS, RpcError } from '../base/index.js';
 import type { Metadata, MetadataEntry } from '../metadata/index.js';
 import type { KeysPage, KeyView } from './snapshot.js';
 
@@ -83,7 +83,9 @@ async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
   let sizeBytes = 0;
   for await (const chunk of request as AsyncIterable<Buffer>) {
     sizeBytes += chunk.length;
-    if (sizeBytes > BODY_BYTES_MAX) throw RpcError.of('KV_TOO_LARGE', 'a value has at most 1 MiB');
+    if (sizeBytes > LIMITS.kvLargeValueBytesMax) {
+      throw RpcError.of('KV_TOO_LARGE', `the value exceeds the limit of ${LIMITS.kvLargeValueBytesMax} bytes`);
+    }
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
@@ -100,5 +102,4 @@ const PAGE_KEYS = 100;
 const PAGES_MAX = 20;
 const PREVIEW_BYTES = 160;
 const VALUE_BYTES = 64 * 1_024;
-const BODY_BYTES_MAX = 1_048_576;
 const TIMEOUT_MS = 5_000;

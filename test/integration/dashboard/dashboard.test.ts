@@ -68,6 +68,16 @@ describe('the dashboard over HTTP', () => {
     expect((await fetch(`${hidden.dashboardUrl}dashboard/key?key=shop/currency`)).status).to.equal(403);
   });
 
+  it('stores values up to the limit of the store', async () => {
+    const { dashboardUrl } = await start({ listen: '127.0.0.1:0', metadata: 'write' });
+    const init = { method: 'PUT', headers: { 'x-flotilla': 'dashboard' }, body: 'v'.repeat(2_000 * 1_024) };
+    const put = async (): Promise<string> => await (await fetch(`${dashboardUrl}dashboard/key?key=large`, init)).text();
+    // The cluster raises its feature level shortly after its start.
+    while ((await put()).includes(`a value of ${init.body.length} bytes`));
+    const stored = await (await fetch(`${dashboardUrl}dashboard/key?key=large`)).json();
+    expect(stored).to.include({ sizeBytes: init.body.length });
+  });
+
   it('writes down the requests for keys that it refuses', async () => {
     const director = await start({ listen: '0.0.0.0:0', metadata: 'read' });
     const client = await testTls({ role: 'client', id: 'curious' });
