@@ -14,6 +14,7 @@ import {
   type ReplyTo,
   type RequestGuard,
 } from '../metadata/index.js';
+import type { LeadershipView } from '../raft/index.js';
 import { type EtcdReason, etcdError, etcdErrorOf } from './errors.js';
 import type { Call } from './grpc/method.js';
 import { CANCELLED, type GrpcError } from './grpc/status.js';
@@ -68,6 +69,8 @@ export class EtcdContext {
   private readonly memberId: number;
   private readonly names = new WeakMap<MetadataUser, string>();
   private connections = 0;
+  /** The leadership at the start of the last read barrier that succeeded. */
+  private caughtUpAt: LeadershipView | undefined;
 
   constructor(host: EtcdHost, memory: ClientMemory, audit: CallAudit) {
     this.host = host;
@@ -86,7 +89,8 @@ export class EtcdContext {
   }
 
   /**
-   * Executes a command once at most.
+   * Executes a command at most once. As in etcd, this director has applied a change of keys when it resolves, so that serializable reads
+   * and new watches here come after it.
    *
    * @param invalid the error when the store finds the command invalid
    * @throws GrpcError
@@ -99,6 +103,7 @@ export class EtcdContext {
     const { store, guard } = this.host;
     const { user, timeoutMs } = call;
     try {
+      if (this.mayHaveMissedChanges) await this.barrier(timeoutMs);
       if (this.alarms.isAnyActive) await this.alarms.check(command, timeoutMs);
       const admitted = guard.admitCommand(command, user);
       const request = encodeRequest({ command, origin: 'user', session: undefined });
@@ -107,6 +112,8 @@ export class EtcdContext {
       );
       const reply: KvReply = decodeReply(bytes);
       if (reply.answer.type === 'error') throw RpcError.of(reply.answer.reason, reply.answer.message);
+      const mayChangeKeys = command.type !== 'keepAlive' && command.type !== 'createLease';
+      if (mayChangeKeys && store.machine.revision < reply.revision) await this.untilApplied(timeoutMs);
       return reply as ReplyTo<Command>;
     } catch (error) {
       throw etcdErrorOf(error, invalid);
@@ -115,11 +122,37 @@ export class EtcdContext {
 
   /** Waits until this director's state has everything that was acknowledged before. @throws GrpcError */
   async barrier(timeoutMs: number): Promise<void> {
+    const { group } = this.host.store;
+    const { leadership } = group;
     try {
-      await this.host.store.group.readBarrier('linearizable', { timeoutMs });
+      await group.readBarrier('linearizable', { timeoutMs });
     } catch (error) {
       throw etcdErrorOf(error);
     }
+    this.caughtUpAt = leadership;
+  }
+
+  /** Waits until this director has applied a command that the leader has executed. @throws GrpcError */
+  async untilApplied(timeoutMs: number): Promise<void> {
+    try {
+      await this.barrier(timeoutMs);
+    } catch (cause) {
+      // Clients take the other errors to mean that nothing was written, and retry.
+      throw etcdError('timeout', { cause });
+    }
+  }
+
+  /** False until a {@link barrier} has succeeded. A restarted director may not know yet that authentication is enabled. */
+  get hasCaughtUp(): boolean {
+    return this.caughtUpAt !== undefined;
+  }
+
+  /**
+   * Whether the leader was lost or has changed since the last {@link barrier}. The leader does not check permissions again, so a write
+   * must not be authorized with this state.
+   */
+  get mayHaveMissedChanges(): boolean {
+    return this.caughtUpAt !== this.host.store.group.leadership;
   }
 
   /**

@@ -74,6 +74,7 @@ export class EtcdGateway {
   /** By the socket, or by the one that the server for HTTP/1.1 has got. */
   private readonly users = new WeakMap<Duplex, EtcdCaller>();
   private readonly encrypted = new WeakSet<EtcdCaller>();
+  private readonly context: EtcdContext;
   private readonly callers: Callers;
   private readonly rejections: RejectionLog;
   private readonly longChunks: LongChunks;
@@ -101,6 +102,7 @@ export class EtcdGateway {
     const memory = new ClientMemory(() => this.waitingBytes(), options.bufferBytesMax);
     this.memory = memory;
     const context = new EtcdContext(host, memory, this.audit());
+    this.context = context;
     const callers = new Callers(context, options.access, rejections);
     this.callers = callers;
     const methods = etcdMethods(context, callers);
@@ -226,6 +228,8 @@ export class EtcdGateway {
   }
 
   private armLook(): Timer {
+    // Serializable reads need no leader after that, so it must not wait for the first call.
+    if (!this.context.hasCaughtUp) this.context.barrier(LOOK_MS).catch(() => undefined);
     const look = (): void => {
       this.closeDenied();
       this.callers.tokens.forgetExpired();

@@ -48,16 +48,17 @@ export class Callers {
   }
 
   /**
-   * Returns a promise if the call has to wait: its token may come from a director that is ahead of this one.
+   * Returns a promise if the call has to wait: this director has not caught up since its start, or the token comes from one that is ahead.
    *
    * @param path such as `/etcdserverpb.KV/Put`
    * @throws GrpcError, or rejects with one, when the caller has no valid credentials
    */
   admit(caller: EtcdCaller, path: string): Promise<void> | undefined {
     const { token } = caller;
-    if (token !== undefined && caller.login === undefined && this.tokens.isAhead(token) && !PUBLIC.has(path)) {
+    const isAhead = token !== undefined && caller.login === undefined && this.tokens.isAhead(token);
+    if ((isAhead || !this.context.hasCaughtUp) && !PUBLIC.has(path)) {
       return this.context.barrier(CATCH_UP_MS).then(() => {
-        caller.logIn(this.tokens.use(token), this.access);
+        if (isAhead) caller.logIn(this.tokens.use(token), this.access);
         this.check(caller, path);
       });
     }

@@ -19,7 +19,7 @@ export interface ImportedAuth {
  * Returns the reserved keys that give a new cluster these users and roles, in key order, and notes for the operator. The same input
  * gives the same bytes.
  *
- * @throws FlotillaError `BACKUP_CORRUPT` for a user or role that is too large
+ * @throws FlotillaError `IMPORT_UNSUPPORTED` for a user or role that is too large
  */
 export function importedAuthRecords({ isEnabled, users, roles }: ImportedAuth): {
   readonly records: readonly { readonly key: string; readonly value: Uint8Array }[];
@@ -41,7 +41,7 @@ export function importedAuthRecords({ isEnabled, users, roles }: ImportedAuth): 
     const value = Buffer.from(JSON.stringify(record.value));
     if (record.type !== 'state' && (!isStorableName(record.name) || value.length > LIMITS.kvValueBytesMax)) {
       const what = `the ${record.type} ${JSON.stringify(record.name.slice(0, 64))}`;
-      throw new FlotillaError('BACKUP_CORRUPT', `${what} is too large to be imported; remove it in etcd first`);
+      throw new FlotillaError('IMPORT_UNSUPPORTED', `${what} is too large to be imported; remove it in etcd first`);
     }
     return { key: etcdAccountKey(record), value };
   });

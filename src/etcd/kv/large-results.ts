@@ -82,8 +82,6 @@ export class LargeResults {
   private async read(read: () => Promise<LongResponse>): Promise<LongResponse> {
     const { context, call } = this;
     try {
-      // A follower gets the leader's reply before it has applied the command.
-      if (context.host.store.machine.revision < this.after) await context.barrier(call.timeoutMs);
       return await context.oneByOne(call, read);
     } catch (cause) {
       if (this.before === this.after || !(cause instanceof GrpcError)) throw cause;

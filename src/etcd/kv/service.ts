@@ -36,6 +36,7 @@ export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
       await context.barrier(call.timeoutMs);
       if (revision <= context.host.store.machine.compactRevision) throw etcdError('compacted');
       await context.execute({ type: 'compact', revision }, call);
+      if (context.host.store.machine.compactRevision < revision) await context.untilApplied(call.timeoutMs);
       return { header: context.header() };
     }),
   };

@@ -65,6 +65,7 @@ export async function change(context: EtcdContext, request: MemberChange, call: 
   const { host, audit } = context;
   const note = (result: string): void => audit.acted(call.user, METHODS[request.action], request, result);
   try {
+    if (context.mayHaveMissedChanges) await context.barrier(call.timeoutMs);
     call.user.demand('administer');
     await host.changeMembers(request, call.user.id, call.timeoutMs);
     note('ok');

@@ -59,8 +59,8 @@ async function runAlarm(
   { user, timeoutMs }: Call<MetadataUser>,
 ): Promise<readonly Alarm[]> {
   const { alarms } = context;
-  if (action !== GET && !user.may('administer')) user.demand('write:*');
   await context.barrier(timeoutMs);
+  if (action !== GET && !user.may('administer')) user.demand('write:*');
   if (action === GET) return alarms.list().filter(({ alarm }) => type === NONE || alarm === type);
   const alarm = { memberID, alarm: type };
   if (action === ACTIVATE && type !== NONE) await alarms.activate(alarm);

@@ -3,6 +3,8 @@ import { expect } from 'chai';
 import { type FlotillaError, LIMITS } from '../../../../src/base/index.js';
 import { Backup, bufferSource, openBackup } from '../../../../src/director/backup/backup.js';
 import { readRestorable } from '../../../../src/director/index.js';
+import { USER } from '../../../../src/etcd/import/accounts.js';
+import { encodeMessage } from '../../../../src/etcd/protobuf/encode.js';
 import { LeaseIds } from '../../../../src/etcd/import/lease-ids.js';
 import { ALL_KEYS, KvMachine, type MetadataStore } from '../../../../src/metadata/index.js';
 import { systemClock, systemCrc32 } from '../../../../src/system/index.js';
@@ -172,6 +174,7 @@ describe('etcd: importing a snapshot', () => {
       [{ key: [put(2, 'k'.repeat(4_097), '')] }, 'has 4097 bytes, and the limit is 4096'],
       [{ key: [put(2, 'big', 'v'.repeat(3_000_000))] }, 'the key "big" has a value of 3000000 bytes'],
       [{ meta: [compacted(2 ** 53)] }, 'its revision 9007199254740992 is above'],
+      [{ authUsers: [{ key: Buffer.from('u'), value: encodeMessage(USER, { name: 'u'.repeat(513) }) }] }, 'too large'],
       [{ lease: leases }, 'more than 75000 leases'],
     ] as const) {
       expect(await rejection(await database(buckets)))
