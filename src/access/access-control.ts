@@ -2,35 +2,35 @@ import { Listeners, type PeerIdentity } from '../base/index.js';
 import type { AccessPolicy, ForbiddenCall } from '../rpc/index.js';
 import { type AccessRule, AccessRules } from './rules.js';
 
-/** What a cluster has decided about certificates. */
+/** The access rules and the deny list of a cluster. */
 export interface AccessState {
   readonly rules: readonly AccessRule[];
   /** SHA-256 fingerprints of the certificates that no node accepts. */
   readonly denied: readonly string[];
 }
 
-/** What an `Endpoint` does with denied certificates. */
+/** An `Endpoint`, as far as it enforces the deny list. */
 export interface CertificateRefuser {
   denyCertificates(fingerprints: readonly string[]): void;
 }
 
-/** The rules as one node knows them at the moment. All its connections ask it. */
+/** One node's current view of the access rules, shared by all its connections. */
 export class AccessControl implements AccessPolicy {
   version = 0;
-  private present: AccessState | undefined;
+  private current: AccessState | undefined;
   private rules: AccessRules | undefined;
   private readonly listeners = new Listeners();
 
   private readonly noteDenied: ((call: ForbiddenCall) => void) | undefined;
 
-  /** @param noteDenied gets the calls that were denied */
+  /** @param noteDenied receives each denied call */
   constructor(noteDenied?: (call: ForbiddenCall) => void) {
     this.noteDenied = noteDenied;
   }
 
   /** `undefined` until the first {@link replace}. */
   get state(): AccessState | undefined {
-    return this.present;
+    return this.current;
   }
 
   may(peer: PeerIdentity, right: string): boolean | undefined {
@@ -42,22 +42,22 @@ export class AccessControl implements AccessPolicy {
   }
 
   replace(state: AccessState): void {
-    this.present = state;
+    this.current = state;
     this.rules = new AccessRules(state.rules);
     this.version += 1;
     this.listeners.emit();
   }
 
-  /** Lets these endpoints refuse the denied certificates, now and after each change. */
+  /** Applies the deny list to these endpoints, now and after each change. */
   denyAt(endpoints: readonly (CertificateRefuser | undefined)[]): void {
     const apply = (): void => {
-      for (const endpoint of endpoints) endpoint?.denyCertificates(this.present?.denied ?? []);
+      for (const endpoint of endpoints) endpoint?.denyCertificates(this.current?.denied ?? []);
     };
     this.onChange(apply);
-    if (this.present !== undefined) apply();
+    if (this.current !== undefined) apply();
   }
 
-  /** Calls `listener`, which must not throw, after each change. Returns a function that stops that. */
+  /** Calls `listener`, which must not throw, after each change. Returns a function that removes the listener. */
   onChange(listener: () => void): () => void {
     return this.listeners.add(listener);
   }

@@ -1,6 +1,6 @@
 /**
  * The users and roles of etcd's Auth service: how they are stored, and the access rules that follow from them. Every director
- * derives these rules, also one that serves no etcd clients, so that all show the same.
+ * derives these rules, also one that serves no etcd clients, so that all report the same rules.
  */
 import * as v from 'valibot';
 import type { KeyAccess, NodeId } from '../base/index.js';
@@ -14,7 +14,7 @@ const roleSchema = v.object({ permissions: v.array(permissionSchema) });
 
 /** `revision` is etcd's count of changes to users and roles. `enabledAt` is the one at which authentication was last enabled. */
 export type EtcdAuthState = v.InferOutput<typeof stateSchema>;
-/** `password` is a hash. A user without one is known by a certificate only. */
+/** `password` is a hash. A user without one can authenticate only with a certificate. */
 export type EtcdUser = v.InferOutput<typeof userSchema>;
 /** As in etcd's API, with one character per byte of a key. */
 export type EtcdPermission = v.InferOutput<typeof permissionSchema>;
@@ -38,7 +38,7 @@ export function etcdAccountKey(record: EtcdAccountRecord): string {
   return `${ETCD_ACCOUNT_KEYS.from}${record.type}${name}`;
 }
 
-/** What cannot be read allows nothing: such a user or role does not exist, and such a state means that authentication is enabled. */
+/** Fails closed: an unreadable user or role does not exist, and an unreadable state means that authentication is enabled. */
 export function decodeEtcdAccount(key: string, json: unknown): EtcdAccountRecord | undefined {
   const text = Buffer.from(key.slice(ETCD_ACCOUNT_KEYS.from.length), 'latin1').toString();
   const [, type, name = ''] = /^(state$|user(?=\/)|role(?=\/)).?(.*)$/s.exec(text) ?? [];
@@ -59,8 +59,8 @@ export function etcdAccountsOf(records: Iterable<EtcdAccountRecord>): EtcdAccoun
 }
 
 /**
- * The rules that apply with these accounts. While authentication is enabled, roles alone decide about etcd users, and clients without
- * credentials may do nothing.
+ * The rules that apply with these accounts. While authentication is enabled, only roles determine the permissions of etcd users,
+ * and clients without credentials may do nothing.
  */
 export function withEtcdAccounts(rules: readonly AccessRule[], accounts: EtcdAccounts): readonly AccessRule[] {
   if (!accounts.isEnabled) return rules;

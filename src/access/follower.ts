@@ -15,13 +15,13 @@ import { installedRules } from './rules.js';
 import { ACCESS_HEARTBEAT_MS, AccessService, decodeAccessState } from './service.js';
 
 export interface AccessFollowerDependencies {
-  /** Gets what the directors say. */
+  /** Receives the state from the directors. */
   readonly control: AccessControl;
   /** The director that this node uses for other things, so that they share a connection. `undefined` before the first. */
   readonly director: () => SocketAddress | undefined;
   /** The channels to the directors. Others may use them too, and their owner closes them. */
   readonly channels: ChannelPool;
-  /** Pauses between attempts while no director can be reached. */
+  /** Backoff between attempts while no director can be reached. */
   readonly reconnect: BackoffOptions;
   readonly clock: Clock;
   readonly random: Random;
@@ -29,15 +29,15 @@ export interface AccessFollowerDependencies {
 }
 
 /**
- * Keeps the rules and the deny list of a worker or client as new as those of a director. While no director can be reached,
- * the last ones apply.
+ * Keeps the rules and the deny list of a worker or client in sync with a director. While no director is reachable, the last known
+ * state applies.
  */
 export class AccessFollower {
   private readonly deps: AccessFollowerDependencies;
   private readonly ended = new AbortController();
   private running: Promise<void> | undefined;
-  private readonly told = deferred<void>();
-  private resting = new AbortController();
+  private readonly firstState = deferred<void>();
+  private backoff = new AbortController();
   private failures = 0;
 
   constructor(deps: AccessFollowerDependencies) {
@@ -49,17 +49,17 @@ export class AccessFollower {
   }
 
   /**
-   * Resolves when the node knows the rules. The next attempt to get them begins at once.
+   * Resolves when the node knows the rules. Skips the current backoff.
    *
    * @throws RpcError `STARTING` after `timeoutMs`
    */
   async known(timeoutMs: number): Promise<void> {
     const { control, clock, director } = this.deps;
     if (control.state !== undefined) return;
-    this.resting.abort();
+    this.backoff.abort();
     const answered = new AbortController();
     const late = pause(clock, timeoutMs, AbortSignal.any([this.ended.signal, answered.signal]));
-    await Promise.race([this.told.promise, late]).finally(() => answered.abort());
+    await Promise.race([this.firstState.promise, late]).finally(() => answered.abort());
     if (control.state !== undefined) return;
     const address = director();
     const where = address === undefined ? '' : ` at ${formatAddress(address)}`;
@@ -82,8 +82,8 @@ export class AccessFollower {
         if (error.reason === 'METHOD_UNKNOWN') this.useInstalled();
         logger.debug({ error: error.message }, 'the access rules are not up to date');
       }
-      this.resting = new AbortController();
-      const stop = AbortSignal.any([this.ended.signal, this.resting.signal]);
+      this.backoff = new AbortController();
+      const stop = AbortSignal.any([this.ended.signal, this.backoff.signal]);
       await pause(clock, backoffMs(reconnect, this.failures, random.float()), stop);
       this.failures += 1;
     }
@@ -97,7 +97,7 @@ export class AccessFollower {
     const stop = (): void => watch.abort(RpcError.of('CLOSED', 'the node is closing'));
     this.ended.signal.addEventListener('abort', stop, { once: true });
     const onSilence = (sinceMs: number): void => {
-      watch.abort(RpcError.of('CONNECTION_LOST', 'the director has gone silent'));
+      watch.abort(RpcError.of('CONNECTION_LOST', 'the director has stopped sending heartbeats'));
       channel.onSilence(sinceMs);
     };
     const carrier = new CallCarrier(channel);
@@ -133,10 +133,10 @@ export class AccessFollower {
 
   private use(state: AccessState): void {
     this.deps.control.replace(state);
-    this.told.resolve();
+    this.firstState.resolve();
   }
 }
 
 const WATCH = methodRef(AccessService, 'watch');
-/** With fewer missing heartbeats a slow director would be taken for a dead one. */
+/** A shorter timeout would mistake a slow director for a dead one. */
 const SILENCE_MS_MAX = 5 * ACCESS_HEARTBEAT_MS;

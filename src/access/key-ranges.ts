@@ -1,12 +1,12 @@
 import { type KeyAccess, type KeyInterval, parseRangePermission, rangePermission } from '../base/index.js';
 
 /**
- * Whether the permissions together cover all keys that `wanted` names. It decides what a comparison of texts cannot: wanted ranges,
- * and keys or prefixes within granted ranges.
+ * Whether the permissions together cover all keys that `wanted` names. It handles the cases that a string comparison cannot:
+ * requested ranges, and keys or prefixes within granted ranges.
  */
 export function coverKeys(granted: readonly string[], wanted: string): boolean {
   const { intervals, hasRanges } = grantedKeys(granted);
-  // A wanted key with U+FFFD stands for bytes that are not UTF-8. The metadata asks again with the exact range.
+  // A wanted key with U+FFFD stands for bytes that are not UTF-8. The metadata store checks again with the exact range.
   const keys = parseRangePermission(wanted) ?? (hasRanges && !wanted.includes('\uFFFD') ? keysOf(wanted) : undefined);
   if (keys === undefined) return false;
   return intervals[keys.kind].some(
@@ -16,7 +16,7 @@ export function coverKeys(granted: readonly string[], wanted: string): boolean {
 
 /** The permission for a range of keys: `read:KEY` or `read:PREFIX*` where that is exact, and otherwise `read-range:FROM..TO`. */
 export function keyPermission(kind: KeyAccess, { from, to }: KeyInterval): string {
-  // The keys before this one are the cluster's own, which no permission reaches.
+  // The keys before this one are reserved for the cluster, and no permission covers them.
   if (from <= '\u0001' && to === undefined) return `${kind}:*`;
   if (/^[!-)+-~]+$/.test(from)) {
     if (to === `${from}\0`) return `${kind}:${from}`;

@@ -1,15 +1,14 @@
 import { LIMITS, type NodeRole, parseRangePermission, RpcError } from '../base/index.js';
 import { coverKeys } from './key-ranges.js';
 
-/** What some certificates may do. */
+/** The permissions of a set of certificates. */
 export interface AccessRule {
   /**
-   * `ROLE:ID` of clients or workers. A `*` at the end stands for every id with this beginning: `client:web-*`.
-   * `client:O=shop` stands for clients whose certificates have the organization (O) `shop` in their subject.
-   * `client:etcd:NAME` is an etcd user.
+   * `ROLE:ID` of clients or workers. A trailing `*` matches every id with this prefix: `client:web-*`. `client:O=shop` stands for
+   * clients whose certificates have the organization (O) `shop` in their subject. `client:etcd:NAME` is an etcd user.
    */
   readonly who: string;
-  /** See `covers` for their form. An empty list takes all rights away. */
+  /** See `covers` for their form. An empty list grants nothing. */
   readonly rights: readonly string[];
 }
 
@@ -20,8 +19,8 @@ export interface Holder {
 }
 
 /**
- * Rules, of which exactly one applies to each certificate: the one that names its id, or else the one for its organization, or
- * else the one with the longest beginning. So a rule replaces the more general ones, and their order does not matter. Directors have all rights,
+ * A set of rules. At most one applies to each certificate: the rule for its id, else the rule for its organization, else the
+ * longest matching prefix. A rule therefore replaces more general ones, and order does not matter. Directors have all permissions,
  * because they hold all data anyway.
  */
 export class AccessRules {
@@ -30,7 +29,7 @@ export class AccessRules {
   /** The rules that end with `*`, the longest ones first. */
   private readonly patterns: readonly AccessRule[];
 
-  /** @param rules of two rules for the same `who`, the later one counts */
+  /** @param rules if two have the same `who`, the later one wins */
   constructor(rules: readonly AccessRule[]) {
     const byWho = new Map(rules.map((rule) => [rule.who, rule]));
     this.all = [...byWho.values()].sort((a, b) => (a.who < b.who ? -1 : 1));
@@ -38,7 +37,7 @@ export class AccessRules {
     this.patterns = this.all.filter(({ who }) => who.endsWith('*')).sort((a, b) => b.who.length - a.who.length);
   }
 
-  /** If several organizations in the certificate have a rule, the first one counts. */
+  /** If several organizations in the certificate have a rule, the first one applies. */
   ruleFor({ role, id, organizations = [] }: Holder): AccessRule | undefined {
     const who = `${role}:${id}`;
     for (const name of [who, ...organizations.map((organization) => `${role}:O=${organization}`)]) {
@@ -55,7 +54,7 @@ export class AccessRules {
     if (holder.role === 'director') return true;
     const rights = this.ruleFor(holder)?.rights;
     if (rights === undefined) return false;
-    // As a text, a range could be covered by a custom permission such as `read-*`.
+    // Compared as a string, a range could be covered by a custom permission such as `read-*`.
     const isRange = parseRangePermission(right) !== undefined;
     return (!isRange && rights.some((granted) => covers(granted, right))) || coverKeys(rights, right);
   }
@@ -86,29 +85,38 @@ export function checkRule({ who, rights }: AccessRule): void {
     throw RpcError.of('INPUT_INVALID', `${JSON.stringify(who)} names no certificates; write something like ${example}`);
   }
   if (rights.length > LIMITS.ruleRightsMax) {
-    throw RpcError.of('INPUT_INVALID', `${rights.length} rights for ${who}; ${LIMITS.ruleRightsMax} are allowed`);
+    throw RpcError.of(
+      'INPUT_INVALID',
+      `${rights.length} permissions for ${who}; at most ${LIMITS.ruleRightsMax} are allowed`,
+    );
   }
   for (const right of rights) {
     if (right === '' || right.length > LIMITS.rightCharsMax) {
-      throw RpcError.of('INPUT_INVALID', `a right has 1 to ${LIMITS.rightCharsMax} characters, not ${right.length}`);
+      throw RpcError.of(
+        'INPUT_INVALID',
+        `a permission has 1 to ${LIMITS.rightCharsMax} characters, not ${right.length}`,
+      );
     }
     if (WITH_TARGET.includes(right)) {
       throw RpcError.of(
         'INPUT_INVALID',
-        `the right "${right}" allows nothing without a target, such as in "${right}:*"`,
+        `the permission "${right}" allows nothing without a target; write it like "${right}:*"`,
       );
     }
     checkSpelling(right);
   }
 }
 
-/** Any text is a valid custom permission, so a misspelled built-in one would be stored and allow nothing. @throws RpcError `INPUT_INVALID` */
+/**
+ * Any string is a valid custom permission, so a misspelled built-in one would be stored and allow nothing. @throws RpcError
+ * `INPUT_INVALID`
+ */
 export function checkSpelling(right: string): void {
   if (/^(?:read|write|watch)-range:/.test(right)) {
     const range = parseRangePermission(right);
     if (range !== undefined && (range.to === undefined || range.from < range.to)) return;
     const form = 'write FROM..TO with FROM before TO, and bytes other than letters, digits and /_-: as in %2E';
-    throw RpcError.of('INPUT_INVALID', `the right ${JSON.stringify(right)} would match nothing; ${form}`);
+    throw RpcError.of('INPUT_INVALID', `the permission ${JSON.stringify(right)} would match nothing; ${form}`);
   }
   const meant = right.split(
     /(?:\s*[,;]\s*|\s+)(?=(?:read|write|watch|call)\s*:|administer\s*(?:,|$))|(?<=^administer)\s*,\s*/i,
@@ -119,7 +127,7 @@ export function checkSpelling(right: string): void {
   const apart = corrected.length > 1 ? ', each as a separate permission' : '';
   throw RpcError.of(
     'INPUT_INVALID',
-    `the right ${JSON.stringify(right)} would match nothing; did you mean ${advice}${apart}?`,
+    `the permission ${JSON.stringify(right)} would match nothing; did you mean ${advice}${apart}?`,
   );
 }
 
@@ -138,20 +146,20 @@ function respelled(right: string): string[] {
 }
 
 /**
- * A right is a text:
+ * A permission is a string:
  *
  * ```
  *   read:KEY · write:KEY · watch:KEY     keys of the metadata
  *   read-range:FROM..TO                  keys from FROM to before TO; the same for write and watch (`coverKeys`)
  *   call:SERVICE.METHOD                  methods of workers, and of services that you add to directors
  *   administer                           members, keys, backups, rules, the deny list
- *   anything else                        a right of your own, for which a handler asks with `context.peer.may`
+ *   anything else                        a custom permission, which a handler checks with `context.peer.may`
  * ```
  *
- * A `*` at the end stands for every target with this beginning: `read:shop/*`, `call:*`, `*`.
+ * A trailing `*` matches every target with this prefix: `read:shop/*`, `call:*`, `*`.
  *
- * @returns whether who has the right `granted` has the right `wanted`. A wanted right without a target, such as `write`,
- * asks for any one
+ * @returns whether the permission `granted` implies `wanted`. A `wanted` without a target, such as `write`, is implied by any
+ * permission of that kind
  */
 export function covers(granted: string, wanted: string): boolean {
   if (granted.endsWith('*') && wanted.startsWith(granted.slice(0, -1))) return true;
@@ -167,8 +175,8 @@ const WHO = /^(?:client|worker):(?:[A-Za-z0-9][A-Za-z0-9._-]{0,63}\*?|\*|O=[^\p{
 const ETCD_WHO = /^client:etcd:(?:[^\s\p{Cc}*,]{1,1536}\*?|\*)$/u;
 /** etcd clients without credentials. */
 export const ETCD_CLIENT = 'client:etcd';
-/** What the rules for etcd users begin with. */
+/** The prefix of the rules for etcd users. */
 export const ETCD_USERS = 'client:etcd:';
-/** Rights that are for something: `read:KEY`. */
+/** Permissions that need a target, as in `read:KEY`. */
 const WITH_TARGET = ['read', 'write', 'watch', 'call'];
 export const ADMINISTER = 'administer';

@@ -14,10 +14,10 @@ export type DeniedCertificate = v.InferOutput<typeof deniedSchema>;
 const countSchema = v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(0)));
 const limitSchema = v.object({ prefix: v.string(), bytesMax: countSchema, keysMax: countSchema });
 
-/** What the keys of the metadata with a prefix may have together, and what they have. */
+/** The limits and the current usage of the metadata keys with a prefix. */
 export interface KeyLimitUse {
   readonly prefix: string;
-  /** Most bytes of these keys and their values, without their history. */
+  /** Maximum size of these keys and their values, without their history. */
   readonly bytesMax?: number | undefined;
   readonly keysMax?: number | undefined;
   readonly bytes: number;
@@ -25,20 +25,20 @@ export interface KeyLimitUse {
 }
 
 /**
- * The rules and the deny list of the cluster, as every director serves them. `watch` is for all nodes, but clients get no
- * rules. The other methods need the right `administer`.
+ * The rules and the deny list of the cluster, as every director serves them. `watch` is for all nodes, but clients get no rules.
+ * The other methods need the permission `administer`.
  */
 export const AccessService = defineService('flotilla.access', {
-  /** The present state, and after each change the new one. Messages without a state show that the director is alive. */
+  /** Streams the current state, then the new one after each change. Messages without a state are heartbeats. */
   watch: serverStream<Record<string, never>, Partial<AccessState>>({ idempotent: true }),
   rules: unary<Record<string, never>, Pick<AccessState, 'rules'>>({ idempotent: true }),
-  /** Replaces the rule for `who`. Without `rights` the installed one applies again, or a more general one. */
+  /** Replaces the rule for `who`. Without `rights` the default rule applies again, or a more general one. */
   setRule: unary<{ readonly who: string; readonly rights?: readonly string[] | undefined }, Record<string, never>>({
     input: v.config(v.object({ who: v.string(), rights: v.optional(v.array(v.string())) }), { abortEarly: true }),
   }),
   denied: unary<Record<string, never>, { readonly certificates: readonly DeniedCertificate[] }>({ idempotent: true }),
   deny: unary<DeniedCertificate, Record<string, never>>({ input: deniedSchema }),
-  /** Takes a certificate off the deny list. */
+  /** Removes a certificate from the deny list. */
   readmit: unary<Pick<DeniedCertificate, 'fingerprint'>, Record<string, never>>({
     input: v.object({ fingerprint: fingerprintSchema }),
   }),
@@ -47,7 +47,7 @@ export const AccessService = defineService('flotilla.access', {
   setLimit: unary<Omit<KeyLimitUse, 'bytes' | 'keys'>, Record<string, never>>({ input: limitSchema }),
 });
 
-/** The longest time in which a node that uses `watch` hears nothing from the director. */
+/** Maximum interval between two messages of `watch`. */
 export const ACCESS_HEARTBEAT_MS = 1_000;
 
 /** Returns the state in a message of `watch`, if it has one. @throws RpcError `PEER_VIOLATION` */

@@ -25,7 +25,7 @@ import type { ClientMemory } from './memory.js';
 import type { ResponseHeader } from './messages.js';
 import type { Draft } from './protobuf/schema.js';
 
-/** Writes down what administrators do, and what is denied. */
+/** The audit log for administrative actions and denied calls. */
 export interface CallAudit {
   /** @param method such as `etcdserverpb.KV/Put` */
   denied(user: MetadataUser, method: string, error: GrpcError): void;
@@ -49,22 +49,22 @@ export interface EtcdHost {
   changeMembers(change: MemberChange, askedBy: NodeId, timeoutMs: number): Promise<void>;
   /** The users and roles, as this director knows them. */
   readonly accounts: () => EtcdAccounts;
-  /** Calls `listener` after each change of the rules. Returns a function that stops that. */
+  /** Calls `listener` after each change of the rules. Returns a function that removes the listener. */
   onAccessChange(listener: () => void): () => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
 }
 
-/** What the services of etcd share: access to the metadata with the rights of the caller. */
+/** State shared by the etcd services, and access to the metadata store with the caller's permissions. */
 export class EtcdContext {
   readonly host: EtcdHost;
   readonly memory: ClientMemory;
   readonly audit: CallAudit;
   readonly alarms: Alarms;
   readonly leaseIds: LeaseIds;
-  readonly longReads = new OneByOne();
-  private readonly queueWrites = new OneByOne(QUEUE_WRITES_MAX);
+  readonly largeReads = new UserSemaphore();
+  private readonly queueWrites = new UserSemaphore(QUEUE_WRITES_MAX);
   private readonly clusterId: number;
   private readonly memberId: number;
   private readonly names = new WeakMap<MetadataUser, string>();
@@ -156,12 +156,12 @@ export class EtcdContext {
   }
 
   /**
-   * Runs a part of a read when it is the caller's turn. It may take a few milliseconds, so others never wait long. All
-   * connections with the same certificate take turns together. Nothing is read for a caller that has given up.
+   * Schedules one slice of a read. A slice takes a few milliseconds at most, and callers are served round-robin; all connections
+   * with the same certificate count as one caller. The slice is skipped if the caller has cancelled.
    *
    * @throws GrpcError
    */
-  async inTurn<Result>(call: Caller, read: () => Result): Promise<Result> {
+  async schedule<Result>(call: Caller, read: () => Result): Promise<Result> {
     try {
       return await this.host.store.reads.run(this.nameOf(call.user), call.timeoutMs, () => {
         if (call.isCancelled ?? call.signal?.aborted) throw CANCELLED;
@@ -172,13 +172,13 @@ export class EtcdContext {
     }
   }
 
-  /** Like {@link inTurn}, for what takes longer: no other such part runs in the same turn of the event loop. */
-  inPart<Result>({ user }: Caller, read: () => Result): Promise<Result> {
+  /** Like {@link schedule}, for a longer slice: at most one of these runs per event-loop iteration. */
+  scheduleAlone<Result>({ user }: Caller, read: () => Result): Promise<Result> {
     return this.host.store.reads.runPart(this.nameOf(user), read);
   }
 
   /**
-   * Reads the present state of this director. Replies with 1,000 items at most, or counts 10,000 keys and names the last one.
+   * Reads the current state of this director. Returns at most 1,000 items, or counts 10,000 keys and names the last one.
    *
    * @throws GrpcError
    */
@@ -193,35 +193,39 @@ export class EtcdContext {
   }
 
   /**
-   * Executes a command that changes nothing on the present state of this director, when it is the caller's turn.
+   * Schedules a read-only command against the current state of this director.
    *
    * @throws GrpcError
    */
   async answer<Command extends ReadCommand>(command: Command, call: Caller): Promise<ReplyTo<Command>> {
     const { guard, store } = this.host;
-    return await this.inTurn(call, () => {
+    return await this.schedule(call, () => {
       guard.admitCommand(command, call.user).check?.();
       return { answer: store.machine.read(command), revision: store.machine.revision } as ReplyTo<Command>;
     });
   }
 
-  /** Runs a long read after those that the caller has begun before; see {@link OneByOne}. @throws GrpcError */
-  oneByOne<Result>(call: Caller, read: () => Promise<Result>): Promise<Result> {
-    return this.inTurnOf(this.longReads, call, read);
+  /** Runs a large read after the caller's earlier ones; see {@link UserSemaphore}. @throws GrpcError */
+  queueLargeRead<Result>(call: Caller, read: () => Promise<Result>): Promise<Result> {
+    return this.runLimited(this.largeReads, call, read);
   }
 
   /**
-   * Runs the writes by which a client enters or leaves the queue of a lock, a few of each user at a time. Thousands at once would hold
-   * up all other writes. @throws GrpcError
+   * Runs the writes by which a client enters or leaves the queue of a lock, with a concurrency limit per user. Thousands of
+   * concurrent ones would block all other writes. @throws GrpcError
    */
-  atQueue<Result>(call: Caller, write: () => Promise<Result>): Promise<Result> {
-    return this.inTurnOf(this.queueWrites, call, write);
+  limitQueueWrite<Result>(call: Caller, write: () => Promise<Result>): Promise<Result> {
+    return this.runLimited(this.queueWrites, call, write);
   }
 
-  /** Work whose time is over before its turn is not done. */
-  private inTurnOf<Result>(turns: OneByOne, { user, timeoutMs }: Caller, work: () => Promise<Result>): Promise<Result> {
+  /** Skips work whose deadline has passed while it was queued. */
+  private runLimited<Result>(
+    semaphore: UserSemaphore,
+    { user, timeoutMs }: Caller,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
     const endMs = this.host.clock.nowMs() + timeoutMs;
-    return turns.run(this.nameOf(user), () => {
+    return semaphore.run(this.nameOf(user), () => {
       if (this.host.clock.nowMs() >= endMs) throw etcdError('timeout');
       return work();
     });
@@ -236,7 +240,7 @@ export class EtcdContext {
     };
   }
 
-  /** The name by which the caller takes turns and places. */
+  /** The caller's name for fair scheduling and quotas. */
   nameOf(user: MetadataUser): string {
     let name = this.names.get(user);
     if (name === undefined) {
@@ -249,28 +253,28 @@ export class EtcdContext {
 }
 
 /**
- * Lets each user do one thing at a time, or a few. Long reads of the same user that take turns would all be half done at the same
- * time, and need memory for all of them until the first one is complete.
+ * A per-user semaphore. Without it, the large reads of one user would be interleaved, and all of them would hold memory until the
+ * first one completes.
  */
-export class OneByOne {
-  private readonly atOnce: number;
-  /** For each user who has a turn: how many, and those who wait for one. */
-  private readonly users = new Map<string, { turns: number; readonly waiting: FixedQueue<() => void> }>();
+export class UserSemaphore {
+  private readonly concurrency: number;
+  /** For each user who holds a slot: the number of slots held, and the waiters. */
+  private readonly users = new Map<string, { slots: number; readonly waiting: FixedQueue<() => void> }>();
 
-  constructor(atOnce = 1) {
-    this.atOnce = atOnce;
+  constructor(concurrency = 1) {
+    this.concurrency = concurrency;
   }
 
-  /** Takes a turn of the user if one is free. */
+  /** Acquires one of the user's slots if one is free. */
   takeNow(user: string): boolean {
     const known = this.users.get(user);
-    if (known === undefined) this.users.set(user, { turns: 1, waiting: new FixedQueue() });
-    else if (known.turns < this.atOnce) known.turns += 1;
+    if (known === undefined) this.users.set(user, { slots: 1, waiting: new FixedQueue() });
+    else if (known.slots < this.concurrency) known.slots += 1;
     else return false;
     return true;
   }
 
-  /** Resolves when it is the caller's turn, which lasts until {@link give}. */
+  /** Resolves when the caller has a slot, which it holds until {@link give}. */
   async take(user: string): Promise<void> {
     if (this.takeNow(user)) return;
     await new Promise<void>((resolve) => this.users.get(user)?.waiting.push(resolve));
@@ -280,11 +284,11 @@ export class OneByOne {
     const known = this.users.get(user);
     const next = known?.waiting.shift();
     if (next !== undefined) next();
-    else if (known !== undefined && known.turns > 1) known.turns -= 1;
+    else if (known !== undefined && known.slots > 1) known.slots -= 1;
     else this.users.delete(user);
   }
 
-  /** Does `work` in a turn of the user. */
+  /** Runs `work` while holding one of the user's slots. */
   async run<Result>(user: string, work: () => Promise<Result>): Promise<Result> {
     await this.take(user);
     try {

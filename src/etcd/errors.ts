@@ -2,8 +2,8 @@ import { RpcError, type RpcReason } from '../base/index.js';
 import { GrpcError, STATUS } from './grpc/status.js';
 
 /**
- * The errors of etcd with their texts, which its clients compare (`api/v3rpc/rpctypes/error.go` of etcd, Copyright The
- * etcd Authors, licensed under the Apache License 2.0).
+ * etcd's errors and their texts, which its clients compare (`api/v3rpc/rpctypes/error.go` of etcd, Copyright The etcd Authors,
+ * licensed under the Apache License 2.0).
  */
 const ERRORS = {
   emptyKey: [STATUS.invalidArgument, 'key is not provided'],
@@ -51,7 +51,7 @@ const ERRORS = {
 
 export type EtcdReason = keyof typeof ERRORS;
 
-/** Returns the same object each time if there is no cause: to make one takes longer than to refuse a call. */
+/** Returns the same object each time if there is no cause: creating an error costs more than rejecting the call. */
 export function etcdError(reason: EtcdReason, options?: ErrorOptions): GrpcError {
   const [status, text] = ERRORS[reason];
   if (options !== undefined) return new GrpcError(status, `etcdserver: ${text}`, options);
@@ -67,7 +67,7 @@ export function isEtcdError(thrown: unknown, reason: EtcdReason): thrown is Grpc
 }
 
 /**
- * The error of etcd for what a part of Flotilla has thrown.
+ * Maps a Flotilla error to an etcd error.
  *
  * @param invalid what `KV_INVALID` means in this case
  */

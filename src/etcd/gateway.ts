@@ -39,7 +39,7 @@ import { type EtcdTlsOptions, TlsAcceptor } from './tls.js';
 import { watchMethods } from './watch/service.js';
 
 export interface EtcdGatewayOptions {
-  /** `HOST:PORT`, with `http://` to allow plaintext beyond loopback, or with `https://` to refuse it there too. */
+  /** `HOST:PORT`, with `http://` to allow plaintext beyond loopback, or with `https://` to reject it there too. */
   readonly listen: string;
   readonly host: EtcdHost;
   /** Whether requests that are not gRPC may change something without credentials. */
@@ -48,16 +48,16 @@ export interface EtcdGatewayOptions {
   readonly etcdTls?: EtcdTlsOptions | undefined;
   /** What clients may do, by their certificate. */
   readonly access: AccessPolicy;
-  /** Most bytes that all clients together may make the director keep. */
+  /** Maximum size of the requests and replies that the director buffers for all clients together. */
   readonly bufferBytesMax: number;
-  /** Writes down what administrators do. Denied calls go to `access`. */
+  /** Records an administrative action in the audit log. Denied calls go to `access`. */
   acted(call: Omit<ForbiddenCall, 'error'>, input: object, result: string): void;
   /** Whether the cluster or the director's own deny list has revoked the certificate with this fingerprint. */
   isDenied(fingerprint: string): boolean;
 }
 
 /**
- * Serves the metadata of a director to clients of etcd v3: gRPC, its JSON form, and requests for single keys, all on one port.
+ * Serves the metadata of a director to etcd clients v3: gRPC, its JSON form, and requests for single keys, all on one port.
  * Clients without a certificate have the identity `client:etcd`, and etcd users `client:etcd:NAME`.
  */
 export class EtcdGateway {
@@ -71,7 +71,7 @@ export class EtcdGateway {
   private readonly leaders: LeaderWatch;
   private readonly connections = new Map<Socket, Http2Connection | PacedSocket>();
   private readonly quota = new Quota(CONNECTIONS_MAX);
-  /** By the socket, or by the one that the server for HTTP/1.1 has got. */
+  /** Keyed by the socket, and by the wrapper that the HTTP/1.1 server receives. */
   private readonly users = new WeakMap<Duplex, EtcdCaller>();
   private readonly encrypted = new WeakSet<EtcdCaller>();
   private readonly context: EtcdContext;
@@ -111,7 +111,7 @@ export class EtcdGateway {
       methods,
       callers,
       allowsWrites: options.httpWrites,
-      // Plaintext beyond loopback is the operator's choice, and the names of the machine are not known.
+      // Plaintext beyond loopback is the operator's choice, and the machine's host names are unknown.
       allowsHost: (connection, name) =>
         this.encrypted.has(connection) || !isLoopback(listen.host) || isOwnHost(name, listen.host),
     });
@@ -132,7 +132,7 @@ export class EtcdGateway {
       },
       acceptHttp: (...request) => httpApi.accept(...request),
     });
-    this.timer = this.armLook();
+    this.timer = this.armCheck();
   }
 
   /** @throws FlotillaError `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`, `CERT_MISSING`, `CERT_INVALID`, `FILE_UNUSABLE` */
@@ -164,7 +164,7 @@ export class EtcdGateway {
     return gateway;
   }
 
-  /** The URL for clients. `host` stands for an address that means all interfaces. */
+  /** The URL for clients. `host` replaces a wildcard address. */
   urlFor(host: string): string {
     const isWildcard = this.address.host === '0.0.0.0' || this.address.host === '::';
     const address = formatAddress(isWildcard ? { host, port: this.address.port } : this.address);
@@ -182,7 +182,7 @@ export class EtcdGateway {
     }
   }
 
-  /** Accepts no more calls. Those in progress may finish. */
+  /** Accepts no more calls. In-flight calls may finish. */
   drain(): void {
     this.server.close();
     this.http.closeIdleConnections();
@@ -191,7 +191,7 @@ export class EtcdGateway {
 
   close(): void {
     this.server.close();
-    this.http.close(); // It ends the timer with which it looks for slow requests.
+    this.http.close(); // Stops its timer for request timeouts.
     this.tls.close();
     this.timer.cancel();
     this.leaders.close();
@@ -199,7 +199,7 @@ export class EtcdGateway {
     for (const socket of this.connections.keys()) socket.destroy();
   }
 
-  /** Bytes of replies that clients have not taken. */
+  /** Bytes of replies that clients have not read. */
   private waitingBytes(): number {
     let bytes = 0;
     for (const { waitingBytes } of this.connections.values()) bytes += waitingBytes;
@@ -227,16 +227,16 @@ export class EtcdGateway {
     };
   }
 
-  private armLook(): Timer {
+  private armCheck(): Timer {
     // Serializable reads need no leader after that, so it must not wait for the first call.
-    if (!this.context.hasCaughtUp) this.context.barrier(LOOK_MS).catch(() => undefined);
-    const look = (): void => {
+    if (!this.context.hasCaughtUp) this.context.barrier(CHECK_MS).catch(() => undefined);
+    const check = (): void => {
       this.closeDenied();
       this.callers.tokens.forgetExpired();
       this.stalled.look(this.waitingClients(), this.memory.excessBytes);
-      this.timer = this.armLook();
+      this.timer = this.armCheck();
     };
-    return this.options.host.clock.setTimer(LOOK_MS, look, { unref: true });
+    return this.options.host.clock.setTimer(CHECK_MS, check, { unref: true });
   }
 
   private onConnection(socket: Socket, protocol: Protocol, onKnown: () => void): void {
@@ -253,7 +253,7 @@ export class EtcdGateway {
   }
 
   private serve(socket: Socket, protocol: 'http2' | 'http1', client: PeerIdentity): void {
-    // One stranger must not use up the connections of all who log in with a password.
+    // One anonymous host must not use up the connections of all clients that log in with a password.
     const name = client === ANONYMOUS ? `${socket.remoteAddress}` : `${client.role}:${client.id}`;
     const isDenied = this.options.isDenied(client.fingerprint);
     if (isDenied || !this.quota.take(name)) {
@@ -283,7 +283,7 @@ function denied({ id }: PeerIdentity): string {
   return `the certificate of ${id} is on the deny list`;
 }
 
-/** All services of etcd. */
+/** All etcd services. */
 export function etcdMethods(context: EtcdContext, callers: Callers): Methods<MetadataUser> {
   return {
     ...kvMethods(context),
@@ -297,8 +297,8 @@ export function etcdMethods(context: EtcdContext, callers: Callers): Methods<Met
 }
 
 /**
- * Ends the streams of clients that want a leader (the header `hasleader`) when this director has lost contact to it for some
- * time. They go on at another director.
+ * Ends the streams that require a leader (the `hasleader` header) when this director has been without one for some time, so that
+ * their clients fail over.
  */
 export class LeaderWatch {
   private readonly group: Pick<ReplicatedGroup, 'leadership'>;
@@ -310,13 +310,13 @@ export class LeaderWatch {
   constructor(group: Pick<ReplicatedGroup, 'leadership' | 'onLeadership'>, clock: Clock) {
     this.group = group;
     this.clock = clock;
-    this.stopListening = group.onLeadership(() => this.look());
+    this.stopListening = group.onLeadership(() => this.check());
   }
 
-  /** Calls `end` when the leader is lost. Returns a function that forgets it. */
+  /** Calls `end` when the leader is lost. Returns a function that unregisters it. */
   add(end: (error: GrpcError) => void): () => void {
     this.streams.add(end);
-    this.look();
+    this.check();
     return () => this.streams.delete(end);
   }
 
@@ -325,7 +325,7 @@ export class LeaderWatch {
     this.timer?.cancel();
   }
 
-  private look(): void {
+  private check(): void {
     if (this.group.leadership.leader !== undefined) {
       this.timer?.cancel();
       this.timer = undefined;
@@ -339,12 +339,12 @@ export class LeaderWatch {
   }
 }
 
-/** How often the gateway looks for certificates that have expired, and for clients that take no replies. */
-const LOOK_MS = 5_000;
+/** How often the gateway checks for expired certificates and stalled clients. */
+const CHECK_MS = 5_000;
 const CONNECTIONS_MAX = 10_000;
 const OPEN_TO_ALL =
   'etcd authentication is disabled, so everyone who reaches this port has the permissions of client:etcd; run `etcdctl auth enable`';
-/** By so much a gRPC message may exceed the request size, as in etcd. */
+/** How far a gRPC message may exceed the request size limit, as in etcd. */
 const GRPC_EXTRA_BYTES = 512 * 1024;
 /** An election is usually over sooner. */
 const LEADER_LOST_MS = 3_000;

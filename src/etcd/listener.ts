@@ -4,20 +4,17 @@ import { formatAddress, parseAddress, type SocketAddress } from '../base/index.j
 import { listenOn } from '../system/index.js';
 import { type RejectionLog, remoteOf } from './rejections.js';
 
-/** What a connection speaks, according to its first bytes. */
+/** The protocol of a connection, detected from its first bytes. */
 export type Protocol = 'tls' | 'http2' | 'http1';
 
-/**
- * Gets a socket unread, with the protocol that its first bytes announce. It calls `onKnown` when it knows whose connection
- * that is.
- */
+/** Receives an unread socket with its protocol, and calls `onKnown` once it has identified the client. */
 export type OnConnection = (socket: Socket, protocol: Protocol, onKnown: () => void) => void;
 
 /**
- * Listens on one port for everything that clients of etcd speak. Connections that speak nothing of this are closed.
+ * Listens on one port for all protocols of etcd clients, and closes connections that use another.
  *
- * Strangers can open connections and say nothing. When there are many of which nobody knows whose they are, the oldest ones
- * are closed. Those of clients are known much sooner.
+ * Anyone can open connections and send nothing. When too many are unidentified, the oldest are closed; real clients are identified
+ * long before that.
  *
  * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`
  */
@@ -65,7 +62,7 @@ function protocolOf(chunk: Buffer): Protocol | undefined {
   return METHODS.some((method) => method.startsWith(word)) ? 'http1' : undefined;
 }
 
-/** Where clients of etcd are served, and whether they may do without TLS. */
+/** Where etcd clients are served, and whether plaintext is allowed. */
 export interface EtcdAddress extends SocketAddress {
   readonly allowsPlaintext: boolean;
 }

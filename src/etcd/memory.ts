@@ -1,9 +1,6 @@
 import type { Socket } from 'node:net';
 
-/**
- * Limits what all clients together can make a director keep: the beginnings of requests whose rest does not come, and replies
- * that nobody takes.
- */
+/** Limits the memory that all clients together can occupy on a director, with incomplete requests and unread replies. */
 export class ClientMemory {
   private readonly waitingBytes: () => number;
   private readonly receivedBytesMax: number;
@@ -12,8 +9,8 @@ export class ClientMemory {
   private preparedBytes = 0;
 
   /**
-   * @param waitingBytes returns the bytes of all replies that clients have not taken
-   * @param bytesMax what the node may keep for these clients: half of it for requests, and half for replies
+   * @param waitingBytes returns the bytes of all replies that clients have not read
+   * @param bytesMax the budget for these clients: half of it for requests, and half for replies
    */
   constructor(waitingBytes: () => number, bytesMax = Number.POSITIVE_INFINITY) {
     this.waitingBytes = waitingBytes;
@@ -21,51 +18,51 @@ export class ClientMemory {
     this.waitingBytesMax = Math.min(WAITING_BYTES_MAX, bytesMax / 2);
   }
 
-  /** Whether no more should be sent until clients have taken what waits. */
+  /** Whether sending should pause until clients have read their pending replies. */
   get isFull(): boolean {
     return this.excessBytes > 0;
   }
 
-  /** By how many bytes the limit is exceeded. It is negative while there is room. */
+  /** By how many bytes the limit is exceeded. Negative while below the limit. */
   get excessBytes(): number {
     return this.waitingBytes() + this.preparedBytes - this.waitingBytesMax;
   }
 
-  /** Counts bytes of a long reply that is not complete yet. A negative number ends that. */
+  /** Counts bytes of a large reply that is not complete yet. A negative number releases them. */
   prepare(bytes: number): void {
     this.preparedBytes += bytes;
   }
 
-  /** Counts received bytes that are kept. Returns false when there is no room for them. */
+  /** Reserves memory for received bytes. Returns false if they do not fit. */
   take(bytes: number): boolean {
     if (this.receivedBytes + bytes > this.receivedBytesMax) return false;
     this.receivedBytes += bytes;
     return true;
   }
 
-  /** Counts bytes that are kept no longer. */
+  /** Releases memory that {@link take} has reserved. */
   give(bytes: number): void {
     this.receivedBytes -= bytes;
   }
 }
 
-/** A client for which replies wait. */
+/** A client with unsent replies. */
 export interface WaitingClient {
   readonly socket: Pick<Socket, 'bytesWritten' | 'writableLength' | 'destroy'>;
   readonly waitingBytes: number;
 }
 
 /**
- * Closes connections of clients that take none of their replies while there is no room for those of others. Without that, a
- * hundred silent clients could keep everybody else from long replies for ever.
+ * Disconnects clients that do not read their replies while the reply budget is exhausted. Otherwise a hundred stalled clients
+ * could block large replies to everyone else indefinitely.
  */
 export class StalledClients {
-  /** How many bytes each client had taken at the last look. */
+  /** How many bytes each client had read at the last check. */
   private taken = new Map<WaitingClient['socket'], number>();
 
   /**
-   * Call it at regular intervals. Of the clients that have taken nothing since the last call, those that hold most lose their
-   * connection, until `excessBytes` are free.
+   * Call it periodically. Among the clients that have read nothing since the last call, it disconnects those with the largest
+   * backlog until `excessBytes` are free.
    */
   look(clients: Iterable<WaitingClient>, excessBytes: number): void {
     const before = this.taken;

@@ -1,7 +1,7 @@
 import { type Clock, escapeText, formatAddress, type Logger, type SocketAddress, type Timer } from '../base/index.js';
 
 /**
- * Logs the clients that the port rejects, with the cause. Clients retry quickly and strangers can connect, so within an interval the
+ * Logs the clients that the port rejects, with the cause. Clients retry quickly and anyone can connect, so within an interval the
  * same cause from the same host shares a line, and the number of lines is limited.
  */
 export class RejectionLog {
@@ -17,7 +17,7 @@ export class RejectionLog {
     this.logger = logger;
   }
 
-  /** @param cause may contain text of the client */
+  /** @param cause may contain text from the client */
   add(remote: SocketAddress, cause: string): void {
     this.timer ??= this.clock.setTimer(INTERVAL_MS, () => this.summarize(), { unref: true });
     const text = escapeText(cause.slice(0, CAUSE_CHARS_MAX));

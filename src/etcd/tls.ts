@@ -24,11 +24,11 @@ import { type RejectionLog, remoteOf } from './rejections.js';
 
 /** TLS on the port for etcd clients, where it differs from that between nodes. */
 export interface EtcdTlsOptions {
-  /** The certificate that the director shows, for clients that trust another authority, and its key. Default: the node's. */
+  /** The certificate that the director presents, for clients that trust another CA, and its key. Default: the node's. */
   readonly certFile?: string | undefined;
   readonly keyFile?: string | undefined;
   /**
-   * Further authorities for client certificates. The common name of such a certificate is its etcd user, and it never gives the
+   * Additional CAs for client certificates. The common name of such a certificate is its etcd user, and it never gives the
    * identity of a node. Default: none.
    */
   readonly clientCaFile?: string | undefined;
@@ -43,7 +43,7 @@ export interface TlsAcceptorOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly rejections: Pick<RejectionLog, 'add'>;
-  /** Gets each connection, with its protocol and the identity of its client. */
+  /** Receives each connection, with its protocol and the identity of its client. */
   readonly accept: (socket: TLSSocket, protocol: 'http2' | 'http1', client: PeerIdentity) => void;
 }
 
@@ -56,11 +56,11 @@ interface PortCredentials {
   readonly forUsers: Credentials | undefined;
 }
 
-/** Makes TLS connections out of sockets that something else has accepted. Changed certificate files are used within a minute. */
+/** Terminates TLS on sockets that the listener has accepted. Changed certificate files are used within a minute. */
 export class TlsAcceptor {
   private readonly options: TlsAcceptorOptions;
   private readonly server: Server;
-  /** What to call when the client is known, by the address of a socket in the handshake. */
+  /** Callbacks for completed handshakes, by remote address. */
   private readonly handshakes = new Map<string, () => void>();
   private credentials: PortCredentials;
   private timer: Timer;
@@ -70,7 +70,7 @@ export class TlsAcceptor {
   private constructor(options: TlsAcceptorOptions, credentials: PortCredentials) {
     this.options = options;
     this.credentials = credentials;
-    // Node.js would drop a client with an untrusted certificate without a word. `identify` rejects it, and names the cause.
+    // Node.js would silently drop a client with an untrusted certificate. `identify` rejects it, and names the cause.
     const verify = { requestCert: true, rejectUnauthorized: false };
     this.server = createServer({ ...credentials.context, ...verify, ...PROTOCOLS }, (socket) => this.onSecure(socket));
     this.server.on('tlsClientError', (error: Error & { readonly reason?: string }, socket) => {
@@ -86,7 +86,7 @@ export class TlsAcceptor {
     return new TlsAcceptor(options, await loadCredentials(options, undefined));
   }
 
-  /** Begins the handshake on a socket of which nothing was read. Calls `onKnown` when the client is accepted. */
+  /** Begins the handshake on an unread socket. Calls `onKnown` when the client is accepted. */
   accept(socket: Socket, onKnown: () => void): void {
     const address = addressOf(socket);
     this.handshakes.set(address, onKnown);
@@ -157,7 +157,7 @@ export class TlsAcceptor {
   }
 }
 
-/** @param previous what is in use; a renewal of the node's certificate that is worse is rejected */
+/** @param previous the credentials in use, against which a renewed node certificate is checked */
 async function loadCredentials(
   { tls, etcdTls = {}, clock }: TlsAcceptorOptions,
   previous: PortCredentials | undefined,
@@ -196,7 +196,7 @@ function chainOf(peer: DetailedPeerCertificate): Credentials['chain'] {
   return [new X509Certificate(peer.raw), ...[...issuers].map(({ raw }) => new X509Certificate(raw))];
 }
 
-/** Of several, etcd takes the last. */
+/** If there are several, etcd uses the last. */
 function commonName(name: { readonly CN?: string | readonly string[] | undefined } | undefined): string {
   return [name?.CN ?? []].flat().at(-1) ?? '';
 }

@@ -1,16 +1,16 @@
 import { type EtcdAccountRecord, type EtcdAccounts, etcdAccountKey } from '../../access/index.js';
 import { singleKey, type TxnOp } from '../../metadata/index.js';
-import { type EtcdContext, OneByOne } from '../context.js';
+import { type EtcdContext, UserSemaphore } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import type { Changes } from './changes.js';
 
 /**
- * Writes changes of users and roles. Each transaction also writes the state record, and depends on the one that its changes were
- * derived from. So concurrent changes at different directors take effect one after the other.
+ * Writes changes of users and roles. Each transaction also writes the state record, and succeeds only if that record is unchanged
+ * since the changes were derived. This serializes concurrent changes at different directors.
  */
 export class AccountWriter {
   private readonly context: EtcdContext;
-  private readonly queue = new OneByOne();
+  private readonly queue = new UserSemaphore();
 
   constructor(context: EtcdContext) {
     this.context = context;

@@ -11,7 +11,7 @@ import { isCurrent, type Login, Tokens } from './tokens.js';
 /** The headers of a request, by their names in lower case. */
 export type RequestHeaders = Pick<ReadonlyMap<string, string>, 'get'>;
 
-/** Decides who makes a call, and whether it may begin. What the caller may do, the access rules decide. */
+/** Authenticates calls and admits or rejects them. Authorization is left to the access rules. */
 export class Callers {
   readonly tokens: Tokens;
   private readonly context: EtcdContext;
@@ -82,7 +82,7 @@ export class Callers {
 
 /** A client with the credentials of a request. Its permissions follow each change of rules, users and roles, also within a stream. */
 export class EtcdCaller implements MetadataUser {
-  /** Who the client is by its connection. */
+  /** The identity of the connection. */
   readonly certified: CallingPeer;
   readonly remote: SocketAddress;
   readonly token: string | undefined;
@@ -115,7 +115,7 @@ export class EtcdCaller implements MetadataUser {
     return this.peer.id;
   }
 
-  /** Whether it has shown a certificate or a valid token. */
+  /** Whether it has presented a certificate or a valid token. */
   get hasCredentials(): boolean {
     return (
       this.certified.fingerprint !== '' || (this.login !== undefined && isCurrent(this.login, this.host.accounts()))
@@ -141,7 +141,7 @@ export class EtcdCaller implements MetadataUser {
     this.peer.demand(right);
   }
 
-  /** Returns a caller that keeps the present identity, for the audit log. */
+  /** Returns a caller that keeps the current identity, for the audit log. */
   pinned(): EtcdCaller {
     return new EtcdCaller(this.host, this.peer, this.remote, undefined);
   }
@@ -169,5 +169,6 @@ const PUBLIC: ReadonlySet<string> = new Set([
   '/grpc.health.v1.Health/Check',
   '/grpc.health.v1.Health/Watch',
 ]);
-const NO_CREDENTIALS = 'authentication is enabled, and it has sent neither a token nor a certificate that names a user';
+const NO_CREDENTIALS =
+  'authentication is enabled, and the client sent neither a token nor a certificate that names a user';
 const CATCH_UP_MS = 5_000;

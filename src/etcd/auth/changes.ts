@@ -1,4 +1,4 @@
-/** The rules of etcd for changing users and roles. Each function returns the records to write, or throws etcd's error. */
+/** etcd's rules for changing users and roles. Each function returns the records to write, or throws etcd's error. */
 import {
   ETCD_ROOT,
   type EtcdAccountRecord,

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { Quota } from '../../base/index.js';
-import { OneByOne } from '../context.js';
+import { UserSemaphore } from '../context.js';
 import { CANCELLED, TOO_MANY } from '../grpc/status.js';
 
-/** Who waits for a hash. */
+/** A caller that waits for a hash. */
 export interface HashRequester {
   /** Requesters with different names are served round-robin. */
   readonly name: string;
@@ -14,15 +14,15 @@ export interface HashRequester {
 }
 
 /**
- * Hashes and verifies passwords off the event loop, one at a time: each takes a thread of the pool that also writes the log, and 32 MiB.
- * New hashes are scrypt. Those of bcrypt come from etcd.
+ * Hashes and verifies passwords off the event loop, one at a time: each takes a thread of the pool that also writes the log, and
+ * 32 MiB. New hashes are scrypt. bcrypt hashes come from etcd.
  */
 export class Passwords {
   private readonly waiting = new Quota(WAITING_MAX);
-  private readonly requesters = new OneByOne();
-  private readonly all = new OneByOne();
+  private readonly requesters = new UserSemaphore();
+  private readonly all = new UserSemaphore();
 
-  /** @throws GrpcError when too many wait, or the requester has given up */
+  /** @throws GrpcError when the queue is full, or the requester has cancelled */
   hash(password: string, requester: HashRequester): Promise<string> {
     return this.queued(requester, async () => {
       const salt = randomBytes(SALT_BYTES);
@@ -30,7 +30,7 @@ export class Passwords {
     });
   }
 
-  /** Takes the usual time also for a hash that nothing matches, so that the answer does not tell which users exist. @throws as `hash` */
+  /** Takes the usual time even for a hash that nothing matches, so that timing does not reveal which users exist. @throws as `hash` */
   matches(password: string, hash: string, requester: HashRequester): Promise<boolean> {
     return this.queued(requester, async () => {
       if (isBcryptHash(hash)) return await matchesBcrypt(password, hash);

@@ -17,8 +17,8 @@ type Plan = (accounts: EtcdAccounts) => changes.Changes;
 type HeaderOnly = Draft<typeof pb.AuthEnableResponse>;
 
 /**
- * etcd's service Auth. Managing users and roles needs the permission `administer`, also while authentication is disabled: otherwise
- * any client could make itself root.
+ * etcd's Auth service. Managing users and roles needs the permission `administer`, also while authentication is disabled:
+ * otherwise any client could make itself root.
  */
 export function authMethods(context: EtcdContext, callers: Callers): Methods<MetadataUser> {
   const auth = new AuthService(context, callers);
@@ -147,7 +147,7 @@ class AuthService {
     return etcdError('authFailed');
   }
 
-  /** Returns the latest accounts to administrators, and to others if `isOwn` says so. @throws GrpcError; RpcError `FORBIDDEN` */
+  /** Returns the latest accounts to administrators, and to others if `isOwn` returns true. @throws GrpcError; RpcError `FORBIDDEN` */
   async read(call: AuthCall, isOwn: (accounts: EtcdAccounts) => boolean): Promise<EtcdAccounts> {
     await this.context.barrier(call.timeoutMs);
     const accounts = this.context.host.accounts();
@@ -177,7 +177,7 @@ class AuthService {
     return { header: this.context.header() };
   }
 
-  /** An older director would go on serving clients without credentials. @throws GrpcError */
+  /** An older director would keep serving clients without credentials. @throws GrpcError */
   enabling(): Plan {
     if (this.context.host.store.machine.level >= AUTH_LEVEL) return changes.enable;
     const message = 'flotilla: a director of the cluster is too old to enforce authentication; upgrade all of them';

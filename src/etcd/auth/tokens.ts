@@ -40,7 +40,7 @@ export class Tokens {
     return `${claims}.${this.signature(claims, login)}`;
   }
 
-  /** Returns the same object for each use of a valid token, and extends its life. */
+  /** Returns the same object for each use of a valid token, and extends its expiry. */
   use(token: string): Login | undefined {
     const nowMs = this.host.clock.nowMs();
     const known = this.inUse.get(token);
@@ -85,12 +85,12 @@ export class Tokens {
   }
 }
 
-/** Whether nothing has ended the login. Each hash has its own salt, so a user that is added again is another one. */
+/** Whether the login is still valid. Each hash has its own salt, so a user that is deleted and added again does not match. */
 export function isCurrent({ name, password, enabledAt }: Omit<Login, 'usedMs'>, accounts: EtcdAccounts): boolean {
   return accounts.isEnabled && accounts.enabledAt === enabledAt && accounts.users.get(name)?.password === password;
 }
 
-/** Backups lack this key, so that nobody can make tokens from one. */
+/** Backups lack this key, so that nobody can forge tokens from one. */
 const KEY = `${RESERVED_PREFIX}etcd-token-key`;
 const FORM = /^(([\w-]{1,700})\.(\d{1,16})\.(\d{1,16}))\.([\w-]{43})$/;
 /** etcd's default of `--auth-token-ttl`. */

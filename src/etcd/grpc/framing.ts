@@ -3,15 +3,15 @@ import type { ClientMemory } from '../memory.js';
 import { GrpcError, STATUS, TOO_MANY } from './status.js';
 
 /**
- * Puts the length-prefixed messages of one stream together: a byte that says whether the message is compressed, its length
- * in four bytes, and the message.
+ * Reassembles the length-prefixed messages of one stream: a byte that says whether the message is compressed, its length in four
+ * bytes, and the message.
  */
 export class MessageAssembler {
   private readonly limits: RequestLimits;
   private readonly onMessage: (message: Buffer) => void;
   private parts: Buffer[] = [];
   private bytes = 0;
-  /** Bytes that are counted in the memory of all clients. */
+  /** Bytes that are counted against the clients' memory budget. */
   private counted = 0;
 
   constructor(limits: RequestLimits, onMessage: (message: Buffer) => void) {
@@ -19,10 +19,10 @@ export class MessageAssembler {
     this.onMessage = onMessage;
   }
 
-  /** @throws GrpcError for a message that is too long or compressed, and when clients keep too much memory */
+  /** @throws GrpcError for a message that is too large or compressed, and when the memory budget is exhausted */
   add(part: Buffer): void {
     const { memory } = this.limits;
-    // Whoever gets a whole message counts it for himself.
+    // The receiver of a complete message accounts for it.
     memory.give(this.counted);
     this.counted = 0;
     this.assemble(part);
@@ -31,7 +31,7 @@ export class MessageAssembler {
     this.counted = this.bytes;
   }
 
-  /** Forgets a message whose rest will not come. It may be called more than once. */
+  /** Discards an incomplete message. It may be called more than once. */
   release(): void {
     this.limits.memory.give(this.counted);
     this.counted = 0;
@@ -73,13 +73,13 @@ export class MessageAssembler {
 }
 
 export interface RequestLimits {
-  /** Longest request in bytes. */
+  /** Maximum size of a request. */
   readonly messageBytesMax: number;
-  /** What all clients together may keep here. */
+  /** The memory budget of all clients. */
   readonly memory: Pick<ClientMemory, 'take' | 'give' | 'isFull'>;
 }
 
-/** The prefix of a message of so many bytes. */
+/** The prefix of a message of this size. */
 export function messageHead(bytes: number): Buffer {
   const head = Buffer.alloc(MESSAGE_HEAD_BYTES);
   head.writeUInt32BE(bytes, 1);

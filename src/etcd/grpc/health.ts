@@ -4,8 +4,8 @@ import { type Methods, streaming, unary } from './method.js';
 import { GrpcError, STATUS } from './status.js';
 
 /**
- * gRPC's health service (https://github.com/grpc/grpc/blob/master/doc/health-checking.md). As in etcd, it knows only the server as a
- * whole, which serves also without a leader: `/readyz` reports that.
+ * gRPC's health service (https://github.com/grpc/grpc/blob/master/doc/health-checking.md). As in etcd, it knows only the server as
+ * a whole, which counts as serving even without a leader: `/readyz` reports that.
  */
 export function healthMethods<User>(): Methods<User> {
   return {

@@ -3,16 +3,16 @@ import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Message, Schema } from '../protobuf/schema.js';
 import type { GrpcError } from './status.js';
 
-/** Who calls, and how long he waits. */
+/** The caller and the deadline of a call. */
 export interface Call<User> {
   readonly user: User;
-  /** Time that the caller gives the call, in milliseconds. */
+  /** The caller's timeout. */
   readonly timeoutMs: number;
-  /** Aborted when the caller has given up. */
+  /** Aborted when the caller has cancelled. */
   readonly signal: AbortSignal;
   /** The same as `signal.aborted`, where the signal is only made on demand. */
   readonly isCancelled?: boolean;
-  /** Bytes of replies that the caller's connection has not taken yet. */
+  /** Bytes of replies that the caller's connection has not read yet. */
   readonly waitingBytes: number;
 }
 
@@ -40,15 +40,15 @@ export interface MessageStream<Request extends Schema, Response extends Schema, 
   readonly user: User;
   /** Aborted when the client is gone, or the call has ended. */
   readonly signal: AbortSignal;
-  /** Bytes that the client has not taken yet. */
+  /** Bytes that the client has not read yet. */
   readonly waitingBytes: number;
   /** Ends when the client sends nothing more or is gone. */
   requests(): AsyncGenerator<Message<Request>, void, undefined>;
-  /** Answers that the call has begun. Clients wait for it. */
+  /** Sends the response headers, for which clients wait. */
   begin(): void;
   send(response: Draft<Response>): void;
-  /** Resolves when the client has taken everything, or is gone. */
-  room(): Promise<void>;
+  /** Resolves when the client has read everything, or is gone. */
+  drained(): Promise<void>;
   /** Ends the call, with an error if it failed. */
   finish(error?: GrpcError): void;
 }
@@ -86,8 +86,8 @@ export function streaming<Request extends Schema, Response extends Schema, User>
 }
 
 /**
- * A response that is encoded in parts, so that a long one takes no long time at once. Each part is the encoding of some of the
- * fields; one after the other they are the whole message, whose lists have the items of all parts.
+ * A response that is encoded in parts, so that a large one does not block the event loop. Each part is the encoding of some of the
+ * fields; concatenated they form the whole message, whose lists have the items of all parts.
  */
 export class LongResponse {
   readonly parts: readonly Buffer[];

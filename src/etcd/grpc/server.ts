@@ -20,13 +20,13 @@ import { StreamCall } from './stream-call.js';
 
 export interface GrpcServerOptions<User> extends RequestLimits {
   readonly methods: Methods<User>;
-  /** Calls the function when a client that wants a leader has none here. Returns a function that forgets it. */
+  /** Calls `end` when this director loses its leader, for streams that require one. Returns a function that unregisters it. */
   readonly onLeaderLost: (end: (error: GrpcError) => void) => () => void;
   /** Called for each call that is denied, with its path. */
   readonly onDenied: (user: User, path: string, error: GrpcError) => void;
   /** Turns what a method throws into the error that the client gets. */
   readonly errorOf: (thrown: unknown) => GrpcError;
-  /** Who makes a call, by its connection and its headers. Default: the user of the connection. */
+  /** Identifies the caller from its connection and headers. Default: the user of the connection. */
   readonly callerOf?: (connection: User, headers: Headers) => User;
   /** Rejects a call by throwing. The method waits for a promise that it returns. Default: all calls are admitted. */
   readonly admit?: (user: User, path: string, headers: Headers) => Promise<void> | undefined;
@@ -54,20 +54,20 @@ export class GrpcServer<User> {
     const running = { count: 0 };
     const { methods, callerOf, admit, acceptHttp } = this.options;
     return (stream, headers) => {
-      // A client that cancels its calls does not stop what they have begun.
-      if (running.count >= RUNNING_MAX) return refused(stream, TOO_MANY);
+      // Cancelling a call does not stop the work that it has started.
+      if (running.count >= RUNNING_MAX) return rejected(stream, TOO_MANY);
       const path = headers.get(':path') ?? '';
       if (!(headers.get('content-type') ?? '').startsWith('application/grpc')) {
-        return acceptHttp?.(connection, stream, headers, running) ?? refused(stream, unknown(path));
+        return acceptHttp?.(connection, stream, headers, running) ?? rejected(stream, unknown(path));
       }
       let method = Object.hasOwn(methods, path) ? methods[path] : undefined;
-      if (method === undefined) return refused(stream, unknown(path));
+      if (method === undefined) return rejected(stream, unknown(path));
       const user = callerOf?.(connection, headers) ?? connection;
       try {
         const admitted = admit?.(user, path, headers);
         if (admitted !== undefined) method = after(admitted, method);
       } catch (thrown) {
-        return refused(stream, this.failure(thrown, user, path));
+        return rejected(stream, this.failure(thrown, user, path));
       }
       const timeoutMs = Math.min(parseTimeout(headers.get('grpc-timeout')) ?? TIMEOUT_MS, TIMEOUT_MS);
       const context = { user, path, timeoutMs, running, limits: this.options };
@@ -172,7 +172,7 @@ class UnaryCall<User> implements StreamReader, Call<User> {
     this.cancelling?.abort(CANCELLED);
   }
 
-  /** Hardly any call needs it, so it is made when it is asked for. */
+  /** Hardly any call needs it, so it is created lazily. */
   get signal(): AbortSignal {
     this.cancelling ??= new AbortController();
     if (this.isCancelled) this.cancelling.abort(CANCELLED);
@@ -183,8 +183,8 @@ class UnaryCall<User> implements StreamReader, Call<User> {
   private run(message: Buffer): void {
     if (this.hasRequest) return;
     this.hasRequest = true;
-    // The method may wait for a leader or for its turn, and needs the request until then.
-    const keptBytes = message.length > LONG_BYTES ? message.length : 0;
+    // The method may wait for a leader or in a queue, and needs the request until then.
+    const keptBytes = message.length > LARGE_BYTES ? message.length : 0;
     if (keptBytes > 0 && !this.memory.take(keptBytes)) throw TOO_MANY;
     this.running.count += 1;
     this.method.run(message, this, MESSAGE_HEAD_BYTES).then(
@@ -227,7 +227,7 @@ function after<User>(admitted: Promise<void>, method: Method<User>): Method<User
 }
 
 /** Ends a stream that nobody reads. */
-function refused(stream: ServerStream, error: GrpcError): StreamReader {
+function rejected(stream: ServerStream, error: GrpcError): StreamReader {
   stream.finish(failureBlock(error));
   return stream.reader;
 }
@@ -246,9 +246,9 @@ function unknown(path = ''): GrpcError {
 
 /** Many calls can fail with the same error. */
 const failureBlocks = new WeakMap<GrpcError, Buffer>();
-/** There cannot be so many calls that shorter requests matter. */
-const LONG_BYTES = 16 * 1024;
-/** Most calls of one connection that are being executed. */
+/** Smaller requests are not counted, because the number of calls is limited. */
+const LARGE_BYTES = 16 * 1024;
+/** Maximum number of in-flight calls per connection. */
 const RUNNING_MAX = 4_096;
-/** Longest time for a call. etcd gives a proposal 5 s plus two election timeouts. */
+/** Maximum timeout of a call. etcd gives a proposal 5 s plus two election timeouts. */
 const TIMEOUT_MS = 10_000;

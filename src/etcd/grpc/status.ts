@@ -18,7 +18,7 @@ export const STATUS = {
   unauthenticated: 16,
 } as const;
 
-/** What a call ends with when it fails. Clients of etcd compare the text. */
+/** The error of a failed call. etcd clients compare its text. */
 export class GrpcError extends Error {
   readonly status: number;
 
@@ -28,6 +28,6 @@ export class GrpcError extends Error {
   }
 }
 
-/** The same for all calls: to make one takes longer than to begin a call. */
-export const CANCELLED = new GrpcError(STATUS.cancelled, 'the client has given up the call');
+/** Shared by all calls, because creating an error costs more than starting a call. */
+export const CANCELLED = new GrpcError(STATUS.cancelled, 'the client has cancelled the call');
 export const TOO_MANY = new GrpcError(STATUS.resourceExhausted, 'etcdserver: too many requests');

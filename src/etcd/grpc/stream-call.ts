@@ -49,9 +49,9 @@ export class StreamCall<User> implements StreamReader, MessageStream<Schema, Sch
     return this.stream.waitingBytes;
   }
 
-  async room(): Promise<void> {
-    await this.stream.room();
-    // Other clients may have left no room.
+  async drained(): Promise<void> {
+    await this.stream.drained();
+    // Other clients may have exhausted the reply budget.
     while (this.memory.isFull && !this.signal.aborted) await setTimeout(FULL_PAUSE_MS);
   }
 
@@ -119,8 +119,8 @@ export class StreamCall<User> implements StreamReader, MessageStream<Schema, Sch
   }
 }
 
-/** Most requests of one stream that wait for the ones before them. */
+/** Maximum number of queued requests per stream. */
 const REQUESTS_MAX = 50_000;
-/** What a short message takes beside its bytes. */
+/** The memory overhead of each message. */
 const MESSAGE_COST_BYTES = 200;
 const FULL_PAUSE_MS = 50;

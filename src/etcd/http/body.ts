@@ -2,7 +2,7 @@ import { MalformedBytes } from '../../base/index.js';
 import { etcdError } from '../errors.js';
 import type { ClientMemory } from '../memory.js';
 
-/** What a request may make the director keep. */
+/** The memory limits for a request. */
 export interface BodyLimits {
   readonly memory: Pick<ClientMemory, 'take' | 'give'>;
   readonly bodyBytesMax: number;
@@ -20,8 +20,8 @@ export async function readBody(body: AsyncIterable<Buffer>, limits: BodyLimits):
 }
 
 /**
- * Yields each JSON object of a body as soon as it is complete. The limit applies to each. Only their ends are looked for: what is in
- * them, the parser checks.
+ * Yields each JSON object of a body as soon as it is complete. The limit applies to each. This only finds their ends; the parser
+ * validates their content.
  *
  * @throws GrpcError when one is too large; MalformedBytes
  */
@@ -73,7 +73,7 @@ class ObjectScanner {
   }
 }
 
-/** The beginning of a request, which counts as memory of the clients. */
+/** A partly received request, which counts against the clients' memory budget. */
 class Parts {
   private readonly limits: BodyLimits;
   private parts: Buffer[] = [];
@@ -103,6 +103,6 @@ class Parts {
   }
 }
 
-/** What a small part takes besides its bytes. */
+/** The memory overhead of each part. */
 export const PART_COST_BYTES = 200;
 const [SPACE, QUOTE, BACKSLASH, OPEN, CLOSE] = [0x20, 0x22, 0x5c, 0x7b, 0x7d];

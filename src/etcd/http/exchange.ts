@@ -19,14 +19,14 @@ export interface HttpExchange {
   /** Aborted when the client is gone, or the response has ended. */
   readonly signal: AbortSignal;
   readonly hasBegun: boolean;
-  /** Bytes that the client has not taken yet. */
+  /** Bytes that the client has not read yet. */
   readonly waitingBytes: number;
   body(): AsyncIterable<Buffer>;
   begin(status: number, headers: ResponseHeaders): void;
   write(data: string): void;
   end(data?: string | Uint8Array): void;
-  /** Resolves when the client has taken enough, or is gone. */
-  room(): Promise<void>;
+  /** Resolves when the client has read enough, or is gone. */
+  drained(): Promise<void>;
 }
 
 export class Http1Exchange implements HttpExchange {
@@ -72,12 +72,12 @@ export class Http1Exchange implements HttpExchange {
     if (!this.response.writableEnded) this.response.end(data);
   }
 
-  async room(): Promise<void> {
+  async drained(): Promise<void> {
     if (this.response.writableNeedDrain) await once(this.response, 'drain', { signal: this.signal }).catch(() => []);
   }
 }
 
-/** The body counts as memory of the clients until it is read. */
+/** The body counts against the clients' memory budget until it is read. */
 export class Http2Exchange implements HttpExchange {
   readonly method: string;
   readonly url: string;
@@ -92,7 +92,7 @@ export class Http2Exchange implements HttpExchange {
   private unreadBytes = 0;
   private failure: GrpcError | undefined;
   private wake: () => void = () => undefined;
-  private waitingForRoom: Promise<void> | undefined;
+  private draining: Promise<void> | undefined;
   readonly signal: AbortSignal = this.gone.signal;
 
   /** @param onReceived called when the request is complete, or too large to wait for the rest */
@@ -115,7 +115,7 @@ export class Http2Exchange implements HttpExchange {
     return this.stream.connectionWaitingBytes;
   }
 
-  /** What the connection calls. */
+  /** The callbacks for the connection. */
   get reader(): StreamReader {
     return { data: (bytes) => this.receive(bytes), end: () => this.received(), reset: () => this.close() };
   }
@@ -154,12 +154,12 @@ export class Http2Exchange implements HttpExchange {
     this.close();
   }
 
-  /** The stream wakes only one who waits. */
-  room(): Promise<void> {
-    this.waitingForRoom ??= this.stream.room().then(() => {
-      this.waitingForRoom = undefined;
+  /** The stream supports only one waiter. */
+  drained(): Promise<void> {
+    this.draining ??= this.stream.drained().then(() => {
+      this.draining = undefined;
     });
-    return this.waitingForRoom;
+    return this.draining;
   }
 
   private receive(bytes: Buffer): void {

@@ -60,8 +60,8 @@ async function runStream({ user, exchange, limits }: ApiRequest, method: StreamM
       let count = 1;
       for await (const object of objects) {
         count += 1;
-        if (count % REQUESTS_PER_TURN === 0) await setImmediate();
-        await exchange.room();
+        if (count % REQUESTS_PER_SLICE === 0) await setImmediate();
+        await exchange.drained();
         if (exchange.signal.aborted) return;
         yield decode(object);
       }
@@ -82,9 +82,9 @@ async function sendInParts(schema: Schema, reply: LongResponse, { context, excha
   try {
     for (const text of jsonTexts(schema, reply.parts)) {
       exchange.write(text);
-      await exchange.room();
+      await exchange.drained();
       if (exchange.signal.aborted) return;
-      await setImmediate(); // Others may go on in between.
+      await setImmediate(); // Yields to other clients.
     }
     exchange.end();
   } finally {
@@ -121,8 +121,8 @@ class JsonStream implements MessageStream<Schema, Schema, MetadataUser> {
     this.exchange.write(`${JSON.stringify({ result: toJson(this.schema, message) })}\n`);
   }
 
-  room(): Promise<void> {
-    return this.exchange.room();
+  drained(): Promise<void> {
+    return this.exchange.drained();
   }
 
   finish(error?: GrpcError): void {
@@ -187,9 +187,9 @@ export function* jsonTexts(schema: Schema, parts: readonly Buffer[]): Generator<
 /** What separates the values of JSON. Keys and values are in base64, which has none of these characters. */
 const MARKS = [',', '[', '{'];
 const JSON_HEADERS = { 'content-type': 'application/json', 'cache-control': 'no-store' };
-const REQUESTS_PER_TURN = 50;
+const REQUESTS_PER_SLICE = 50;
 const ALARM = '/etcdserverpb.Maintenance/Alarm';
-/** The calls that change nothing. */
+/** The read-only calls. */
 const READS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
   '/etcdserverpb.Watch/Watch',

@@ -2,7 +2,7 @@ import { type KeyValue, keyOfText, type MetadataUser, singleKey } from '../../me
 import type { EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf } from '../errors.js';
 import { STATUS } from '../grpc/status.js';
-import { checkRoom } from '../kv/long-reply.js';
+import { checkReplyBudget } from '../kv/long-reply.js';
 import { changeAfter } from '../recipes/queue.js';
 import { readBody } from './body.js';
 import type { HttpExchange } from './exchange.js';
@@ -47,7 +47,7 @@ export async function answerKey({ context, user, route, exchange, admit, mayWrit
     } else if (method === 'GET' || method === 'HEAD') {
       const after = route.query.get('wait');
       const item = await read(context, key, { user, after, signal });
-      checkRoom(context, item?.value.length ?? 0);
+      checkReplyBudget(context, item?.value.length ?? 0);
       answer(
         exchange,
         item === undefined ? 404 : 200,

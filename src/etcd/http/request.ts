@@ -5,7 +5,7 @@ import type { BodyLimits } from './body.js';
 import type { HttpExchange } from './exchange.js';
 import type { Route } from './paths.js';
 
-/** What the JSON gateway and the requests for single keys get. */
+/** A request to the JSON gateway or to `/kv/`. */
 export interface ApiRequest {
   readonly context: EtcdContext;
   readonly user: MetadataUser;
@@ -18,7 +18,7 @@ export interface ApiRequest {
   mayWrite(): boolean;
 }
 
-/** The status of HTTP for one of gRPC, as in etcd's JSON gateway. */
+/** The HTTP status for each gRPC status, as in etcd's JSON gateway. */
 export const HTTP_STATUS: Readonly<Record<number, number>> = {
   [STATUS.invalidArgument]: 400,
   [STATUS.outOfRange]: 400,
@@ -32,5 +32,5 @@ export const HTTP_STATUS: Readonly<Record<number, number>> = {
   [STATUS.unavailable]: 503,
   [STATUS.deadlineExceeded]: 504,
 };
-/** The longest time for a call. */
+/** The timeout of a call. */
 export const TIMEOUT_MS = 10_000;

@@ -20,7 +20,7 @@ export interface HttpApiOptions {
   readonly callers: Callers;
   /** Whether clients without credentials may change something, as far as their permissions allow. */
   readonly allowsWrites: boolean;
-  /** Whether a client may call the server by the name in its header `host`. */
+  /** Whether a client may use this name in its `Host` header. */
   readonly allowsHost: (connection: EtcdCaller, host: string | undefined) => boolean;
 }
 
@@ -32,7 +32,7 @@ export class HttpApi {
   constructor(options: HttpApiOptions) {
     this.options = options;
     const { memory, host } = options.context;
-    // Keys and values take a third more in base64.
+    // Keys and values take 33 % more in base64.
     this.limits = { memory, bodyBytesMax: Math.ceil((4 * host.settings.requestBytesMax) / 3) + JSON_EXTRA_BYTES };
   }
 
@@ -44,7 +44,7 @@ export class HttpApi {
       else void this.serve(connection, new Http1Exchange(request, response));
     });
     endLongQueues(server);
-    // It never listens itself, but looks for requests that take too long only after this event.
+    // It never listens itself, but enforces request timeouts only after this event.
     server.emit('listening');
     return server;
   }
@@ -93,11 +93,12 @@ export class HttpApi {
       callers.reject(connection, cause);
       text(exchange, status, cause);
     };
-    if (headers.get('origin') !== undefined) return reject(403, 'requests of web pages are refused');
+    if (headers.get('origin') !== undefined)
+      return reject(403, 'requests from web pages (with an Origin header) are not allowed');
     if (answerProbe(context, route, exchange)) return;
-    // A web page must not use the rights that this machine has. For a name of its own, its browser sends no origin.
+    // Prevents DNS rebinding: a browser sends no `Origin` header for a page's own host name.
     if (!allowsHost(connection, headers.get('host'))) {
-      return reject(421, 'the header host names another server; use the IP address');
+      return reject(421, 'the Host header names another server; use the IP address');
     }
     const user = callers.ofRequest(connection, headers);
     const admit = async (): Promise<void> => {
@@ -119,23 +120,23 @@ export class HttpApi {
   }
 }
 
-/** Answers what balancers and probes ask. Returns false for other paths. */
+/** Answers health checks. Returns false for other paths. */
 function answerProbe(context: EtcdContext, { path, query }: Route, exchange: HttpExchange): boolean {
   if (path === '/version') text(exchange, 200, VERSION, JSON_TYPE);
   else if (path === '/livez') text(exchange, 200, 'ok');
   else if (path === '/health') {
-    const reason = troubleOf(context, query.getAll('exclude'), query.get('serializable') !== 'true');
+    const reason = problemOf(context, query.getAll('exclude'), query.get('serializable') !== 'true');
     text(exchange, reason === '' ? 200 : 503, JSON.stringify({ health: String(reason === ''), reason }));
   } else if (path === '/readyz') {
     const ignored = query.getAll('exclude').includes('data_corruption') ? ['NOSPACE', 'CORRUPT'] : ['NOSPACE'];
-    const reason = troubleOf(context, ignored, true);
+    const reason = problemOf(context, ignored, true);
     text(exchange, reason === '' ? 200 : 503, reason || 'ok');
   } else return false;
   return true;
 }
 
 /** Why this director is not healthy; empty if it is. */
-function troubleOf(context: EtcdContext, ignoredAlarms: readonly string[], needsLeader: boolean): string {
+function problemOf(context: EtcdContext, ignoredAlarms: readonly string[], needsLeader: boolean): string {
   const names = context.alarms.list().map(({ alarm }) => ALARM_NAMES[alarm] ?? 'UNKNOWN');
   const alarm = names.find((name) => !ignoredAlarms.includes(name));
   if (alarm !== undefined) return `ALARM ${alarm}`;
@@ -152,7 +153,7 @@ function text(exchange: HttpExchange, status: number, body: string, type = 'text
 }
 
 const READ_ONLY =
-  'without a certificate or a token, requests that are not gRPC only read: start the directors with --etcd-http-writes, or use https and a client certificate';
+  'without a certificate or a token, requests other than gRPC are read-only: start the directors with --etcd-http-writes, or use https and a client certificate';
 const JSON_TYPE = 'application/json';
 const JSON_EXTRA_BYTES = 1024 * 1024;
 const VERSION = JSON.stringify({ etcdserver: ETCD_VERSION, etcdcluster: ETCD_VERSION, storage: ETCD_VERSION });

@@ -21,22 +21,22 @@ import { checkPriority, FrameReader, type HeaderBlock, HeaderBlocks } from './fr
 import { FIELD } from './header-decoder.js';
 import { ServerStream, type StreamCarrier, type StreamReader } from './stream.js';
 
-/** Gets each new stream with its headers, and returns who reads it. */
+/** Receives each new stream with its headers, and returns its reader. */
 export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, string>) => StreamReader;
 
 /**
- * The server's side of an HTTP/2 connection (RFC 9113), with what gRPC needs. It makes no objects for streams of Node.js,
- * and writes once for all replies that are ready at the same time, so a call costs a quarter of what `node:http2` needs.
+ * The server's side of an HTTP/2 connection (RFC 9113), with what gRPC needs. It creates no Node.js streams, and writes once for
+ * all replies that are ready at the same time, so a call costs 25 % of the CPU time of `node:http2`.
  *
- * Whatever a client sends, the connection takes a limited amount of memory: it limits the streams, their headers, and what
- * waits to be sent. It reads no more from a client that does not take its replies.
+ * Whatever a client sends, the connection takes a limited amount of memory: it limits the streams, their headers, and what waits
+ * to be sent. It stops reading from a client that does not read its replies.
  */
 export class Http2Connection implements StreamCarrier {
-  /** Bytes that may be sent before the client allows more (section 5.2.1). */
+  /** The connection's send window (section 5.2.1). */
   sendWindow = WINDOW_BYTES_INITIAL;
   streamWindow = WINDOW_BYTES_INITIAL;
   frameBytesMax = FRAME_BYTES;
-  /** Bytes that wait on all streams, because the client has not allowed them yet. */
+  /** Bytes on all streams that are blocked by flow control. */
   queuedBytes = 0;
   private readonly socket: Socket;
   private readonly accept: AcceptStream;
@@ -44,7 +44,7 @@ export class Http2Connection implements StreamCarrier {
   private readonly headers = new HeaderBlocks();
   private readonly waste: WasteLimit;
   private readonly longChunks: LongChunks;
-  /** Whether a received chunk waits for its turn. Nothing else is read until then. */
+  /** Whether a received chunk is queued. Nothing else is read until then. */
   private isWaiting = false;
   private readonly streams = new Map<number, ServerStream>();
   /**
@@ -56,7 +56,7 @@ export class Http2Connection implements StreamCarrier {
   private outgoing: Buffer[] = [];
   private outgoingBytes = 0;
   private isFlushDue = false;
-  /** Received bytes for which the client has not been given new room. */
+  /** Received bytes for which no WINDOW_UPDATE has been sent. */
   private received = 0;
   private framesRead = 0;
   private isClosing = false;
@@ -80,17 +80,17 @@ export class Http2Connection implements StreamCarrier {
     this.write(OPENING);
   }
 
-  /** Bytes of replies that the client has not taken yet. */
+  /** Bytes of replies that the client has not read yet. */
   get waitingBytes(): number {
     return this.socket.writableLength + this.outgoingBytes + this.queuedBytes;
   }
 
-  /** Whether the client has not taken what was sent, however much it allows. */
+  /** Whether the client has not read what was sent, regardless of its windows. */
   get isBlocked(): boolean {
     return this.socket.writableLength + this.outgoingBytes > UNSENT_BYTES_MAX;
   }
 
-  /** Sends a frame together with all others of this turn. */
+  /** Sends a frame together with all others of this event-loop iteration. */
   write(frame: Buffer): void {
     this.outgoing.push(frame);
     this.outgoingBytes += frame.length;
@@ -99,7 +99,7 @@ export class Http2Connection implements StreamCarrier {
     process.nextTick(this.flush);
   }
 
-  /** The client takes what it has asked for. */
+  /** The client is reading its replies. */
   onDataSent(bytes: number): void {
     this.sendWindow -= bytes;
     this.waste.earn();
@@ -121,7 +121,7 @@ export class Http2Connection implements StreamCarrier {
     if (this.isClosing && this.streams.size === 0) this.end();
   }
 
-  /** Accepts no more streams, and closes the connection when the present ones have ended. */
+  /** Accepts no more streams, and closes the connection when the current ones have ended. */
   drain(): void {
     if (this.isClosing) return;
     this.isClosing = true;
@@ -165,7 +165,7 @@ export class Http2Connection implements StreamCarrier {
     else this.receiveLater(chunk);
   };
 
-  /** Reads a chunk, or the rest of one, when it is the connection's turn. */
+  /** Reads a chunk, or the rest of one, when the connection is scheduled. */
   private receiveLater(chunk: Buffer): void {
     const { longChunks, socket } = this;
     this.isWaiting = true;
@@ -178,7 +178,7 @@ export class Http2Connection implements StreamCarrier {
     });
   }
 
-  /** Asks only now and then, because a put takes less than 20 us, and has three frames. */
+  /** Checks only occasionally, because a put takes less than 20 µs and has three frames. */
   private readonly isOver = (): boolean => {
     this.framesRead += 1;
     return this.framesRead % FRAMES_PER_LOOK === 0 && this.longChunks.isOver;
@@ -304,7 +304,7 @@ export class Http2Connection implements StreamCarrier {
     }
     this.waste.spend();
     const { windowBytes, frameBytes } = readSettings(payload);
-    // The client learns that its settings hold before it gets what they allow.
+    // The client learns that its settings are in effect before it receives data under them.
     this.write(SETTINGS_ACK);
     if (frameBytes !== undefined) this.frameBytesMax = Math.min(frameBytes, FRAME_BYTES_USED);
     if (windowBytes !== undefined) {
@@ -340,11 +340,12 @@ export class Http2Connection implements StreamCarrier {
 }
 
 /**
- * Limits what a client sends without use, because it costs the server more than the client: streams that it opens and resets
- * (CVE-2023-44487), and PING, SETTINGS and empty frames (CVE-2019-9512, 9515 and 9518).
+ * Limits unproductive frames, which cost the server more than the client: streams that it opens and resets (CVE-2023-44487), and
+ * PING, SETTINGS and empty frames (CVE-2019-9512, 9515 and 9518).
  *
- * A client may send `WASTE_BURST` of them at once, and afterwards one for each piece of data that it takes from the server, plus 100 a
- * second. So clients may cancel all their calls, and those that measure their connection with a PING for each reply are served.
+ * A client may send `WASTE_BURST` of them in a burst, and afterwards one for each piece of data that it reads from the server,
+ * plus 100 a second. So clients may cancel all their calls, and those that measure their connection with a PING for each reply are
+ * served.
  */
 class WasteLimit {
   private readonly clock: Pick<Clock, 'nowMs'>;
@@ -362,7 +363,7 @@ class WasteLimit {
       const nowMs = this.clock.nowMs();
       this.left = Math.min(WASTE_BURST, this.left + ((nowMs - this.countedAtMs) * WASTE_PER_SECOND) / 1_000);
       this.countedAtMs = nowMs;
-      if (this.left < 1) throw new ConnectionError(ERROR.enhanceYourCalm, 'too many frames and streams without use');
+      if (this.left < 1) throw new ConnectionError(ERROR.enhanceYourCalm, 'too many unproductive frames and streams');
     }
     this.left -= 1;
   }
@@ -376,16 +377,16 @@ class WasteLimit {
 const EMPTY = Buffer.alloc(0);
 /** The pseudo-headers that each request has. */
 const REQUIRED = FIELD.method | FIELD.scheme | FIELD.path;
-/** Most streams at a time. Clients of gRPC wait when they have reached it. */
+/** Maximum number of concurrent streams. gRPC clients wait when they have reached it. */
 const STREAMS_MAX = 2_048;
 const FRAME_BYTES_USED = 64 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024;
-/** With more bytes unsent, the connection reads nothing until the client has taken them. */
+/** With more bytes unsent, the connection reads nothing until the client has read them. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const KEEP_ALIVE_MS = 30_000;
 const FRAMES_PER_LOOK = 32;
-/** To copy so many bytes into one buffer takes less time than to hand over each frame. */
+/** Up to this size, copying frames into one buffer is faster than writing each separately. */
 const COPIED_BYTES_MAX = 64 * 1024;
 const SETTINGS_ACK = frameOf(FRAME.settings, FLAG.ack, 0, EMPTY);
 const OPENING = Buffer.concat([

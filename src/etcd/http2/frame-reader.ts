@@ -11,12 +11,12 @@ import {
 } from './frame.js';
 import { HeaderDecoder, type Headers } from './header-decoder.js';
 
-/** Gets a whole frame. `payload` is a view that stays valid, but keeps a larger buffer in memory. */
+/** Receives a complete frame. `payload` is a view that stays valid, but keeps a larger buffer in memory. */
 export type OnFrame = (type: number, flags: number, stream: number, payload: Buffer) => void;
 
 /**
- * Cuts what a client sends into frames, and checks what needs no knowledge of the streams: the preface, the lengths, and
- * whether a frame belongs to a stream or to the connection (RFC 9113, sections 3.4, 4.2 and 6).
+ * Splits a client's bytes into frames, and checks what needs no knowledge of the streams: the preface, the lengths, and whether a
+ * frame belongs to a stream or to the connection (RFC 9113, sections 3.4, 4.2 and 6).
  */
 export class FrameReader {
   private readonly onFrame: OnFrame;
@@ -47,7 +47,7 @@ export class FrameReader {
     }
     while (this.hasPreface && bytes.length - at >= FRAME_HEAD_BYTES) {
       const length = bytes.readUIntBE(at, 3);
-      if (length > FRAME_BYTES) throw new ConnectionError(ERROR.frameSize, 'a frame is too long');
+      if (length > FRAME_BYTES) throw new ConnectionError(ERROR.frameSize, 'a frame is too large');
       const end = at + FRAME_HEAD_BYTES + length;
       if (end > bytes.length) break;
       const type = bytes[at + 3] as number;
@@ -90,7 +90,7 @@ interface FrameRule {
   readonly bytes: number | undefined;
 }
 
-/** What a HEADERS frame says, with its CONTINUATION frames. */
+/** The content of a HEADERS frame, with its CONTINUATION frames. */
 export interface HeaderBlock {
   readonly stream: number;
   /** Whether the client sends nothing more on the stream. */
@@ -98,7 +98,7 @@ export interface HeaderBlock {
   readonly headers: Headers;
 }
 
-/** Puts header blocks together and decodes them (RFC 9113, section 4.3). */
+/** Reassembles and decodes header blocks (RFC 9113, section 4.3). */
 export class HeaderBlocks {
   private readonly decoder = new HeaderDecoder();
   private begun:
@@ -131,7 +131,7 @@ export class HeaderBlocks {
     begun.parts.push(part);
     // Empty frames count as well.
     begun.bytes += part.length + FRAME_HEAD_BYTES;
-    if (begun.bytes > BLOCK_BYTES_MAX) throw new ConnectionError(ERROR.enhanceYourCalm, 'the headers are too long');
+    if (begun.bytes > BLOCK_BYTES_MAX) throw new ConnectionError(ERROR.enhanceYourCalm, 'the headers are too large');
     if ((flags & FLAG.endHeaders) === 0) return undefined;
     this.begun = undefined;
     return { stream, isEnd: begun.isEnd, headers: this.decoder.decode(Buffer.concat(begun.parts)) };

@@ -30,14 +30,14 @@ export const ERROR = {
 } as const;
 
 export const FRAME_HEAD_BYTES = 9;
-/** What a client sends first. */
+/** The client's connection preface. */
 export const PREFACE = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
-/** Longest payload of a frame, unless the other side allows more. */
+/** Maximum payload size of a frame, unless the other side allows more. */
 export const FRAME_BYTES = 16_384;
 export const WINDOW_BYTES_INITIAL = 65_535;
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1;
 
-/** A mistake of the client after which the connection cannot go on. */
+/** A client error that is fatal to the connection. */
 export class ConnectionError extends Error {
   readonly code: number;
 
@@ -72,7 +72,7 @@ export function writeFrameHead(
   bytes.writeUInt32BE(stream, at + 5);
 }
 
-/** The head of a frame whose payload is written by itself. */
+/** The head of a frame whose payload is written separately. */
 export function frameHead(type: number, flags: number, stream: number, length: number): Buffer {
   const head = Buffer.allocUnsafe(FRAME_HEAD_BYTES);
   writeFrameHead(head, 0, { type, flags, stream, length });
@@ -104,13 +104,13 @@ export function settingsFrame(values: readonly (readonly [setting: number, value
 
 /** What a SETTINGS frame of a client changes. */
 export interface ClientSettings {
-  /** How much may be sent on a stream before the client allows more. */
+  /** The initial send window of each stream. */
   windowBytes: number | undefined;
   frameBytes: number | undefined;
 }
 
 /**
- * Reads and checks the payload of a SETTINGS frame (RFC 9113, section 6.5.2). Of a repeated setting the last value counts.
+ * Reads and checks the payload of a SETTINGS frame (RFC 9113, section 6.5.2). If a setting is repeated, the last value wins.
  *
  * @throws ConnectionError
  */

@@ -5,7 +5,7 @@ export interface Headers {
   readonly fields: ReadonlyMap<string, string>;
   /** The bits of the pseudo-headers in `fields`. */
   readonly pseudo: number;
-  /** Whether HTTP/2 does not allow such headers. Only the stream has to end, because the table of the decoder is in order. */
+  /** Whether HTTP/2 does not allow such headers. Only the stream has to end, because the table of the decoder is still consistent. */
   readonly isMalformed: boolean;
 }
 
@@ -21,7 +21,7 @@ export class HeaderDecoder {
   private block: Buffer = Buffer.alloc(0);
   private at = 0;
 
-  /** @throws ConnectionError when the block cannot be decoded or is too long */
+  /** @throws ConnectionError when the block cannot be decoded or is too large */
   decode(block: Buffer): Headers {
     this.block = block;
     this.at = 0;
@@ -32,7 +32,7 @@ export class HeaderDecoder {
     while (this.at < block.length) {
       const field = this.field(block[this.at] as number);
       bytes += sizeOf(field);
-      if (bytes > HEADERS_BYTES_MAX) throw new ConnectionError(ERROR.enhanceYourCalm, 'the headers are too long');
+      if (bytes > HEADERS_BYTES_MAX) throw new ConnectionError(ERROR.enhanceYourCalm, 'the headers are too large');
       const { kind } = field;
       if (kind === FIELD.regular) hasRegular = true;
       else if (kind === FIELD.malformed || hasRegular || (pseudo & kind) !== 0) isMalformed = true;
@@ -142,8 +142,8 @@ export interface HeaderField {
 }
 
 /**
- * Checks a header of a request by itself (RFC 9113, section 8.2). This happens once when the header arrives as text, and not
- * again when later requests refer to it.
+ * Checks a single request header (RFC 9113, section 8.2). This happens once when the header arrives as text, and not again when
+ * later requests refer to it.
  */
 function headerField(name: string, value: string): HeaderField {
   return { name, value, kind: kindOf(name, value) };
@@ -164,7 +164,7 @@ function kindOf(name: string, value: string): number {
  * Decodes text in the Huffman code of HPACK (RFC 7541, appendix B). It is a canonical code: the codes of one length are
  * consecutive numbers in the order of their symbols, so the lengths alone determine it.
  *
- * @throws RangeError when the bits are no text
+ * @throws RangeError when the bits are not a valid encoding
  */
 function decodeHuffman(bytes: Buffer): string {
   const text: number[] = [];

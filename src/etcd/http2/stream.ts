@@ -16,11 +16,11 @@ export interface StreamReader {
   data(bytes: Buffer): void;
   /** The client sends nothing more. */
   end(): void;
-  /** The client has given up the stream, or the connection is lost. It is the last call. */
+  /** The client has reset the stream, or the connection is lost. It is the last call. */
   reset(): void;
 }
 
-/** The connection as its streams use it: the limits that they share, and the way out for their frames. */
+/** The connection as its streams use it: the limits that they share, and the output for their frames. */
 export interface StreamCarrier {
   readonly sendWindow: number;
   readonly frameBytesMax: number;
@@ -35,8 +35,8 @@ export interface StreamCarrier {
 }
 
 /**
- * The server's side of one stream. What the client's windows do not allow yet waits here; the owner looks at
- * `waitingBytes` before he sends much.
+ * The server's side of one stream. Data that is blocked by flow control is queued here, so the owner checks `waitingBytes` before
+ * it sends much.
  */
 export class ServerStream {
   reader: StreamReader = NOBODY;
@@ -48,7 +48,7 @@ export class ServerStream {
   private waiting: Buffer[] = [];
   private trailers: Buffer | undefined;
   private isOver = false;
-  /** Received bytes for which the client has not been given new room. */
+  /** Received bytes for which no WINDOW_UPDATE has been sent. */
   private received = 0;
   private onRoom: (() => void) | undefined;
   /** What the client has announced and not sent yet, or infinity if it has announced nothing. */
@@ -108,15 +108,15 @@ export class ServerStream {
     this.sendWaiting();
   }
 
-  /** Ends the response, after what waits has been sent. @param trailers empty for none */
+  /** Ends the response, after the queued data has been sent. @param trailers empty for none */
   finish(trailers: Buffer): void {
     if (this.isOver) return;
     this.trailers = trailers;
     this.sendWaiting();
   }
 
-  /** Resolves when the client has taken what waits, or is gone. */
-  room(): Promise<void> {
+  /** Resolves when the client has read the queued data, or is gone. */
+  drained(): Promise<void> {
     if (this.waitingBytes === 0 || this.isOver) return Promise.resolve();
     return new Promise((resolve) => {
       this.onRoom = resolve;
@@ -145,7 +145,7 @@ export class ServerStream {
     }
   }
 
-  /** Ends the stream because the client has made a mistake. */
+  /** Ends the stream because of a client error. */
   abort(code: number): void {
     if (this.isOver) return;
     this.connection.reset(this.id, code);
@@ -166,16 +166,16 @@ export class ServerStream {
     return true;
   }
 
-  /** Sends as much of what waits as the windows allow. */
+  /** Sends as much of the queued data as the windows allow. */
   sendWaiting(): void {
     const { connection } = this;
     while (this.waitingBytes > 0) {
-      const room = Math.min(this.window, connection.sendWindow, connection.frameBytesMax);
-      if (room <= 0 || connection.isBlocked) return;
+      const allowedBytes = Math.min(this.window, connection.sendWindow, connection.frameBytesMax);
+      if (allowedBytes <= 0 || connection.isBlocked) return;
       const first = this.waiting[0] as Buffer;
-      const part = first.length <= room ? first : first.subarray(0, room);
+      const part = first.length <= allowedBytes ? first : first.subarray(0, allowedBytes);
       if (part === first) this.waiting.shift();
-      else this.waiting[0] = first.subarray(room);
+      else this.waiting[0] = first.subarray(allowedBytes);
       this.waitingBytes -= part.length;
       connection.queuedBytes -= part.length;
       this.window -= part.length;
@@ -212,5 +212,5 @@ export class ServerStream {
 
 const NOBODY: StreamReader = { data: () => undefined, end: () => undefined, reset: () => undefined };
 const UPDATE_BYTES = 256 * 1024;
-/** To copy a longer part takes more time than to hand it over by itself, and memory that the garbage collector has to free. */
+/** Larger parts are written separately, because copying them costs more time and creates garbage. */
 const COPIED_BYTES_MAX = 8 * 1024;

@@ -21,8 +21,8 @@ export interface FileBytes {
 }
 
 /**
- * Reads a database file of bbolt, whose format `BoltFile` describes. Pages have no checksums, so their structure is verified, and
- * a walk takes time in proportion to the size of the file, whatever it contains. Everything throws `MalformedBytes`.
+ * Reads a bbolt database file, whose format `BoltFile` describes. Pages have no checksums, so their structure is verified, and a
+ * walk takes time in proportion to the size of the file, whatever it contains. Everything throws `MalformedBytes`.
  */
 export class BoltReader {
   /** Size of the pages that were read so far. */

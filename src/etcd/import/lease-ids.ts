@@ -2,8 +2,8 @@ import { type KvMachine, RESERVED_PREFIX, singleKey } from '../../metadata/index
 import { type Int64, int64Of } from '../protobuf/schema.js';
 
 /**
- * Translates between the lease IDs that etcd clients see and those of the metadata. etcd draws IDs of 63 bits, and the metadata has
- * 52 for them, so an import gives each such lease an alias. All other IDs stand for themselves.
+ * Translates between the lease IDs that etcd clients see and those of the metadata. etcd generates 63-bit IDs, and the metadata
+ * has 52 for them, so an import gives each such lease an alias. All other IDs stand for themselves.
  */
 export class LeaseIds {
   private readonly ids: Int64[] = [];
@@ -16,7 +16,7 @@ export class LeaseIds {
     this.machine = machine;
   }
 
-  /** The metadata's number for a client's ID. It is no safe integer if no lease can have that ID. */
+  /** The metadata's number for a client's ID. It is not a safe integer if no lease can have that ID. */
   inward(id: Int64): number {
     if (isPlain(id)) return Number(id);
     this.load();

@@ -18,8 +18,8 @@ export interface Alarm {
 export const ALARM_NAMES = ['NONE', 'NOSPACE', 'CORRUPT'] as const;
 
 /**
- * etcd's alarms. They are records of the cluster, so they apply at all directors and outlast restarts. They restrict etcd clients only:
- * workers and Flotilla's own clients are not affected.
+ * etcd's alarms. They are records of the cluster, so they apply at all directors and survive restarts. They restrict etcd clients
+ * only: workers and Flotilla's own clients are not affected.
  */
 export class Alarms {
   private readonly store: MetadataStore;

@@ -54,7 +54,7 @@ export class LargeResults {
     const { context, call } = this;
     return this.read(async () => {
       const past = { ...op, revision: op.revision === 0 ? this.revisionSeenBy(op) : op.revision };
-      const first = await context.inTurn(call, () => context.read(past, call.user));
+      const first = await context.schedule(call, () => context.read(past, call.user));
       const response = await new LongRange(context, { request, op: past, header }, call).answer(first);
       this.count(response.bytes);
       return response;
@@ -82,7 +82,7 @@ export class LargeResults {
   private async read(read: () => Promise<LongResponse>): Promise<LongResponse> {
     const { context, call } = this;
     try {
-      return await context.oneByOne(call, read);
+      return await context.queueLargeRead(call, read);
     } catch (cause) {
       if (this.before === this.after || !(cause instanceof GrpcError)) throw cause;
       // Clients take most errors to mean that nothing was written.

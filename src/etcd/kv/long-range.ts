@@ -10,7 +10,7 @@ import { bytesOf, filterOf, itemOf, orderOf } from './range-items.js';
 import { nextKeyOf } from './read-pages.js';
 
 /**
- * Reads a range that has more keys than fit into one turn. All parts are read at the same revision, and each is encoded as
+ * Reads a range that is too large for one event-loop iteration. All parts are read at the same revision, and each is encoded as
  * soon as it is read, unless the items have to be sorted.
  */
 export class LongRange {
@@ -23,7 +23,7 @@ export class LongRange {
   private readonly sorted: (readonly KeyValue[])[] = [];
   private readonly order: ReturnType<typeof orderOf>;
   private readonly isWanted: ReturnType<typeof filterOf>;
-  /** How many items decide about the response: one more than its limit tells that there are more. */
+  /** How many items determine the response: one more than its limit, to detect that there are more. */
   private readonly neededItems: number;
   private chosen = 0;
   private encoded = 0;
@@ -56,7 +56,7 @@ export class LongRange {
       const next = (): RangeReply | undefined => (page === undefined ? undefined : this.next(page));
       while (page !== undefined) {
         if (call.signal.aborted) throw etcdError('stopped');
-        page = await context.inTurn(call, next);
+        page = await context.schedule(call, next);
       }
       if (this.order !== undefined) await this.addSorted(this.order);
       const more = request.limit > 0 && this.chosen > request.limit;
@@ -92,10 +92,10 @@ export class LongRange {
   }
 
   private async addSorted(order: (a: KeyValue, b: KeyValue) => number): Promise<void> {
-    const inTurn = (run: () => void): Promise<void> => this.context.inTurn(this.call, run);
-    const items = await mergeSorted(this.sorted, order, inTurn);
+    const schedule = (run: () => void): Promise<void> => this.context.schedule(this.call, run);
+    const items = await mergeSorted(this.sorted, order, schedule);
     for (let at = 0; at < items.length && this.encoded < this.itemsMax; at += PART_ITEMS) {
-      await inTurn(() => this.encode(items.slice(at, at + PART_ITEMS)));
+      await schedule(() => this.encode(items.slice(at, at + PART_ITEMS)));
     }
   }
 
@@ -111,7 +111,7 @@ export class LongRange {
     return this.request.limit > 0 ? this.request.limit : Number.POSITIVE_INFINITY;
   }
 
-  /** @throws GrpcError when the response is too long, or clients have taken too little of what they have asked for */
+  /** @throws GrpcError when the response is too large, or the reply budget is exhausted */
   private prepare(items: readonly KeyValue[]): void {
     const { memory } = this.context;
     const bytes = bytesOf(items);
@@ -125,7 +125,7 @@ export class LongRange {
   }
 }
 
-/** What an item takes beyond its key and its value. */
+/** The memory overhead of an item, beyond its key and value. */
 const OBJECT_BYTES = 200;
 const PART_ITEMS = 2_000;
 export const RESPONSE_BYTES_MAX = 128 * 1024 * 1024;

@@ -5,22 +5,22 @@ import { type Call, LongResponse } from '../grpc/method.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Schema } from '../protobuf/schema.js';
 
-/** Refuses a read by a client that does not take its replies. @throws GrpcError */
+/** Rejects a read by a client that does not read its replies. @throws GrpcError */
 export function checkWaiting(call: Call<MetadataUser>): void {
   if (call.waitingBytes > WAITING_BYTES_MAX) throw etcdError('tooManyRequests');
 }
 
-/** Refuses a long reply while too many bytes wait for clients. @throws GrpcError */
-export function checkRoom(context: EtcdContext, bytes: number): void {
-  // Only long replies matter, and looking at all clients takes time.
-  if (bytes > LONG_BYTES && context.memory.isFull) throw etcdError('tooManyRequests');
+/** Rejects a large reply while the reply budget is exhausted. @throws GrpcError */
+export function checkReplyBudget(context: EtcdContext, bytes: number): void {
+  // Only large replies matter, and the check visits all clients.
+  if (bytes > LARGE_BYTES && context.memory.isFull) throw etcdError('tooManyRequests');
 }
 
 /**
- * Returns the reply to a read, and encodes a long one when it is the caller's turn. Thousands of them may wait for that, so
- * they count as memory meanwhile.
+ * Returns the reply to a read. The encoding of a large reply is scheduled, and since thousands may be queued, they count against
+ * the reply budget meanwhile.
  *
- * @param bytes about the length of the reply
+ * @param bytes the approximate size of the reply
  * @throws GrpcError
  */
 export async function replyOf<Response extends Schema>(
@@ -30,16 +30,16 @@ export async function replyOf<Response extends Schema>(
   response: Response,
   reply: Draft<Response>,
 ): Promise<Draft<Response> | LongResponse> {
-  if (bytes <= LONG_BYTES) return reply;
-  checkRoom(context, bytes);
+  if (bytes <= LARGE_BYTES) return reply;
+  checkReplyBudget(context, bytes);
   context.memory.prepare(bytes);
   try {
-    return new LongResponse([await context.inTurn(call, () => encodeMessage(response, reply))]);
+    return new LongResponse([await context.schedule(call, () => encodeMessage(response, reply))]);
   } finally {
     context.memory.prepare(-bytes);
   }
 }
 
-const LONG_BYTES = 64 * 1024;
-/** With more bytes waiting for a client, its further reads are refused. */
+const LARGE_BYTES = 64 * 1024;
+/** Reads are rejected while a client has more unsent bytes than this. */
 const WAITING_BYTES_MAX = 64 * 1024 * 1024;

@@ -1,19 +1,19 @@
 /**
- * Sorts what comes as sorted lists, by merging neighbours. Equal items keep their order.
+ * Merges sorted lists pairwise. The sort is stable.
  *
- * @param inTurn runs a function that takes a few milliseconds, when there is time for it
+ * @param schedule schedules a function that takes a few milliseconds
  */
 export async function mergeSorted<Item>(
   lists: readonly (readonly Item[])[],
   compare: (a: Item, b: Item) => number,
-  inTurn: (merge: () => void) => Promise<void>,
+  schedule: (merge: () => void) => Promise<void>,
 ): Promise<readonly Item[]> {
   let sorted = lists;
   while (sorted.length > 1) {
     const merged: (readonly Item[])[] = [];
     for (let at = 0; at < sorted.length; at += 2) {
       const [left = [], right] = sorted.slice(at, at + 2);
-      merged.push(right === undefined ? left : await mergeTwo(left, right, compare, inTurn));
+      merged.push(right === undefined ? left : await mergeTwo(left, right, compare, schedule));
     }
     sorted = merged;
   }
@@ -24,7 +24,7 @@ async function mergeTwo<Item>(
   left: readonly Item[],
   right: readonly Item[],
   compare: (a: Item, b: Item) => number,
-  inTurn: (merge: () => void) => Promise<void>,
+  schedule: (merge: () => void) => Promise<void>,
 ): Promise<readonly Item[]> {
   const merged: Item[] = [];
   const total = left.length + right.length;
@@ -41,7 +41,7 @@ async function mergeTwo<Item>(
       }
     }
   };
-  while (merged.length < total) await inTurn(merge);
+  while (merged.length < total) await schedule(merge);
   return merged;
 }
 

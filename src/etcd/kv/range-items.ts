@@ -9,7 +9,7 @@ export function keyValueOf(item: KeyValue, ids: LeaseIds): Draft<typeof KeyValue
   return { key, create_revision: createRevision, mod_revision: modRevision, version, value, lease };
 }
 
-/** The item as the request wants it. */
+/** The item in the requested form. */
 export function itemOf(
   { keys_only: keysOnly }: RangeRequestMessage,
   item: KeyValue,
@@ -22,7 +22,7 @@ export function bytesOf(items: readonly KeyValue[]): number {
   return items.reduce((sum, { key, value }) => sum + key.length + value.length + ITEM_BYTES, 0);
 }
 
-/** Which items the request wants; `undefined` for all. */
+/** The filter of the request; `undefined` if it has none. */
 export function filterOf(request: RangeRequestMessage): ((item: KeyValue) => boolean) | undefined {
   return FILTERS.some((name) => request[name] !== 0) ? (item) => passes(request, item) : undefined;
 }
@@ -38,7 +38,7 @@ function passes(request: RangeRequestMessage, { modRevision, createRevision }: K
   );
 }
 
-/** The order that the request wants; `undefined` for that of the keys, in which the store has them. */
+/** The requested order; `undefined` for key order, in which the store returns items. */
 export function orderOf(request: RangeRequestMessage): ((a: KeyValue, b: KeyValue) => number) | undefined {
   const { sort_order: order, sort_target: target } = request;
   if (target === SORT_TARGET.key && order !== SORT_ORDER.descend) return undefined;

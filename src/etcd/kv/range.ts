@@ -13,7 +13,7 @@ import type { LeaseIds } from '../import/lease-ids.js';
 import { type RangeRequestMessage, RangeResponse } from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 import { LongRange } from './long-range.js';
-import { checkRoom, checkWaiting, replyOf } from './long-reply.js';
+import { checkReplyBudget, checkWaiting, replyOf } from './long-reply.js';
 import { bytesOf, filterOf, itemOf, orderOf, SORT_ORDER, SORT_TARGET } from './range-items.js';
 
 /** Executes a RangeRequest outside of a transaction. */
@@ -22,40 +22,40 @@ export async function range(
   request: RangeRequestMessage,
   call: Call<MetadataUser>,
 ): Promise<Draft<typeof RangeResponse> | LongResponse> {
-  const { longReads, host } = context;
+  const { largeReads, host } = context;
   const op = Object.assign(rangeOpOf(request), { skippedMax: SKIPPED_PER_STEP });
   const user = context.nameOf(call.user);
   const endMs = host.clock.nowMs() + call.timeoutMs;
-  let hasTurn = false;
-  const mayBeLong = (): boolean => {
-    hasTurn ||= longReads.takeNow(user);
-    return hasTurn;
+  let hasSlot = false;
+  const mayBeLarge = (): boolean => {
+    hasSlot ||= largeReads.takeNow(user);
+    return hasSlot;
   };
   checkWaiting(call);
   if (!request.serializable) await context.barrier(call.timeoutMs);
   try {
     for (;;) {
-      const reply = await read(context, { request, op }, call, mayBeLong);
+      const reply = await read(context, { request, op }, call, mayBeLarge);
       if (reply !== undefined) return reply;
-      // What was read is forgotten, because thousands may wait here.
-      await longReads.take(user);
-      hasTurn = true;
+      // The first page is discarded, because thousands of calls may wait here.
+      await largeReads.take(user);
+      hasSlot = true;
       if (call.signal.aborted || host.clock.nowMs() >= endMs) throw etcdError('timeout');
     }
   } finally {
-    if (hasTurn) longReads.give(user);
+    if (hasSlot) largeReads.give(user);
   }
 }
 
-/** Returns nothing when the reply takes more than one turn, and `mayBeLong` does not allow that yet. */
+/** Returns nothing when the reply takes more than one slice, and `mayBeLarge` does not allow that yet. */
 async function read(
   context: EtcdContext,
   { request, op }: { readonly request: RangeRequestMessage; readonly op: RangeOp },
   call: Call<MetadataUser>,
-  mayBeLong: () => boolean,
+  mayBeLarge: () => boolean,
 ): Promise<Draft<typeof RangeResponse> | LongResponse | undefined> {
   for (let tries = 1; ; tries += 1) {
-    const { first, header } = await context.inTurn(call, () => ({
+    const { first, header } = await context.schedule(call, () => ({
       first: context.read(op, call.user),
       header: context.header(),
     }));
@@ -66,13 +66,13 @@ async function read(
         ...rangeResultOf(request, first, context.leaseIds),
       });
     }
-    checkRoom(context, bytes);
-    if (!mayBeLong()) return undefined;
+    checkReplyBudget(context, bytes);
+    if (!mayBeLarge()) return undefined;
     const revision = op.revision === 0 ? (header?.revision ?? 0) : op.revision;
     try {
       return await new LongRange(context, { request, op: { ...op, revision }, header }, call).answer(first);
     } catch (error) {
-      // The revision may be compacted before all parts are read. Who reads the latest state does not care about that.
+      // The revision may be compacted before all parts are read. A read of the latest state is then retried.
       if (op.revision !== 0 || tries === TRIES_MAX || !isEtcdError(error, 'compacted')) throw error;
     }
   }
@@ -83,7 +83,7 @@ export function rangeOpOf(request: RangeRequestMessage): RangeOp {
   const { sort_order: order, sort_target: target, keys_only: keysOnly, count_only: countOnly } = request;
   const keyRange = keyRangeOf(request);
   if (order > SORT_ORDER.descend || target > SORT_TARGET.value) throw etcdError('invalidSortOption');
-  // The limit is for what is left after filtering and sorting. One more item tells whether there are more.
+  // The limit applies after filtering and sorting. One extra item shows whether there are more.
   const isWhole = filterOf(request) !== undefined || !isInKeyOrder(request) || request.limit <= 0;
   return {
     type: 'range',
@@ -96,7 +96,7 @@ export function rangeOpOf(request: RangeRequestMessage): RangeOp {
   };
 }
 
-/** The reply to what {@link rangeOpOf} has made, with the filters, the order and the limit of the request. */
+/** The response for the result of {@link rangeOpOf}, with the filters, the order and the limit of the request. */
 export function rangeResultOf(
   request: RangeRequestMessage,
   reply: RangeReply,
@@ -118,8 +118,8 @@ function isInKeyOrder({ sort_order: order, sort_target: target }: RangeRequestMe
 }
 
 /**
- * The range that etcd's fields `key` and `range_end` mean: without an end the key alone, and to the last key of all when
- * the end is a zero byte.
+ * The range for etcd's fields `key` and `range_end`: the key alone if the end is empty, and all keys from it on if the end is a
+ * zero byte.
  *
  * @throws GrpcError when there is no key
  */

@@ -2,9 +2,9 @@ import { type KeyValue, type RangeOp, type RangeReply, SKIPPED_PER_STEP } from '
 import type { Caller, EtcdContext } from '../context.js';
 
 /**
- * Reads a range of any length in turns, all of it at one revision.
+ * Reads a range of any size in pages, all at one revision.
  *
- * @param use gets the items in the order of their keys, some at a time, within the caller's turn
+ * @param use receives each page in key order, within the slice that has read it
  * @throws GrpcError also when the revision is compacted before everything is read
  */
 export async function readPages(
@@ -20,7 +20,7 @@ export async function readPages(
     use(page.items);
     from = nextKeyOf(page);
   };
-  while (from !== undefined) await context.inTurn(call, readNext);
+  while (from !== undefined) await context.schedule(call, readNext);
 }
 
 /** The key at which the next page begins; `undefined` after the last one. */

@@ -8,7 +8,7 @@ import { LargeResults, lacksPrevious } from './large-results.js';
 import { range } from './range.js';
 import { checkSize, deleteOpOf, deleteResultOf, putOpOf, putResultOf, txn } from './txn.js';
 
-/** etcd's service KV. */
+/** etcd's KV service. */
 export function kvMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
     '/etcdserverpb.KV/Range': unary(pb.RangeRequest, pb.RangeResponse, (request, call) =>

@@ -66,7 +66,7 @@ async function readingTxn(
   }
 }
 
-/** Whether the caller does not mind a state that is not the latest. */
+/** Whether the caller accepts stale data. */
 function isSerializable({ success, failure }: pb.TxnRequestMessage): boolean {
   const ops = [...success, ...failure];
   return (
@@ -117,7 +117,7 @@ export function deleteResultOf(
   return { deleted: reply.deleted, prev_kvs: reply.previous.map((item) => keyValueOf(item, ids)) };
 }
 
-/** @param opsMax most operations in each list; one within another transaction may only have what that one leaves */
+/** @param opsMax maximum number of operations in each list; a nested transaction gets what its parent leaves */
 function txnOf({ compare, success, failure }: pb.TxnRequestMessage, opsMax: number, ids: LeaseIds): TxnCommand {
   const ops = Math.max(compare.length, success.length, failure.length);
   if (ops > opsMax) throw etcdError('tooManyOps');
@@ -144,14 +144,14 @@ function comparisonOf(compare: pb.CompareMessage, ids: LeaseIds): Comparison {
   if (operator === undefined || target === undefined) throw etcdError('notCapable');
   const more = end === '' ? {} : { range: keyRangeOf(compare) };
   if (target === 'value') return { target, key, operator, operand: compare.value, ...more };
-  // A number below 0, which no key has, compares like every key that has at least 0.
+  // No key has a negative number, so the result is the same for all keys.
   const operand = target === 'lease' ? ids.inward(compare.lease) : compare[FIELDS[target]];
   if (operand >= 0) return { target, key, operator, operand: Math.min(operand, Number.MAX_SAFE_INTEGER), ...more };
   const isTrue = operator === '>' || operator === '!=';
   return { target: 'version', key, operator: isTrue ? '!=' : '=', operand: Number.MAX_SAFE_INTEGER, ...more };
 }
 
-/** What is known while the responses of a transaction are made, one after the other. */
+/** The state while the responses of a transaction are built in order. */
 interface Progress {
   /** The revision of the next response: the one before the transaction until something has changed. */
   revision: number;

@@ -6,8 +6,8 @@ interface LeaseClockContext {
 }
 
 /**
- * Tells any director the present cluster time, by which leases expire. Only the leader has it: the replicated state has the time of the
- * last command about a lease, which may be long ago.
+ * Gives any director the current cluster time, by which leases expire. Only the leader has it: the replicated state has the time
+ * of the last command about a lease, which may be long ago.
  */
 export class LeaseClock {
   private readonly context: LeaseClockContext;
@@ -19,7 +19,7 @@ export class LeaseClock {
     this.context = context;
   }
 
-  /** At a follower this takes one log entry per second at most. @throws RpcError as `MetadataStore.execute` */
+  /** At a follower this takes at most one log entry per second. @throws RpcError as `MetadataStore.execute` */
   async nowMs(): Promise<number> {
     const { store, clock } = this.context.host;
     const { leaderTimeMs } = store;

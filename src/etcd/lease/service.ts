@@ -4,15 +4,15 @@ import type { Caller, EtcdContext } from '../context.js';
 import { etcdError, etcdErrorOf, isEtcdError } from '../errors.js';
 import { type Call, LongResponse, type MessageStream, type Methods, streaming, unary } from '../grpc/method.js';
 import { GrpcError, STATUS } from '../grpc/status.js';
-import { checkRoom, checkWaiting, replyOf } from '../kv/long-reply.js';
+import { checkReplyBudget, checkWaiting, replyOf } from '../kv/long-reply.js';
 import * as pb from '../messages.js';
 import { encodeMessage } from '../protobuf/encode.js';
 import type { Draft, Int64, Message } from '../protobuf/schema.js';
 import { LeaseClock } from './lease-clock.js';
 
 /**
- * etcd's service Lease. Its leases belong to nobody: whoever knows the id, and may write all keys that a lease has, may renew it,
- * end it, or use it for his own keys.
+ * etcd's Lease service. Leases have no owner: any client that knows the ID and may write all attached keys can renew the lease,
+ * revoke it, or attach its own keys.
  */
 export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
   const clock = new LeaseClock(context);
@@ -40,36 +40,36 @@ export function leaseMethods(context: EtcdContext): Methods<MetadataUser> {
     '/etcdserverpb.Lease/LeaseLeases': unary(pb.LeaseLeasesRequest, pb.LeaseLeasesResponse, async (_request, call) => {
       if (!call.user.may('read')) throw etcdError('permissionDenied');
       await context.barrier(call.timeoutMs);
-      return await context.oneByOne(call, () => listLeases(context, call));
+      return await context.queueLargeRead(call, () => listLeases(context, call));
     }),
   };
 }
 
-/** Lists all leases in parts, because there may be many. One that begins or ends meanwhile may be in the list or not. */
+/** Lists all leases in parts, because there may be many. A lease that is granted or ends meanwhile may or may not be listed. */
 async function listLeases(context: EtcdContext, call: Caller): Promise<LongResponse> {
   const parts = [encodeMessage(pb.LeaseLeasesResponse, { header: context.header() })];
   for (let fromId: number | undefined = 0; fromId !== undefined; ) {
     const from = fromId;
-    fromId = await context.inTurn(call, () => {
-      const leases = context.host.store.machine.leases(from, LEASES_PER_TURN);
+    fromId = await context.schedule(call, () => {
+      const leases = context.host.store.machine.leases(from, LEASES_PER_SLICE);
       parts.push(
         encodeMessage(pb.LeaseLeasesResponse, {
           leases: leases.map(({ id }) => ({ ID: context.leaseIds.outward(id) })),
         }),
       );
-      return leases.length < LEASES_PER_TURN ? undefined : (leases.at(-1)?.id ?? 0) + 1;
+      return leases.length < LEASES_PER_SLICE ? undefined : (leases.at(-1)?.id ?? 0) + 1;
     });
   }
   return new LongResponse(parts);
 }
 
-/** Grants a lease, with an id that is drawn if none is chosen (0). @throws GrpcError */
+/** Grants a lease, with a random ID if `chosen` is 0. @throws GrpcError */
 export async function grantLease(context: EtcdContext, chosen: number, ttlMs: number, call: Caller): Promise<number> {
   const { random } = context.host;
   for (;;) {
     const lease = chosen === 0 ? 1 + random.int(DRAWN_LEASES) : chosen;
     if (!(lease > 0 && lease <= LEASES)) {
-      throw new GrpcError(STATUS.invalidArgument, `flotilla: ids of leases are numbers from 1 to ${LEASES}`);
+      throw new GrpcError(STATUS.invalidArgument, `flotilla: a lease ID must be between 1 and ${LEASES}`);
     }
     try {
       const { answer } = await context.execute({ type: 'createLease', lease, ttlMs, nowMs: 0 }, call);
@@ -97,7 +97,7 @@ async function timeToLive(
     const [TTL, grantedTTL] = [Math.floor(remainingMs / 1_000), Math.round(ttlMs / 1_000)];
     const bytes = keys.reduce((sum, key) => sum + key.length, 0);
     const reply = { header: context.header(), ID, TTL, grantedTTL, keys };
-    if (keys.length > KEYS_PER_TURN) return await inParts(context, call, reply, bytes);
+    if (keys.length > KEYS_PER_SLICE) return await inParts(context, call, reply, bytes);
     return await replyOf(context, call, bytes, pb.LeaseTimeToLiveResponse, reply);
   } catch (error) {
     if (!isEtcdError(error, 'leaseNotFound')) throw error;
@@ -105,20 +105,20 @@ async function timeToLive(
   }
 }
 
-/** Encodes the keys of a large lease in several turns. @throws GrpcError */
+/** Encodes the keys of a large lease in several slices. @throws GrpcError */
 async function inParts(
   context: EtcdContext,
   call: Caller,
   { keys = [], ...rest }: Draft<typeof pb.LeaseTimeToLiveResponse>,
   bytes: number,
 ): Promise<LongResponse> {
-  checkRoom(context, bytes);
+  checkReplyBudget(context, bytes);
   context.memory.prepare(bytes);
   try {
     const parts = [encodeMessage(pb.LeaseTimeToLiveResponse, rest)];
-    for (let at = 0; at < keys.length; at += KEYS_PER_TURN) {
-      const part = { keys: keys.slice(at, at + KEYS_PER_TURN) };
-      parts.push(await context.inTurn(call, () => encodeMessage(pb.LeaseTimeToLiveResponse, part)));
+    for (let at = 0; at < keys.length; at += KEYS_PER_SLICE) {
+      const part = { keys: keys.slice(at, at + KEYS_PER_SLICE) };
+      parts.push(await context.schedule(call, () => encodeMessage(pb.LeaseTimeToLiveResponse, part)));
     }
     return new LongResponse(parts);
   } finally {
@@ -142,7 +142,7 @@ async function keepAlive(
       const isOthers = isEtcdError(error, 'permissionDenied') && stream.user.may('write');
       if (isOthers) context.audit.denied(stream.user, 'etcdserverpb.Lease/LeaseKeepAlive', error);
       else if (!isEtcdError(error, 'leaseNotFound')) throw error;
-      stream.send({ header: context.header(), ID }); // a time to live of 0
+      stream.send({ header: context.header(), ID }); // TTL 0
     }
   };
   for await (const { ID } of stream.requests()) {
@@ -164,14 +164,14 @@ export function checkedLease(context: EtcdContext, ID: Int64): number {
   throw etcdError('leaseNotFound');
 }
 
-/** Shortest time to live in seconds. It is that of etcd with its default election timeout. */
+/** Minimum TTL in seconds, as in etcd with its default election timeout. */
 const TTL_MIN = 2;
 const TTL_MAX = 9_000_000_000;
 /** Higher numbers belong to the leases of Flotilla's own clients. */
 const LEASES = 2 ** 52 - 1;
-/** Ids that are not chosen by the client are below this one, which is the limit of the system's generator. */
+/** Random IDs stay below this limit of the system's generator. */
 const DRAWN_LEASES = 2 ** 48 - 1;
-const LEASES_PER_TURN = 1_000;
-const KEYS_PER_TURN = 10_000;
+const LEASES_PER_SLICE = 1_000;
+const KEYS_PER_SLICE = 10_000;
 const RENEWALS_MAX = 256;
 const TIMEOUT_MS = 5_000;

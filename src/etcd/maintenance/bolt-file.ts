@@ -1,6 +1,5 @@
 /**
- * Writes a database file of bbolt (https://github.com/etcd-io/bbolt), in which etcd keeps its data. All numbers are
- * little-endian.
+ * Writes a bbolt database file (https://github.com/etcd-io/bbolt), in which etcd keeps its data. All numbers are little-endian.
  *
  * ```
  *   file      meta page · meta page · empty list of free pages · pages of the buckets · page with the buckets
@@ -13,12 +12,12 @@
 export class BoltFile {
   private readonly pages: Buffer[] = [];
   private readonly buckets: Entry[] = [];
-  private readonly letOthersRun: () => Promise<void>;
+  private readonly yieldToEventLoop: () => Promise<void>;
   private nextPage = FIRST_PAGE;
 
-  /** @param letOthersRun called after some hundred pages, which take a few milliseconds */
-  constructor(letOthersRun: () => Promise<void>) {
-    this.letOthersRun = letOthersRun;
+  /** @param yieldToEventLoop called after every 100 pages, which take a few milliseconds */
+  constructor(yieldToEventLoop: () => Promise<void>) {
+    this.yieldToEventLoop = yieldToEventLoop;
   }
 
   /** Adds a bucket. Both the buckets and the entries of each have to come in the order of their keys. */
@@ -59,7 +58,7 @@ export class BoltFile {
       number.writeBigUInt64LE(BigInt(this.page(entries.slice(from, to), kind, bytes)));
       written.push({ key: (entries[from] as Entry).key, value: number });
       from = to;
-      if (written.length % PAGES_PER_TURN === 0) await this.letOthersRun();
+      if (written.length % PAGES_PER_SLICE === 0) await this.yieldToEventLoop();
     }
     return written;
   }
@@ -126,7 +125,7 @@ export function fnv1a(bytes: Buffer): bigint {
   return hash;
 }
 
-const PAGES_PER_TURN = 100;
+const PAGES_PER_SLICE = 100;
 const PAGE_BYTES = 4_096;
 export const HEAD_BYTES = 16;
 export const ELEMENT_BYTES = 16;

@@ -8,7 +8,7 @@ import { type EtcdMember, idOf, type MemberChange } from '../members.js';
 import * as pb from '../messages.js';
 import type { Draft } from '../protobuf/schema.js';
 
-/** etcd's service Cluster. The members are the directors. */
+/** etcd's Cluster service. The members are the directors. */
 export function clusterMethods(context: EtcdContext): Methods<MetadataUser> {
   const { host } = context;
   const members = (): Draft<typeof pb.Member>[] => host.members().map(memberOf);
@@ -53,7 +53,7 @@ export function clusterMethods(context: EtcdContext): Methods<MetadataUser> {
   };
 }
 
-/** The director with a number of etcd. @throws GrpcError */
+/** The director with this etcd member ID. @throws GrpcError */
 export function nodeOf({ host }: EtcdContext, ID: number): NodeId {
   const member = host.members().find(({ node }) => idOf(node) === ID);
   if (member === undefined) throw etcdError('memberNotFound');
@@ -71,7 +71,7 @@ export async function change(context: EtcdContext, request: MemberChange, call: 
     note('ok');
   } catch (thrown) {
     const error = etcdErrorOf(thrown);
-    // A denied call is written down anyway.
+    // A denied call is audited anyway.
     if (error.status !== STATUS.permissionDenied) note(error.message);
     throw error;
   }
@@ -87,7 +87,7 @@ const METHODS = {
 function memberOf({ node, address, clientUrl, isLearner, hasStarted }: EtcdMember): Draft<typeof pb.Member> {
   return {
     ID: idOf(node),
-    // Clients take members without a name for such that have not started.
+    // Clients treat a member without a name as not started.
     name: hasStarted ? node : '',
     peerURLs: address === undefined ? [] : [`https://${address}`],
     clientURLs: clientUrl === undefined ? [] : [clientUrl],

@@ -12,7 +12,7 @@ import type { Draft, Message } from '../protobuf/schema.js';
 import { change, nodeOf } from './cluster-service.js';
 import { sendSnapshot } from './snapshot.js';
 
-/** etcd's service Maintenance. */
+/** etcd's Maintenance service. */
 export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
     '/etcdserverpb.Maintenance/Status': unary(pb.StatusRequest, pb.StatusResponse, () => statusOf(context)),
@@ -47,7 +47,10 @@ export function maintenanceMethods(context: EtcdContext): Methods<MetadataUser> 
       },
     ),
     '/etcdserverpb.Maintenance/Downgrade': unary(pb.DowngradeRequest, pb.DowngradeResponse, () => {
-      throw new GrpcError(STATUS.unimplemented, 'flotilla: an earlier version reads the data of this one or says so');
+      throw new GrpcError(
+        STATUS.unimplemented,
+        'flotilla: Downgrade is not supported; an older version either reads the data or reports that it cannot',
+      );
     }),
   };
 }

@@ -13,7 +13,7 @@ import { encodeMessage } from '../protobuf/encode.js';
 import { type Int64, int64, integer } from '../protobuf/schema.js';
 import { BoltFile, type Entry } from './bolt-file.js';
 
-/** Sends the present keys and leases as a database file of etcd, followed by its SHA-256, as etcd does. */
+/** Sends the current keys and leases as an etcd database file, followed by its SHA-256, as etcd does. */
 export async function sendSnapshot(
   context: EtcdContext,
   stream: MessageStream<typeof SnapshotRequest, typeof SnapshotResponse, MetadataUser>,
@@ -23,7 +23,10 @@ export async function sendSnapshot(
   const { machine } = context.host.store;
   const bytes = machine.bytes - machine.historyBytes;
   if (bytes > BYTES_MAX) {
-    throw new GrpcError(STATUS.resourceExhausted, 'flotilla: the data is too large for this; use `flotilla backup`');
+    throw new GrpcError(
+      STATUS.resourceExhausted,
+      'flotilla: the data is too large for an etcd snapshot; use `flotilla backup`',
+    );
   }
   const { memory } = context;
   if (memory.isFull) throw etcdError('tooManyRequests');
@@ -31,7 +34,7 @@ export async function sendSnapshot(
   try {
     await context.barrier(TIMEOUT_MS);
     const caller = { user: stream.user, timeoutMs: WAIT_MS };
-    await send(context, stream, await context.oneByOne(caller, () => databaseOf(context, caller)), version);
+    await send(context, stream, await context.queueLargeRead(caller, () => databaseOf(context, caller)), version);
   } finally {
     memory.prepare(-bytes);
   }
@@ -49,15 +52,15 @@ async function send(
     hash.update(part);
     left -= part.length;
     stream.send({ header: context.header(), remaining_bytes: left, blob: part, version });
-    await stream.room();
-    // A client that takes everything at once leaves no pause.
+    await stream.drained();
+    // With a fast client nothing else would yield to the event loop.
     await setImmediate();
     if (stream.signal.aborted) return;
   }
   stream.send({ header: context.header(), blob: hash.digest(), version });
 }
 
-/** The buckets of etcd's schema (`server/storage/schema`), with the history compacted up to the present revision. */
+/** The buckets of etcd's schema (`server/storage/schema`), with the history compacted up to the current revision. */
 async function databaseOf(context: EtcdContext, caller: Caller): Promise<readonly Buffer[]> {
   const { store } = context.host;
   const { revision } = store.machine;
@@ -85,7 +88,7 @@ async function databaseOf(context: EtcdContext, caller: Caller): Promise<readonl
   return await file.finish();
 }
 
-/** etcd knows an item by its revision, and by its number among the changes of that revision. */
+/** etcd identifies an item by its revision and its index among the changes of that revision. */
 async function entriesAt(context: EtcdContext, revision: number, caller: Caller): Promise<readonly Entry[]> {
   const pages: (readonly Change[])[] = [];
   await readPages(context, { range: ALL_KEYS, revision }, caller, (items) => {
@@ -95,17 +98,17 @@ async function entriesAt(context: EtcdContext, revision: number, caller: Caller)
     }));
     pages.push(changes.sort(byRevision));
   });
-  const changes = await mergeSorted(pages, byRevision, (merge) => context.inTurn(caller, merge));
+  const changes = await mergeSorted(pages, byRevision, (merge) => context.schedule(caller, merge));
   const entries: Entry[] = [];
   let [last, number] = [0, 0];
   const addSome = (): void => {
-    for (const change of changes.slice(entries.length, entries.length + ENTRIES_PER_TURN)) {
+    for (const change of changes.slice(entries.length, entries.length + ENTRIES_PER_SLICE)) {
       number = change.revision === last ? number + 1 : 0;
       last = change.revision;
       entries.push({ key: revisionKey(last, number), value: change.value });
     }
   };
-  while (entries.length < changes.length) await context.inTurn(caller, addSome);
+  while (entries.length < changes.length) await context.schedule(caller, addSome);
   return entries;
 }
 
@@ -129,7 +132,7 @@ function bigEndian(value: Int64): Buffer {
   return bytes;
 }
 
-/** Joins small parts to messages of a good size. */
+/** Joins small parts into messages of at least `BLOB_BYTES`. */
 function* joined(parts: readonly Buffer[]): Generator<Buffer> {
   let waiting: Buffer[] = [];
   let bytes = 0;
@@ -147,9 +150,9 @@ function* joined(parts: readonly Buffer[]): Generator<Buffer> {
 /** From `server/lease/leasepb/lease.proto`. */
 export const LEASE = { ID: int64(1), TTL: integer(2), RemainingTTL: integer(3) } as const;
 const TIMEOUT_MS = 10_000;
-/** How long a part may wait while others read, too. */
+/** How long a part may wait behind other reads. */
 const WAIT_MS = 60_000;
-const ENTRIES_PER_TURN = 2_000;
+const ENTRIES_PER_SLICE = 2_000;
 const BLOB_BYTES = 32 * 1024;
-/** The file is made in memory. */
+/** The file is built in memory. */
 const BYTES_MAX = 256 * 1024 * 1024;

@@ -24,7 +24,7 @@ interface Cursor {
 }
 
 function readMessage(cursor: Cursor, layout: Layout, end: number, depth: number): Record<string, unknown> {
-  if (depth > DEPTH_MAX) throw new MalformedBytes('too many messages are within each other');
+  if (depth > DEPTH_MAX) throw new MalformedBytes('messages are nested too deeply');
   const decoded: Record<string, unknown> = { ...layout.defaults };
   for (const name of layout.lists) decoded[name] = [];
   while (cursor.at < end) {
@@ -34,7 +34,7 @@ function readMessage(cursor: Cursor, layout: Layout, end: number, depth: number)
     if (field === undefined) skip(cursor, tag & 7);
     else if (field.tag === tag) addValue(decoded, field, readValue(cursor, field, depth));
     else if (tag === field.tag + WIRE.delimited && field.isRepeated) readPacked(cursor, field, decoded, depth);
-    else throw new MalformedBytes(`the field ${field.name} has another type`);
+    else throw new MalformedBytes(`the field ${field.name} has the wrong type`);
   }
   if (cursor.at !== end) throw new MalformedBytes('a field goes beyond the end of its message');
   return decoded;
@@ -131,7 +131,7 @@ function skip(cursor: Cursor, type: number): void {
 
 /** The largest integer below 2^63 that a number can have. The largest ones of 64 bits would become 2^63, which is none of them. */
 const INTEGER_MAX = 2 ** 63 - 1_024;
-/** The largest transaction has some thousand. To decode as many takes a few milliseconds. */
+/** The largest transaction has a few thousand. Decoding this many takes a few milliseconds. */
 export const FIELDS_MAX = 50_000;
 /** A transaction within a transaction takes two levels. */
 const DEPTH_MAX = 64;

@@ -4,8 +4,8 @@ import { type Layout, layoutOf, type NamedField } from './layout.js';
 import { type Draft, int64Of, type Message, type Schema } from './schema.js';
 
 /**
- * The JSON form of a message (https://protobuf.dev/programming-guides/json), with the names of the `.proto` file as etcd
- * writes it: bytes in base64, numbers of 64 bits as text, without fields that have their default.
+ * The JSON form of a message (https://protobuf.dev/programming-guides/json), with the names of the `.proto` file as etcd writes
+ * it: bytes in base64, 64-bit integers as strings, without fields that have their default.
  */
 export function toJson<S extends Schema>(schema: S, draft: Draft<S>): Record<string, unknown> {
   return objectOf(layoutOf(schema), draft);
@@ -58,7 +58,7 @@ function jsonOf(field: NamedField, value: unknown): unknown {
 function messageOf(layout: Layout, json: unknown, depth: number): Record<string, unknown> {
   if (typeof json !== 'object' || json === null || Array.isArray(json))
     throw new MalformedBytes('an object is expected');
-  if (depth > DEPTH_MAX) throw new MalformedBytes('too many messages are within each other');
+  if (depth > DEPTH_MAX) throw new MalformedBytes('messages are nested too deeply');
   const message: Record<string, unknown> = { ...layout.defaults };
   for (const name of layout.lists) message[name] = [];
   for (const [name, value] of Object.entries(json)) {
@@ -67,7 +67,7 @@ function messageOf(layout: Layout, json: unknown, depth: number): Record<string,
     if (field === undefined || value === null) continue;
     if (!field.isRepeated) message[field.name] = decoded(field, value, depth);
     else if (Array.isArray(value)) message[field.name] = value.map((item) => decoded(field, item, depth));
-    else throw new MalformedBytes(`${name} has to be a list`);
+    else throw new MalformedBytes(`${name} must be a list`);
   }
   return message;
 }

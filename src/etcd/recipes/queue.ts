@@ -17,7 +17,7 @@ import { checkedLease, grantLease } from '../lease/service.js';
 import type { Int64 } from '../protobuf/schema.js';
 
 /** A key in the queue of a lock or an election. The one with the lowest create revision is the holder. */
-export interface Place {
+export interface QueueEntry {
   readonly key: string;
   /** The revision that created the key. */
   readonly revision: number;
@@ -25,13 +25,13 @@ export interface Place {
 }
 
 /**
- * Takes the place of a lease in a queue, which has the keys `NAME/LEASE` as in etcd's own recipes, so that both exclude each
- * other. A lease that has a place keeps it.
+ * Enqueues a lease. The keys are `NAME/LEASE`, as in etcd's client-side recipes, so that both exclude each other. A lease that is
+ * already queued keeps its position.
  *
  * @param lease 0 for a new one, which lives for a minute
  */
-export function takePlace(context: EtcdContext, name: string, entrant: Entrant, call: Caller): Promise<Place> {
-  return context.atQueue(call, () => enter(context, name, entrant, call));
+export function enqueue(context: EtcdContext, name: string, entrant: Entrant, call: Caller): Promise<QueueEntry> {
+  return context.limitQueueWrite(call, () => enter(context, name, entrant, call));
 }
 
 interface Entrant {
@@ -44,8 +44,8 @@ async function enter(
   name: string,
   { lease: given, value }: Entrant,
   call: Caller,
-): Promise<Place> {
-  if (call.signal?.aborted === true) throw GIVEN_UP;
+): Promise<QueueEntry> {
+  if (call.signal?.aborted === true) throw REQUEST_CANCELLED;
   if (name === '') throw etcdError('emptyKey');
   const lease = given === 0 ? await grantLease(context, 0, NEW_LEASE_MS, call) : checkedLease(context, given);
   const key = `${name}/${context.leaseIds.outward(lease).toString(16)}`;
@@ -66,18 +66,18 @@ async function enter(
   return { key, revision: present.createRevision, lease };
 }
 
-/** Waits until the place is the first one. When the client gives up, the place is given up as well. */
-export async function waitForTurn(
+/** Waits until the entry is the first. If the client cancels, the entry is removed. */
+export async function waitUntilFirst(
   context: EtcdContext,
   name: string,
-  { key, revision }: Place,
+  { key, revision }: QueueEntry,
   call: Call<MetadataUser>,
 ): Promise<void> {
   try {
     for (;;) {
       await context.barrier(call.timeoutMs);
-      const { hasPlace, before, readAt } = await readQueue(context, name, { key, revision }, call);
-      if (!hasPlace) throw new GrpcError(STATUS.unknown, 'mutex: session is expired');
+      const { isQueued, before, readAt } = await readQueue(context, name, { key, revision }, call);
+      if (!isQueued) throw new GrpcError(STATUS.unknown, 'mutex: session is expired');
       if (before === undefined) return;
       // The holder may end before the one before us, or our own lease may end.
       await changeAfter(context, readAt, [singleKey(before.key), singleKey(key)], call.signal);
@@ -88,17 +88,17 @@ export async function waitForTurn(
   }
 }
 
-export async function leave(context: EtcdContext, place: Omit<Place, 'lease'>, call: Caller): Promise<boolean> {
-  const { key, revision } = place;
+export async function leave(context: EtcdContext, entry: Omit<QueueEntry, 'lease'>, call: Caller): Promise<boolean> {
+  const { key, revision } = entry;
   const remove = { type: 'delete', range: singleKey(key), returnPrevious: false } as const;
   const command = { type: 'txn', compare: [createdAt(key, revision)], thenOps: [remove], elseOps: [] } as const;
-  // A client that asks again with the same lease keeps its place, so this must not happen much later.
+  // A client that retries with the same lease keeps its position, so this must not happen much later.
   const soon = { user: call.user, timeoutMs: Math.min(call.timeoutMs, LEAVE_WAIT_MS) };
-  const { answer } = await context.atQueue(soon, () => context.execute(command, call));
+  const { answer } = await context.limitQueueWrite(soon, () => context.execute(command, call));
   return answer.succeeded;
 }
 
-/** The holder, which has the first place, and the revision at which that was so. @throws GrpcError */
+/** The holder, which is the first entry, and the revision at which it was read. @throws GrpcError */
 export async function holderOf(
   context: EtcdContext,
   name: string,
@@ -107,42 +107,42 @@ export async function holderOf(
   const { first, readAt: revision } = await readQueue(context, name, undefined, call);
   if (first === undefined) return { holder: undefined, revision };
   const read = rangeOf(singleKey(first.key), revision);
-  return { holder: (await context.inTurn(call, () => context.read(read, call.user))).items[0], revision };
+  return { holder: (await context.schedule(call, () => context.read(read, call.user))).items[0], revision };
 }
 
-/** What one of those who wait needs to know of a queue. */
+/** What a waiter needs to know about a queue. */
 interface QueueState {
   /** The holder, without its value. */
   readonly first: KeyValue | undefined;
-  readonly hasPlace: boolean;
-  /** The place before the own one, without its value. */
+  readonly isQueued: boolean;
+  /** The entry before the waiter's own, without its value. */
   readonly before: KeyValue | undefined;
-  /** The revision at which all that was so. */
+  /** The revision at which the queue was read. */
   readonly readAt: number;
 }
 
-/** Reads all places of a queue. It keeps no list of them, because thousands may do that at the same time. @throws GrpcError */
+/** Reads all entries of a queue. It keeps no list of them, because thousands may do that at the same time. @throws GrpcError */
 async function readQueue(
   context: EtcdContext,
   name: string,
-  own: Omit<Place, 'lease'> | undefined,
+  own: Omit<QueueEntry, 'lease'> | undefined,
   call: Caller,
 ): Promise<QueueState> {
   const range = prefixRange(`${name}/`);
   for (let tries = 1; ; tries += 1) {
     const { revision } = context.host.store.machine;
     let [first, before]: (KeyValue | undefined)[] = [];
-    let hasPlace = false;
-    const look = (place: KeyValue): void => {
-      const { key, createRevision: since } = place;
-      if (first === undefined || since < first.createRevision) first = place;
+    let isQueued = false;
+    const visit = (entry: KeyValue): void => {
+      const { key, createRevision: since } = entry;
+      if (first === undefined || since < first.createRevision) first = entry;
       if (own === undefined || since > own.revision) return;
-      if (since === own.revision) hasPlace ||= key === own.key;
-      else if (before === undefined || since > before.createRevision) before = place;
+      if (since === own.revision) isQueued ||= key === own.key;
+      else if (before === undefined || since > before.createRevision) before = entry;
     };
     try {
-      await readPages(context, { range, revision, keysOnly: true }, call, (places) => places.forEach(look));
-      return { first, hasPlace, before, readAt: revision };
+      await readPages(context, { range, revision, keysOnly: true }, call, (entries) => entries.forEach(visit));
+      return { first, isQueued, before, readAt: revision };
     } catch (error) {
       if (tries === TRIES_MAX || !isEtcdError(error, 'compacted')) throw error;
     }
@@ -150,8 +150,8 @@ async function readQueue(
 }
 
 /**
- * Resolves when a key in one of the ranges has changed after a revision, or when the client may have lost a right. Check that
- * again.
+ * Resolves when a key in one of the ranges has changed after a revision, or when the client may have lost a permission, which the
+ * caller must check again.
  *
  * @throws GrpcError when `signal` is aborted
  */
@@ -165,7 +165,7 @@ export async function changeAfter(
   const fromRevision = revision + 1;
   await new Promise<void>((resolve, reject) => {
     const watches = ranges.map((range) => store.watch({ range, fromRevision }, () => end(resolve), 'user'));
-    const onAbort = (): void => end(() => reject(GIVEN_UP));
+    const onAbort = (): void => end(() => reject(REQUEST_CANCELLED));
     const stopListening = host.onAccessChange(() => end(resolve));
     const end = (settle: () => void): void => {
       for (const watch of watches) watch.cancel();
@@ -187,10 +187,10 @@ function rangeOf(range: RangeOp['range'], revision = 0): RangeOp {
   return { type: 'range', range, limit: 0, revision, keysOnly: false, countOnly: false };
 }
 
-/** The same for all calls, because thousands may end with their connection. */
-const GIVEN_UP = new GrpcError(STATUS.cancelled, 'etcdserver: request canceled');
+/** Shared by all calls, because thousands may end when a connection closes. */
+const REQUEST_CANCELLED = new GrpcError(STATUS.cancelled, 'etcdserver: request canceled');
 const LEAVE_WAIT_MS = 2_000;
-/** Compacting the history at the wrong moment makes it necessary to read again. */
+/** A concurrent compaction forces another read. */
 const TRIES_MAX = 3;
 /** etcd's default for sessions. */
 const NEW_LEASE_MS = 60_000;

@@ -6,15 +6,15 @@ import { GrpcError, STATUS } from '../grpc/status.js';
 import { keyValueOf } from '../kv/range-items.js';
 import { checkedLease } from '../lease/service.js';
 import * as pb from '../messages.js';
-import { changeAfter, createdAt, holderOf, leave, takePlace, waitForTurn } from './queue.js';
+import { changeAfter, createdAt, enqueue, holderOf, leave, waitUntilFirst } from './queue.js';
 
-/** etcd's services Lock and Election. */
+/** etcd's Lock and Election services. */
 export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
   return {
     '/v3lockpb.Lock/Lock': unary(pb.LockRequest, pb.LockResponse, async ({ name, lease }, call) => {
-      const place = await takePlace(context, name, { lease, value: NOTHING }, call);
-      await waitForTurn(context, name, place, call);
-      return { header: context.header(), key: place.key };
+      const entry = await enqueue(context, name, { lease, value: NOTHING }, call);
+      await waitUntilFirst(context, name, entry, call);
+      return { header: context.header(), key: entry.key };
     }),
     '/v3lockpb.Lock/Unlock': unary(pb.UnlockRequest, pb.UnlockResponse, async ({ key }, call) => {
       const { revision } = await context.execute(
@@ -27,9 +27,9 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
       pb.CampaignRequest,
       pb.CampaignResponse,
       async ({ name, lease, value }, call) => {
-        const place = await takePlace(context, name, { lease, value: Buffer.from(value) }, call);
-        await waitForTurn(context, name, place, call);
-        const leader = { name, key: place.key, rev: place.revision, lease: context.leaseIds.outward(place.lease) };
+        const entry = await enqueue(context, name, { lease, value: Buffer.from(value) }, call);
+        await waitUntilFirst(context, name, entry, call);
+        const leader = { name, key: entry.key, rev: entry.revision, lease: context.leaseIds.outward(entry.lease) };
         return { header: context.header(), leader };
       },
     ),
@@ -64,7 +64,7 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
   };
 }
 
-/** Sends the present leader of an election, and each later one. @throws GrpcError when the client has no right to it any more */
+/** Sends the current leader of an election, and each later one. @throws GrpcError when the client has lost the permission */
 async function observe(
   context: EtcdContext,
   stream: MessageStream<typeof pb.LeaderRequest, typeof pb.LeaderResponse, MetadataUser>,
@@ -72,7 +72,7 @@ async function observe(
 ): Promise<void> {
   const caller = { user: stream.user, timeoutMs: Number.POSITIVE_INFINITY };
   const range = prefixRange(`${name}/`);
-  let told = 0;
+  let sentRevision = 0;
   while (!stream.signal.aborted) {
     try {
       demandRange(stream.user, 'watch', range);
@@ -80,10 +80,10 @@ async function observe(
       throw etcdErrorOf(error);
     }
     const { holder, revision } = await holderOf(context, name, caller);
-    if (holder !== undefined && holder.modRevision !== told) {
-      told = holder.modRevision;
+    if (holder !== undefined && holder.modRevision !== sentRevision) {
+      sentRevision = holder.modRevision;
       stream.send({ header: context.header(), kv: keyValueOf(holder, context.leaseIds) });
-      await stream.room();
+      await stream.drained();
     }
     await changeAfter(context, revision, [range], stream.signal);
   }

@@ -17,15 +17,15 @@ type Response = Omit<Draft<typeof WatchResponse>, 'header'> & { readonly revisio
 export interface NextEvents {
   readonly responses: readonly Response[];
   readonly more: boolean;
-  /** About the size of the events. */
+  /** Approximate size of the events. */
   readonly bytes: number;
 }
 
-/** One watch of a stream: turns the events of the store into responses of etcd. */
+/** One watch of a stream: turns the events of the store into etcd responses. */
 export class KeyWatch {
   readonly id: number;
   readonly range: KeyRange;
-  /** What the client needs to watch these keys. Rules may take it away. */
+  /** The permission that the watch needs. It can be revoked. */
   readonly right: string;
   readonly isProgressWanted: boolean;
   /** Whether it has sent something since the last progress notification. */
@@ -43,8 +43,8 @@ export class KeyWatch {
   /** Events that were read and not sent. */
   private read: ReturnType<KvWatch['poll']> | undefined;
   /** The store has reported events since the last read. */
-  private hasNews = false;
-  /** Encoded events that wait for the rest of their revision, because clients get all events of a revision at once. */
+  private hasChanges = false;
+  /** Encoded events that wait for the rest of their revision, because clients receive all events of a revision together. */
   private held: Buffer[] = [];
   private heldBytes = 0;
 
@@ -68,11 +68,11 @@ export class KeyWatch {
     this.startRevision = start;
     const fromRevision = start === 0 ? store.machine.revision + 1 : start;
     const options = { range, fromRevision, withPrevious, withCompacted: true, splitsRevisions: true };
-    const onNews = (): void => {
-      this.hasNews = true;
+    const onChange = (): void => {
+      this.hasChanges = true;
       wake(this);
     };
-    this.watch = store.watch(options, onNews, 'user');
+    this.watch = store.watch(options, onChange, 'user');
   }
 
   /** etcd reports no progress before the start revision, from which a client would resume too early, and none after a compaction. */
@@ -80,18 +80,18 @@ export class KeyWatch {
     return !this.isOver && revision >= this.startRevision;
   }
 
-  /** How many changes have to be looked at for the next events. */
+  /** How many changes must be scanned for the next events. */
   get backlog(): number {
     return this.watch.backlog;
   }
 
-  /** Reads the next events, which {@link next} will return. Returns about their size. */
+  /** Reads the next events, which {@link next} will return. Returns their approximate size. */
   readNext(): number {
     this.read ??= this.poll();
     return this.readBytes;
   }
 
-  /** About the size of the events that were read and not sent. */
+  /** Approximate size of the events that were read and not sent. */
   get readBytes(): number {
     if (this.read === undefined || this.read.type === 'compacted') return 0;
     return this.read.events.reduce((sum, event) => sum + sizeOf(event), 0);
@@ -104,13 +104,13 @@ export class KeyWatch {
     if (answer.type === 'compacted') return this.endBefore(answer.oldestRevision, '');
     const { revision } = answer;
     // The store does not wake the watch again for changes that came between reading and sending.
-    const more = answer.more || this.hasNews;
+    const more = answer.more || this.hasChanges;
     const complete = answer.events.findLastIndex((event) => event.revision <= revision) + 1;
     this.hold(answer.events.slice(0, complete));
-    if (this.heldBytes > REVISION_BYTES_MAX) return this.endBefore(revision + 1, TOO_LONG);
+    if (this.heldBytes > REVISION_BYTES_MAX) return this.endBefore(revision + 1, TOO_LARGE);
     const responses = complete === 0 ? [] : this.release(revision);
     this.hold(answer.events.slice(complete));
-    if (this.heldBytes > REVISION_BYTES_MAX) return this.endBefore(revision + 2, TOO_LONG);
+    if (this.heldBytes > REVISION_BYTES_MAX) return this.endBefore(revision + 2, TOO_LARGE);
     return { responses, more, bytes: answer.events.reduce((sum, event) => sum + sizeOf(event), 0) };
   }
 
@@ -119,7 +119,7 @@ export class KeyWatch {
   }
 
   private poll(): ReturnType<KvWatch['poll']> {
-    this.hasNews = false;
+    this.hasChanges = false;
     return this.watch.poll(EVENTS_MAX, BYTES_MAX);
   }
 
@@ -177,7 +177,7 @@ export function watchedRange({ key, range_end: end }: { readonly key: string; re
   return { from, to: end === '\u0000' ? undefined : end };
 }
 
-/** Encodes events once, however many watches want them. */
+/** Encodes events once, however many watches receive them. */
 export class EventEncoder {
   private readonly known = new Map<string, Buffer>();
   private readonly ids: LeaseIds;
@@ -217,9 +217,9 @@ const BYTES_MAX = 1024 * 1024;
 const EVENT_BYTES = 64;
 /** etcd's default of `--max-request-bytes`. */
 const FRAGMENT_BYTES = 1536 * 1024;
-/** The events of a revision are sent at once. One short delete can remove all values that there are. */
+/** The events of a revision are sent together, and one small request can delete the whole store. */
 const REVISION_BYTES_MAX = 32 * 1024 * 1024;
-const TOO_LONG =
+const TOO_LARGE =
   'flotilla: the events of one revision have more than 32 MiB; watch without prev_kv, or delete in parts';
 const ENCODED_EVENTS_MAX = 1_000;
 const ENCODED_BYTES_MAX = 4 * 1024 * 1024;

@@ -9,7 +9,7 @@ import { type WatchCreateMessage, WatchRequest, WatchResponse } from '../message
 import type { Draft } from '../protobuf/schema.js';
 import { EventEncoder, KeyWatch, watchedRange } from './key-watch.js';
 
-/** etcd's service Watch. */
+/** etcd's Watch service. */
 export function watchMethods(context: EtcdContext): Methods<MetadataUser> {
   const shared = {
     encoder: new EventEncoder(context.leaseIds),
@@ -32,8 +32,8 @@ interface SharedByWatches {
 }
 
 /**
- * All watches of one call of `Watch`. Events are read from the history when the client has taken those before, so a slow
- * client costs no memory. One that falls behind the history is told so.
+ * All watches of one `Watch` call. Events are read from the history only after the client has received the previous ones, so a
+ * slow client costs no memory. A watch that falls behind the compacted revision is cancelled.
  */
 class WatchStream {
   private readonly context: EtcdContext;
@@ -72,7 +72,7 @@ class WatchStream {
         progress_request: progress,
       } of this.stream.requests()) {
         requests += 1;
-        if (requests % REQUESTS_PER_TURN === 0) await setImmediate(); // Others may go on in between.
+        if (requests % REQUESTS_PER_SLICE === 0) await setImmediate(); // Yields to other clients.
         if (create !== undefined) this.create(create);
         else if (cancel !== undefined) this.cancel(cancel.watch_id);
         else if (progress !== undefined) this.reportProgress();
@@ -88,9 +88,9 @@ class WatchStream {
   }
 
   private create(request: WatchCreateMessage): void {
-    const refusal = this.refusalOf(request);
-    if (refusal !== undefined) {
-      this.respond({ watch_id: NO_WATCH, created: true, canceled: true, cancel_reason: refusal });
+    const rejection = this.rejectionOf(request);
+    if (rejection !== undefined) {
+      this.respond({ watch_id: NO_WATCH, created: true, canceled: true, cancel_reason: rejection });
       return;
     }
     let id = request.watch_id;
@@ -108,7 +108,7 @@ class WatchStream {
     this.wake(watch); // There may be events since the revision that was asked for.
   }
 
-  private refusalOf(request: WatchCreateMessage): string | undefined {
+  private rejectionOf(request: WatchCreateMessage): string | undefined {
     const range = watchedRange(request);
     if (isLongerThanKeys(range)) return etcdError('requestTooLarge').message;
     if (request.start_revision < 0) return etcdError('compacted').message;
@@ -118,8 +118,8 @@ class WatchStream {
     if (request.watch_id !== 0 && this.watches.has(request.watch_id)) {
       return 'mvcc: duplicate watch ID provided on the WatchStream';
     }
-    const hasRoom = this.quotaOf(range).take(this.context.nameOf(this.stream.user), placesOf(range));
-    return hasRoom ? undefined : etcdError('tooManyRequests').message;
+    const hasSlots = this.quotaOf(range).take(this.context.nameOf(this.stream.user), slotsOf(range));
+    return hasSlots ? undefined : etcdError('tooManyRequests').message;
   }
 
   /** The reason why the client may not watch a range, in the form that etcd's Go client compares. */
@@ -144,7 +144,7 @@ class WatchStream {
   private end(watch: KeyWatch): void {
     watch.cancel();
     if (!this.watches.delete(watch.id)) return;
-    this.quotaOf(watch.range).give(this.context.nameOf(this.stream.user), placesOf(watch.range));
+    this.quotaOf(watch.range).give(this.context.nameOf(this.stream.user), slotsOf(watch.range));
   }
 
   private quotaOf(range: KeyRange): Quota {
@@ -180,16 +180,16 @@ class WatchStream {
       const ready = this.ready;
       this.ready = [];
       for (let at = 0; at < ready.length && !stream.signal.aborted; ) {
-        // One part of a long history takes milliseconds, and so do short events for many watches.
-        at = await this.context.inTurn(caller, () => this.sendSome(ready, at));
+        // One part of a long history takes milliseconds, and so do small events for many watches.
+        at = await this.context.schedule(caller, () => this.sendSome(ready, at));
         const next = ready[at];
-        if (next !== undefined && next.readBytes > LONG_BYTES) {
-          // All clients can get the same long value at the same time, and there may be no room for so many copies.
-          if (this.context.memory.isFull) await stream.room();
-          await this.context.inPart(caller, () => this.sendOne(next));
+        if (next !== undefined && next.readBytes > LARGE_BYTES) {
+          // All clients can get the same large value at the same time, and so many copies may not fit into memory.
+          if (this.context.memory.isFull) await stream.drained();
+          await this.context.scheduleAlone(caller, () => this.sendOne(next));
           at += 1;
         }
-        if (this.isBehind()) await stream.room();
+        if (this.isBehind()) await stream.drained();
       }
     }
     if (!this.isProgressDue) return;
@@ -200,15 +200,15 @@ class WatchStream {
   }
 
   /**
-   * Sends the next events to some of the watches. Returns the place of the first one that has to wait for another turn, or
-   * whose events are long.
+   * Sends the next events to a batch of watches. Returns the index of the first one that must wait for the next slice, or whose
+   * events are large.
    */
   private sendSome(ready: readonly KeyWatch[], from: number): number {
     let [at, bytes] = [from, 0];
-    for (const end = Math.min(ready.length, from + WATCHES_PER_TURN); at < end && bytes < LONG_BYTES; at += 1) {
+    for (const end = Math.min(ready.length, from + WATCHES_PER_SLICE); at < end && bytes < LARGE_BYTES; at += 1) {
       const watch = ready[at] as KeyWatch;
       bytes += watch.backlog * SKIPPED_BYTES;
-      if (!watch.isOver && watch.readNext() > LONG_BYTES) break;
+      if (!watch.isOver && watch.readNext() > LARGE_BYTES) break;
       bytes += this.sendOne(watch);
     }
     return at;
@@ -219,13 +219,13 @@ class WatchStream {
     return this.watches.get(watch.id) === watch && !watch.isOver ? this.sendNext(watch) : 0;
   }
 
-  /** Whether the client has to take events before it gets more. */
+  /** Whether the client must read its pending events before it gets more. */
   private isBehind(): boolean {
     const { waitingBytes } = this.stream;
-    return waitingBytes > WAITING_BYTES_MAX || (waitingBytes > LONG_BYTES && this.context.memory.isFull);
+    return waitingBytes > WAITING_BYTES_MAX || (waitingBytes > LARGE_BYTES && this.context.memory.isFull);
   }
 
-  /** Returns about how many bytes were sent. Whoever has more to send counts as one that has sent much. */
+  /** Returns the approximate number of bytes sent. A watch with more events pending counts as a full batch. */
   private sendNext(watch: KeyWatch): number {
     const denial = this.stream.user.may(watch.right) ? undefined : this.denialOf(watch.range);
     if (denial !== undefined) {
@@ -241,10 +241,10 @@ class WatchStream {
       const { revision } = this.context.host.store.machine;
       if (!watch.isRecent && watch.mayReport(revision)) this.respond({ watch_id: watch.id });
     }
-    return more ? LONG_BYTES : bytes;
+    return more ? LARGE_BYTES : bytes;
   }
 
-  /** Says that the client has all events up to the present revision, as soon as that is true. */
+  /** Reports that the client has all events up to the current revision, as soon as that is true. */
   private reportProgress(): void {
     this.isProgressDue = true;
     this.startSending();
@@ -273,28 +273,28 @@ class WatchStream {
   }
 }
 
-/** Watches keep their range, so one with long keys takes the places of several. */
-function placesOf({ from, to = '' }: KeyRange): number {
-  return 1 + Math.floor((from.length + to.length) / PLACE_BYTES);
+/** Watches keep their range, so one with long keys takes several slots. */
+function slotsOf({ from, to = '' }: KeyRange): number {
+  return 1 + Math.floor((from.length + to.length) / SLOT_BYTES);
 }
 
-const PLACE_BYTES = 256;
+const SLOT_BYTES = 256;
 /** The id in answers that concern no watch, or all of them. */
 const NO_WATCH = -1;
-/** With more bytes waiting for the client, no more events are read. */
+/** No events are read while the client has more unsent bytes than this. */
 const WAITING_BYTES_MAX = 1024 * 1024;
-const LONG_BYTES = 64 * 1024;
-/** To look at a change takes as long as to send so many bytes. */
+const LARGE_BYTES = 64 * 1024;
+/** Scanning one change costs as much as sending this many bytes. */
 const SKIPPED_BYTES = 8;
-const REQUESTS_PER_TURN = 50;
-const WATCHES_PER_TURN = 100;
+const REQUESTS_PER_SLICE = 50;
+const WATCHES_PER_SLICE = 100;
 /** The names that Go gives to the status codes with which a watch can be denied. */
 const STATUS_NAMES: Readonly<Record<number, string>> = {
   [STATUS.invalidArgument]: 'InvalidArgument',
   [STATUS.permissionDenied]: 'PermissionDenied',
   [STATUS.unauthenticated]: 'Unauthenticated',
 };
-/** Most watches of single keys at a director. They are found by the key that has changed. */
+/** Maximum number of single-key watches per director. They are indexed by key. */
 const KEYS_MAX = 200_000;
-/** Most watches of ranges. Each change has to be compared with all of them. */
+/** Maximum number of range watches. Each change has to be compared with all of them. */
 const RANGES_MAX = 20_000;

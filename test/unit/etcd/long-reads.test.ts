@@ -86,7 +86,10 @@ describe('etcd: ranges that take several turns to read', () => {
     const first = range(context, request, callOf('a'));
     const second = range(context, request, callOf('a', cancelling.signal)).catch((error: Error) => error.message);
     cancelling.abort();
-    expect(await settle(clock, Promise.all([first, second]))).to.have.property('1', 'the client has given up the call');
+    expect(await settle(clock, Promise.all([first, second]))).to.have.property(
+      '1',
+      'the client has cancelled the call',
+    );
     expect(await settle(clock, range(context, request, callOf('a')))).to.be.instanceOf(LongResponse);
   });
 });

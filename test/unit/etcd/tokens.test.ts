@@ -88,7 +88,7 @@ describe('etcd: password checks', () => {
     );
     const hash = passwords.hash('a', { name: 'other', signal: new AbortController().signal });
     expect([...new Set(await Promise.all(flood))]).to.deep.equal([
-      'the client has given up the call',
+      'the client has cancelled the call',
       'etcdserver: too many requests',
     ]);
     expect(await hash).to.match(/^\$scrypt\$/);
