@@ -1,9 +1,28 @@
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import type { Random } from '../base/index.js';
 
 /** The random generator of the operating system. It cannot be predicted, so it also serves for keys and connection ids. */
 export const systemRandom: Random = {
-  float: () => randomBytes(4).readUInt32LE(0) / 2 ** 32,
-  int: (bound) => randomInt(bound),
+  float: () => nextWord() / WORD_VALUES,
+  int: (bound) => {
+    if (!(Number.isInteger(bound) && bound >= 1 && bound <= WORD_VALUES)) return randomInt(bound);
+    // Words past the last whole multiple of `bound` would favour the small results.
+    const limit = WORD_VALUES - (WORD_VALUES % bound);
+    let word = nextWord();
+    while (word >= limit) word = nextWord();
+    return word % bound;
+  },
   bytes: (size) => randomBytes(size),
 };
+
+const WORD_VALUES = 2 ** 32;
+
+/** Load balancers draw a number per worker for every call, so the words are fetched in batches. */
+const words = new Uint32Array(1024);
+let wordsLeft = 0;
+
+function nextWord(): number {
+  if (wordsLeft === 0) wordsLeft = randomFillSync(words).length;
+  wordsLeft -= 1;
+  return words[wordsLeft] as number;
+}

@@ -99,7 +99,9 @@ export class WorkerGossip {
 
   /** A director has named the version of the current keys. Fetches the keys when they have changed. */
   onKeysVersion(version: number): void {
-    this.resting.abort(); // A director answers, and the gossip is how this worker finds the others when that one is gone.
+    // A director is reachable, so try to join now: gossip is how this worker finds the others when that one is gone.
+    // Every renewal comes here, and `abort` creates an exception even for a signal that is already aborted.
+    if (!this.resting.signal.aborted) this.resting.abort();
     if (this.keysVersion === version) return;
     const isFirst = this.keysVersion === undefined;
     this.keysVersion = version;

@@ -8,7 +8,7 @@ import {
   ETCD_USERS,
   isEtcdWho,
 } from '../../access/index.js';
-import { type Clock, linkSignals, pause, RpcError } from '../../base/index.js';
+import { type Clock, linkSignals, offAbort, onAbort, RpcError } from '../../base/index.js';
 import type { LeaderContact } from '../../registry/index.js';
 import { type CallContext, type Implementation, implement } from '../../rpc/index.js';
 import type { TicketKeys } from '../keys/ticket-keys.js';
@@ -110,11 +110,18 @@ function stateFor({ state }: AccessControl, { peer }: CallContext): Partial<Acce
 }
 
 /** Resolves after the next change, after `timeoutMs`, or when `signal` is aborted. */
-async function changeOf(control: AccessControl, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<void> {
-  const changed = new AbortController();
-  const stopListening = control.onChange(() => changed.abort());
-  const linked = linkSignals(signal, changed.signal);
-  await pause(clock, timeoutMs, linked.signal);
-  linked.unlink();
-  stopListening();
+function changeOf(control: AccessControl, clock: Clock, timeoutMs: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve();
+  // This runs every second for every node, and an `AbortController` would be most of its cost.
+  return new Promise((resolve) => {
+    const finish = (): void => {
+      timer.cancel();
+      stopListening();
+      offAbort(signal, finish);
+      resolve();
+    };
+    const timer = clock.setTimer(timeoutMs, finish, { unref: true });
+    const stopListening = control.onChange(finish);
+    onAbort(signal, finish);
+  });
 }
