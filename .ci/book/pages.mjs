@@ -26,7 +26,7 @@ if (error instanceof RpcError && error.reason === 'OVERLOADED') console.log(erro
 | Flag | Meaning |
 | --- | --- |
 | R | Retryable: a later attempt may succeed. The default of \`error.retryable\`. |
-| R* | Retryable only after the cause is fixed, so clients do not retry automatically. |
+| R* | Retryable, but the cause is not transient and must be fixed first. |
 | E | May have been executed. The default of \`error.maybeExecuted\`. Without it, a retry is safe for every method. |
 | N | Counts against the node that was called, so clients prefer other nodes. |
 
@@ -145,22 +145,11 @@ function optionSection(group, allDocs) {
     const description = first === doc ? row[3] : `As in \`${groupOf(first)}\`.`;
     return [...row.slice(0, 3), roles[index] === usual ? description : `${description} Read by ${roles[index]}.`];
   });
-  return `## \`${group}\`\n\nRead by ${usual}.\n\n${table(OPTION_COLUMNS, rows)}`;
+  return `## \`${group}\`\n\nRead by ${usual}.\n\n${table(['Option', 'Default', 'Allowed', 'Description'], rows)}`;
 }
 
 function count(items, item) {
   return items.filter((each) => each === item).length;
-}
-
-const OPTION_COLUMNS = ['Option', 'Default', 'Allowed', 'Description'];
-
-/** The options of one group, for chapters: `<!-- options GROUP -->` and `<!-- /options -->`. */
-export function includeOptions(page, { OPTION_DOCS }) {
-  return page.replace(/<!-- options (\S+) -->\n[\s\S]*?<!-- \/options -->/g, (_, group) => {
-    const docs = OPTION_DOCS.filter((doc) => groupOf(doc) === group);
-    if (docs.length === 0) throw new Error(`there is no group of options ${group}`);
-    return `<!-- options ${group} -->\n${table(OPTION_COLUMNS, docs.map(optionRow))}\n<!-- /options -->`;
-  });
 }
 
 /** The close codes of the wire protocol page, from `src/base/errors/close-codes.ts`: numbers from the object, the rest from comments. */
