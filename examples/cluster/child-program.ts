@@ -25,7 +25,7 @@ export class ChildProgram {
         const match = ready.exec(line);
         if (match !== null) resolve([program, match]);
       });
-      void program.ended.then(() => reject(new Error(`${name} ended before it was ready`)));
+      void program.ended.then(() => reject(new Error(`${name} exited before it was ready`)));
     });
   }
 

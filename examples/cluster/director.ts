@@ -19,6 +19,6 @@ await using director = await Director.start({
   tls: await ensureNodeCertificate({ dir: certs, role: 'director', id }),
 });
 
-console.log(`director ${id} listens at ${formatAddress(director.address)}`);
+console.log(`director ${id} is listening on ${formatAddress(director.address)}`);
 await untilStopped();
 await director.drain({ timeoutMs: 5_000 });

@@ -17,7 +17,7 @@ const pauseMs = positive('pause', pause);
 const SILENCE_MS = 1_500;
 
 const [, address = ''] = (
-  await ChildProgram.start('director', ['--listen', '127.0.0.1:0', '--certs', certs], /listens at (\S+)/)
+  await ChildProgram.start('director', ['--listen', '127.0.0.1:0', '--certs', certs], /is listening on (\S+)/)
 )[1];
 const workers = new Map<string, ChildProgram>();
 const print = (text: string): void => console.log(`${(performance.now() / 1_000).toFixed(1).padStart(5)} s  ${text}`);

@@ -33,6 +33,6 @@ export function settings<Name extends string>(flags: Readonly<Record<Name, Flag>
 export function positive(name: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value > 0) return value;
-  console.error(`--${name} is ${JSON.stringify(text)}; allowed: a whole number above 0`);
+  console.error(`--${name} is ${JSON.stringify(text)}; allowed: a positive integer`);
   return process.exit(2);
 }

@@ -25,7 +25,7 @@ await using worker = await Worker.start({
   services: [implement(Hello, { greet: ({ name }) => ({ greeting: `Hello, ${name}!`, worker: label }) })],
 });
 
-console.log(`worker ${label} listens at ${formatAddress(worker.address)} and is registered with ${director}`);
+console.log(`worker ${label} is listening on ${formatAddress(worker.address)} and is registered with ${director}`);
 await untilStopped();
 // The worker tells the director that it is leaving, refuses new calls, which clients then send to others, and finishes
 // its own.

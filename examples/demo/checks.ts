@@ -42,7 +42,7 @@ export interface LoadOutcome {
 export function checkLoad({ calls, failed, firstFailure, foreign }: LoadOutcome): string | undefined {
   if (failed > 0) return `${failed} of ${calls + failed} calls failed, the first with: ${firstFailure ?? 'no message'}`;
   if (calls === 0) return 'no call was answered';
-  if (foreign > 0) return `${foreign} calls were answered by a process that is no worker of the demo`;
+  if (foreign > 0) return `${foreign} calls were answered by a process that is not a worker of the demo`;
   return undefined;
 }
 
@@ -63,7 +63,7 @@ export interface RestartOutcome extends LoadOutcome {
  */
 export function checkRestart(outcome: RestartOutcome): string | undefined {
   const { worker, endedBy, callsWhileGone, callsAfterDeath, callsAfterReturn } = outcome;
-  if (endedBy !== 'SIGKILL') return `${worker} should have been killed, but ended ${endedBy ?? 'by itself'}`;
+  if (endedBy !== 'SIGKILL') return `${worker} should have been killed, but exited ${endedBy ?? 'on its own'}`;
   const load = checkLoad(outcome);
   if (load !== undefined) return load;
   if (callsAfterDeath > 0) return `${callsAfterDeath} calls were answered by ${worker} after it was dead`;
@@ -94,7 +94,7 @@ export function checkFailover(
   firstFailedCall: string | undefined,
 ): string | undefined {
   const { director, successor, endedBy, acknowledged, failed, firstFailure, writtenMeanwhile, missing } = outcome;
-  if (endedBy !== 'SIGKILL') return `${director} should have been killed, but ended ${endedBy ?? 'by itself'}`;
+  if (endedBy !== 'SIGKILL') return `${director} should have been killed, but exited ${endedBy ?? 'on its own'}`;
   if (successor === director) return `${director} leads although it is dead`;
   if (missing > 0) return `${missing} of ${acknowledged} acknowledged writes are lost`;
   if (failed > 0) return `${failed} writes failed, the first with: ${firstFailure ?? 'no message'}`;
@@ -108,7 +108,7 @@ export function checkFailover(
 /** Checks that every node ended with exit code 0. */
 export function checkExits(exits: ReadonlyMap<string, string>): string | undefined {
   const wrong = [...exits].filter(([, exit]) => exit !== 'code 0').map(([id, exit]) => `${id} with ${exit}`);
-  return wrong.length === 0 ? undefined : `not every node ended with code 0: ${wrong.join(', ')}`;
+  return wrong.length === 0 ? undefined : `not every node exited with code 0: ${wrong.join(', ')}`;
 }
 
 /** With fewer parts for each worker than this, it is no error when a worker gets none. */

@@ -14,7 +14,7 @@ export async function killLeader(cluster: DemoCluster, screen: Screen): Promise<
   const leader = await cluster.leader();
   const victim = cluster.director(leader);
   screen.print(
-    `${WRITERS} writers of metadata besides the calls; the leader ${leader} (pid ${victim.pid}) gets SIGKILL`,
+    `${WRITERS} metadata writers run alongside the calls; the leader ${leader} (pid ${victim.pid}) gets SIGKILL`,
   );
   const writtenBefore = writes.written;
   const endedBy = await victim.end('SIGKILL');

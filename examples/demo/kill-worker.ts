@@ -11,7 +11,7 @@ export async function killWorker(cluster: DemoCluster, id: string, screen: Scree
   const load = startLoad(cluster);
   await until(`${id} answers calls`, () => load.answeredBy(victim.pid) > 0);
 
-  screen.print(`${CONCURRENCY} calls in progress; ${id} (pid ${victim.pid}) gets SIGKILL`);
+  screen.print(`${CONCURRENCY} calls in flight; ${id} (pid ${victim.pid}) gets SIGKILL`);
   const before = cluster.client.stats();
   const killedAtMs = performance.now();
   const endedBy = await victim.end('SIGKILL');

@@ -44,7 +44,8 @@ async function main(): Promise<number> {
   setInterval(() => {
     const waiting = [...waitingFor].join(', and ') || 'this step ends';
     const seconds = Math.round(screen.silentMs / 1_000);
-    if (screen.silentMs > STUCK_MS) stop.abort(new Error(`no news for ${seconds} s, while waiting until ${waiting}`));
+    if (screen.silentMs > STUCK_MS)
+      stop.abort(new Error(`no progress for ${seconds} s, while waiting until ${waiting}`));
     else if (screen.silentMs > NOTICE_MS) screen.notice(`  waiting for ${seconds} s until ${waiting}`);
   }, NOTICE_MS).unref();
   const cli = join(root, 'dist/src/cli/main.js');

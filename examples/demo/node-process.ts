@@ -85,7 +85,7 @@ export class NodeProcess {
   private async describeEnd(): Promise<string> {
     const exit = await this.exit;
     const lastError = this.errors.at(-1);
-    return `${this.id} ended with ${exit}${lastError === undefined ? '' : `: ${lastError}`}`;
+    return `${this.id} exited with ${exit}${lastError === undefined ? '' : `: ${lastError}`}`;
   }
 
   private async readyAddress(): Promise<string> {

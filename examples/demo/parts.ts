@@ -12,7 +12,7 @@ export function cutIntoParts(name: string, bytes: Buffer, partBytes: number): Bu
     let end = Math.min(start + partBytes, bytes.length);
     while (end < bytes.length && !isSpace(bytes[end - 1])) {
       if (end - start >= PART_BYTES_MAX) {
-        throw new UsageError(`${name} has no white space within ${PART_BYTES_MAX} bytes: is it a text?`);
+        throw new UsageError(`${name} has no white space within ${PART_BYTES_MAX} bytes: is it a text file?`);
       }
       end += 1;
     }

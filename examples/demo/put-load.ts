@@ -10,7 +10,7 @@ export const CONCURRENCY = 64;
 
 /** Makes as many calls as the cluster can answer, for `durationMs`. */
 export async function putLoad(cluster: DemoCluster, durationMs: number, screen: Screen): Promise<void> {
-  screen.print(`${CONCURRENCY} calls of ${PAYLOAD_BYTES} bytes in progress for ${duration(durationMs)}`);
+  screen.print(`${CONCURRENCY} calls of ${PAYLOAD_BYTES} bytes in flight for ${duration(durationMs)}`);
   const load = startLoad(cluster);
   const startMs = performance.now();
   /** The moments of the last second. A plain line, which is printed once a second, tells the rate since the line before. */

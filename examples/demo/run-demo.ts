@@ -78,14 +78,14 @@ async function useCluster(cluster: DemoCluster, options: DemoOptions, screen: Sc
   screen.step('A worker is killed under load');
   await killWorker(cluster, VICTIM, screen);
 
-  screen.step('The leading director is killed under load');
+  screen.step('The leader is killed under load');
   await killLeader(cluster, screen);
 
   screen.step('End');
   const exits = await cluster.stop();
   const why = checkExits(exits);
   if (why !== undefined) throw new Error(why);
-  screen.print(`all ${count(exits.size)} processes drained and ended with code 0`);
+  screen.print(`all ${count(exits.size)} processes drained and exited with code 0`);
 }
 
 /** Rejects with the reason of the signal when it is aborted. Never resolves. */

@@ -113,7 +113,7 @@ export class BodyStore {
   private pick(without: readonly string[], count: number): string[] {
     const ids = this.client.workers('name').map(({ id }) => id);
     const free = ids.filter((id) => !without.includes(id)).sort(() => Math.random() - 0.5);
-    if (free.length < count) throw new Error(`${count} more workers are needed, and ${free.length} are there`);
+    if (free.length < count) throw new Error(`${count} more workers are needed, and ${free.length} are available`);
     return free.slice(0, count);
   }
 }

@@ -53,7 +53,7 @@ await first.release();
 await using second = await waiting;
 ledger.write(second.fencingToken, 'second');
 console.log(
-  `lock: late write of the first holder ${ledger.write(first.fencingToken, 'late') ? 'ACCEPTED' : 'refused'}`,
+  `lock: late write of the first holder ${ledger.write(first.fencingToken, 'late') ? 'ACCEPTED' : 'rejected'}`,
 );
 // ANCHOR_END: lock
 

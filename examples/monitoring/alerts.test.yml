@@ -24,13 +24,13 @@ tests:
         alertname: FlotillaNoLeader
         exp_alerts:
           - exp_labels: { severity: critical, group: metadata }
-            exp_annotations: { summary: "group metadata has no leader and takes no writes" }
+            exp_annotations: { summary: "group metadata has no leader and accepts no writes" }
       - { eval_time: 3m, alertname: FlotillaBackupMissing }
       - eval_time: 10m
         alertname: FlotillaBackupMissing
         exp_alerts:
           - exp_labels: { severity: warning }
-            exp_annotations: { summary: "scheduled backups fail, or are not made" }
+            exp_annotations: { summary: "scheduled backups are failing or not running" }
       - { eval_time: 1m, alertname: FlotillaDiskFull }
       - eval_time: 5m
         alertname: FlotillaDiskFull
@@ -42,19 +42,19 @@ tests:
         alertname: FlotillaWritesQueue
         exp_alerts:
           - exp_labels: { severity: warning, group: metadata, instance: a, state: queued }
-            exp_annotations: { summary: "writes to group metadata wait for each other at a" }
+            exp_annotations: { summary: "writes to group metadata are queueing at a" }
       - { eval_time: 1m, alertname: FlotillaMetadataFull }
       - eval_time: 5m
         alertname: FlotillaMetadataFull
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "the metadata at a has used 90% of its room" }
+            exp_annotations: { summary: "the metadata at a has used 90% of its quota" }
       - { eval_time: 1m, alertname: FlotillaCertificateExpires }
       - eval_time: 10m
         alertname: FlotillaCertificateExpires
         exp_alerts:
           - exp_labels: { severity: warning, instance: a }
-            exp_annotations: { summary: "the certificate of a ends in 6d 23h 51m 40s" }
+            exp_annotations: { summary: "the certificate of a expires in 6d 23h 51m 40s" }
       - eval_time: 10m
         alertname: FlotillaLeaderChanges
         exp_alerts:

@@ -18,7 +18,7 @@ groups:
         expr: max by (group) (flotilla_raft_has_leader) == 0
         for: 30s
         labels: { severity: critical }
-        annotations: { summary: "group {{ $labels.group }} has no leader and takes no writes" }
+        annotations: { summary: "group {{ $labels.group }} has no leader and accepts no writes" }
       - alert: FlotillaLeaderChanges
         expr: sum by (group) (increase(flotilla_raft_leaderships_won_total[15m])) > 3
         labels: { severity: warning }
@@ -35,7 +35,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          { summary: "director {{ $labels.member }} lacks {{ $value }} entries of group {{ $labels.group }}" }
+          { summary: "director {{ $labels.member }} lags by {{ $value }} entries in group {{ $labels.group }}" }
       - alert: FlotillaDiskFull
         expr: flotilla_raft_disk_full == 1
         labels: { severity: critical }
@@ -45,7 +45,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          { summary: "the metadata at {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its room" }
+          { summary: "the metadata at {{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota" }
       - alert: FlotillaDiskSpaceLow
         expr: flotilla_disk_free_bytes / flotilla_disk_size_bytes < 0.1
         for: 5m
@@ -54,23 +54,23 @@ groups:
       - alert: FlotillaCertificateExpires
         expr: flotilla_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: { severity: warning }
-        annotations: { summary: "the certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}" }
+        annotations: { summary: "the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}" }
       - alert: FlotillaBackupMissing
         expr: >
           max(flotilla_backup_failed) == 1
           or max(flotilla_backup_age_seconds) > 2 * max(flotilla_backup_interval_seconds) + 600
         for: 1m
         labels: { severity: warning }
-        annotations: { summary: "scheduled backups fail, or are not made" }
+        annotations: { summary: "scheduled backups are failing or not running" }
       - alert: FlotillaWritesQueue
         expr: min_over_time(flotilla_raft_commands_waiting{state="queued"}[5m]) > 100
         labels: { severity: warning }
-        annotations: { summary: "writes to group {{ $labels.group }} wait for each other at {{ $labels.instance }}" }
+        annotations: { summary: "writes to group {{ $labels.group }} are queueing at {{ $labels.instance }}" }
       - alert: FlotillaOverloaded
         expr: sum by (instance) (rate(flotilla_refused_overload_total[5m])) > 0
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "{{ $labels.instance }} refuses calls, because too many are in progress" }
+        annotations: { summary: "{{ $labels.instance }} rejects calls, because too many are in flight" }
       - alert: FlotillaCallsFail
         expr: >
           sum by (method) (rate(flotilla_server_call_duration_seconds_count{code!~"OK|CANCELLED|INVALID_ARGUMENT|NOT_FOUND"}[5m]))
@@ -89,4 +89,4 @@ groups:
         expr: flotilla_event_loop_delay_seconds{percentile="99"} > 0.2
         for: 5m
         labels: { severity: warning }
-        annotations: { summary: "the process at {{ $labels.instance }} gets to its work late" }
+        annotations: { summary: "the process at {{ $labels.instance }} has a high event-loop delay" }

@@ -33,7 +33,7 @@ const orders = Array.from({ length: 60 }, (_, number) => {
 });
 const replies = await Promise.all(orders);
 console.log(
-  `orders: ${replies.filter((reply) => reply.ok).length} accepted, ${replies.filter((reply) => !reply.ok).length} refused`,
+  `orders: ${replies.filter((reply) => reply.ok).length} accepted, ${replies.filter((reply) => !reply.ok).length} rejected`,
 );
 
 // One director is closed, and the other two go on. A command that is sent while the leader closes may fail with

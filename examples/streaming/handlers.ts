@@ -13,7 +13,7 @@ export function archive(id: string, report: (text: string) => void): Implementat
       try {
         for (; ; number++) yield { number, text: textOf(number) }; // `yield` waits while the reader is slower.
       } finally {
-        report(`${id}: made pages ${from} to ${number}, then ${context.signal.reason.reason}`);
+        report(`${id}: generated pages ${from} to ${number}, then ${context.signal.reason.reason}`);
       }
     },
 

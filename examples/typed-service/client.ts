@@ -43,14 +43,14 @@ try {
   await shop.quote({ item: 'sail', pieces: 1 });
 } catch (error) {
   const { code, message, details } = RpcError.from(error);
-  console.log(`an error of the handler: ${code}, ${message}; details ${JSON.stringify(details)}`);
+  console.log(`handler error: ${code}, ${message}; details ${JSON.stringify(details)}`);
 }
 
 try {
   await shop.quote({ item: 'rope', pieces: 0.5 });
 } catch (error) {
   const { code, reason, maybeExecuted } = RpcError.from(error);
-  console.log(`an invalid input: ${code}, ${reason}, ${maybeExecuted ? 'maybe' : 'not'} executed`);
+  console.log(`invalid input: ${code}, ${reason}, ${maybeExecuted ? 'maybe' : 'not'} executed`);
 }
 // ANCHOR_END: errors
 
@@ -59,7 +59,7 @@ try {
   await shop.order({ item: 'rope', pieces: 1_000 }, { timeoutMs: 50 });
 } catch (error) {
   const { code, maybeExecuted } = RpcError.from(error);
-  console.log(`an exceeded deadline: ${code}, ${maybeExecuted ? 'maybe' : 'not'} executed`);
+  console.log(`deadline exceeded: ${code}, ${maybeExecuted ? 'maybe' : 'not'} executed`);
 }
 // ANCHOR_END: deadline
 

@@ -167,7 +167,7 @@ export class Activation implements Actor<unknown> {
     }
     this.mailbox ??= [];
     if (this.mailbox.length >= mailboxMax) {
-      const message = `${mailboxMax} calls wait for ${this.title} (mailboxMax), which waits for ${this.activity}`;
+      const message = `${mailboxMax} calls are queued for ${this.title} (mailboxMax), which is waiting for ${this.activity}`;
       throw asRejection(RpcError.of('OVERLOADED', message));
     }
     this.mailbox.push(call);
@@ -268,7 +268,7 @@ export class Activation implements Actor<unknown> {
   /** @param prepare returns the next state and its stored form */
   private beginSave(prepare: () => readonly [unknown, Uint8Array | undefined]): Promise<void> {
     if (this.endedBecause === undefined && (this.turn === 0 || this.saving !== undefined)) {
-      const rule = this.turn === 0 ? 'can save only while it runs a call' : 'has to await each save before the next';
+      const rule = this.turn === 0 ? 'can save only while it runs a call' : 'must await each save before the next';
       return Promise.reject(new RpcError('FAILED_PRECONDITION', `${this.title} ${rule}`));
     }
     const saving = this.write(prepare);

@@ -97,7 +97,7 @@ export class ActorHost implements Attachment, ShardHost {
     const worker = owner === this.worker.id ? undefined : owner;
     let why = worker === undefined ? 'is changing its owner' : `belongs to worker ${worker}`;
     if (!isCurrent)
-      why = `is unknown to worker ${this.worker.id}, which has no lease (${problem?.message ?? 'it waits for the directors'})`;
+      why = `is unknown to worker ${this.worker.id}, which has no lease (${problem?.message ?? 'it is waiting for the directors'})`;
     const message = `shard ${shard} of ${settings.name} ${why}`;
     return asRejection(RpcError.of('ACTOR_MOVED', message, worker === undefined ? {} : { details: { worker } }));
   }

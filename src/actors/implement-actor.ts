@@ -27,7 +27,10 @@ export function implementActor<M extends ActorMethods, State>(
   options: ActorOptions<M, State>,
 ): AttachedImplementation {
   if (typeof type?.at !== 'function') {
-    throw new FlotillaError('SERVICE_INVALID', 'the first argument of implementActor is what defineActor returns');
+    throw new FlotillaError(
+      'SERVICE_INVALID',
+      'the first argument of implementActor must be the result of defineActor',
+    );
   }
   const settings = settingsOf(type.name, options as ActorOptions<ActorMethods, unknown>);
   const { service, handlers } = implement(type as Service, options.handlers as never);

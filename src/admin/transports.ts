@@ -33,7 +33,7 @@ export function fallbacksOf(reports: readonly NodeReport[]): Fallback[] {
   });
   const blocked = {
     what: `TLS over TCP replaces QUIC between ${list([...new Set(pairs)])}`,
-    todo: 'let UDP pass between them in both directions; a client also needs a QUIC engine',
+    todo: 'allow UDP between them in both directions; a client also needs a QUIC engine',
   };
   return [
     ...[...withoutQuic].map(([why, ids]) => ({ what: `TLS over TCP replaces QUIC on ${list(ids)}`, todo: why })),

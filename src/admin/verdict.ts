@@ -59,8 +59,8 @@ function leaderless({ group }: GroupView): Problem[] {
   return [
     {
       state: 'down',
-      what: `no leader of group ${group.name}, so it takes no writes`,
-      todo: `${needed} of its ${voters} voters must run and reach one another; start the missing ones, or see "A lost majority" in the book`,
+      what: `no leader of group ${group.name}, so it accepts no writes`,
+      todo: `${needed} of its ${voters} voters must be running and reach one another; start the missing ones, or see "Recovering from quorum loss" in the book`,
     },
   ];
 }
@@ -100,9 +100,9 @@ function fullMemories({ answering }: Survey): Problem[] {
     if (fullness < NEARLY_FULL) return [];
     const isLeader = groups.some((group) => group.id === 0 && group.leader === id);
     if (fullness >= 1 && isLeader) {
-      return [{ state: 'down', what: `the metadata is full at director ${id}, so it takes no writes`, todo }];
+      return [{ state: 'down', what: `the metadata is full at director ${id}, so it accepts no writes`, todo }];
     }
-    const what = `the metadata has used ${Math.floor(fullness * 100)} % of its room at director ${id}`;
+    const what = `the metadata has used ${Math.floor(fullness * 100)} % of its quota at director ${id}`;
     return [{ state: 'degraded', what, todo }];
   });
 }
@@ -137,10 +137,8 @@ function lostWorkers({ answering }: Survey): Problem[] {
   if (first === undefined) return [];
   const { id, address, agoMs } = first;
   const more = lost.length === 1 ? '' : ` (and ${count(lost.length - 1, 'other worker')})`;
-  const what = `worker ${id} at ${address} has ended or hangs, and was removed ${formatDuration(agoMs)} ago${more}`;
-  return [
-    { state: 'degraded', what, todo: 'look at its process, its log and the load of its machine; start it again' },
-  ];
+  const what = `worker ${id} at ${address} has exited or is unresponsive, and was removed ${formatDuration(agoMs)} ago${more}`;
+  return [{ state: 'degraded', what, todo: 'check its process, its log and the load on its machine; then restart it' }];
 }
 
 function silentDirectors(
@@ -154,14 +152,14 @@ function silentDirectors(
     .map(({ node, address = 'an unknown address' }) => {
       const error = silent.find((each) => each.address === address)?.error;
       if (error?.reason === 'UNAUTHENTICATED') {
-        return { state: 'degraded', what: `director ${node} cannot be asked: ${error.message}`, todo: RENEW };
+        return { state: 'degraded', what: `director ${node} cannot be queried: ${error.message}`, todo: RENEW };
       }
       if (members.some(({ id, role, liveness }) => id === node && role === 'director' && liveness === 'alive')) {
         const what = `director ${node} at ${address} is alive, but does not answer here`;
         return {
           state: 'degraded',
           what,
-          todo: 'let UDP or TCP pass between that address and this machine; a tunnel reaches only one director',
+          todo: 'allow UDP or TCP between that address and this machine; a tunnel reaches only one director',
         };
       }
       return {
@@ -181,8 +179,8 @@ function cutLinks({ answering }: Survey, views: readonly GroupView[]): Problem[]
     node !== leader && silentMs > CUT_MS && answering.some(({ status }) => status.id === node);
   return view.group.members.filter(isCut).map(({ node, silentMs = 0 }) => ({
     state: 'degraded',
-    what: `directors ${leader} and ${node} have not heard of each other for ${formatDuration(silentMs)}, though both answer here`,
-    todo: 'let UDP pass between their addresses in both directions',
+    what: `directors ${leader} and ${node} have had no contact for ${formatDuration(silentMs)}, though both answer here`,
+    todo: 'allow UDP between their addresses in both directions',
   }));
 }
 
@@ -197,8 +195,8 @@ function oldBackups({ answering }: Survey, wallMs: number): Problem[] {
     return [{ state: 'degraded', what, todo: failure.message }];
   }
   if (last === undefined || wallMs - last.atMs < 2 * intervalMs + LATE_MS) return [];
-  const todo = 'start a director with the options of the group `backup`';
-  return [{ state: 'degraded', what: `no scheduled backup is made any more: ${age}`, todo }];
+  const todo = 'start a director with the `backup` options';
+  return [{ state: 'degraded', what: `scheduled backups have stopped: ${age}`, todo }];
 }
 
 function workersIn(members: readonly ClusterMember[]): Problem[] {
@@ -222,7 +220,7 @@ function workersIn(members: readonly ClusterMember[]): Problem[] {
     .map(({ id, address, liveness }) => ({
       state: 'degraded',
       what: `worker ${id} at ${address} is ${liveness}: it answers late or not at all`,
-      todo: 'look at the load of its machine, and at `flotilla top`',
+      todo: 'check the load on its machine, and `flotilla top`',
     }));
 }
 
@@ -285,8 +283,8 @@ function starved({ member: { id, role }, activity: { stats } }: NodeReport): Pro
   return [
     {
       state: 'degraded',
-      what: `${role} ${id} gets too little processor time: its event loop runs up to ${late} late`,
-      todo: 'give its machine or container more, or move long computations out of its handlers',
+      what: `${role} ${id} is starved of CPU: its event loop runs up to ${late} late`,
+      todo: 'give its machine or container more CPU, or move long computations out of its handlers',
     },
   ];
 }
@@ -296,7 +294,7 @@ function cutPaths(reports: readonly NodeReport[]): Problem[] {
   if (pairs.length === 0) return [];
   const more = pairs.length > NAMED_MAX ? `, and ${pairs.length - NAMED_MAX} more pairs` : '';
   const what = `no datagrams pass between ${pairs.slice(0, NAMED_MAX).join(', ')}${more}, though other nodes reach them`;
-  return [{ state: 'degraded', what, todo: 'let UDP pass between their addresses in both directions' }];
+  return [{ state: 'degraded', what, todo: 'allow UDP between their addresses in both directions' }];
 }
 
 /** The certificates of directors are part of their status. */
@@ -304,11 +302,11 @@ function certificate({ member: { id, role }, activity }: NodeReport, wallMs: num
   const { certificateNotAfterMs: endMs } = activity;
   if (role === 'director' || endMs === undefined || endMs - wallMs > WARN_BEFORE_MS) return [];
   const when = endMs <= wallMs ? 'has expired' : `expires in ${formatDuration(endMs - wallMs)}`;
-  const todo = 'replace its files, which are read without a restart: `flotilla certs init --renew`';
+  const todo = 'replace its files, which are reloaded without a restart: `flotilla certs init --renew`';
   return [{ state: 'degraded', what: `the certificate of worker ${id} ${when}`, todo }];
 }
 
-const RENEW = 'replace its files, which are read without a restart: `flotilla certs init --renew`';
+const RENEW = 'replace its files, which are reloaded without a restart: `flotilla certs init --renew`';
 const NEARLY_FULL = 0.85;
 /** Scheduled backups leave twice as much free. */
 const LEFT_BYTES = 512 * 2 ** 20;

@@ -84,7 +84,8 @@ export type Finish = (work: Promise<number>) => Promise<void>;
 const HINTS: Readonly<Record<string, string>> = {
   NO_WORKER: '; see `flotilla members`',
   NO_LEADER: '; see `flotilla status`',
-  FORBIDDEN: '; choose another certificate with --as, such as that of the operator, which `flotilla certs init` makes',
+  FORBIDDEN:
+    '; choose another certificate with --as, such as the operator certificate that `flotilla certs init` creates',
   UNAUTHENTICATED: '; give the certificates of that cluster with --certs',
 };
 const DENIED_HINT =

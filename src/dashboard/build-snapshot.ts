@@ -59,7 +59,7 @@ export function buildSnapshot(
 function eventsOf(events: readonly EventView[], answers: readonly NodeAnswer[]): EventView[] {
   const ejections = answers.flatMap(({ status, member }) =>
     (status?.ejections ?? []).map(({ worker, client, atMs }, at): EventView => {
-      const text = `client ${client} sends no calls to worker ${worker} for a while: several in a row failed`;
+      const text = `client ${client} has temporarily ejected worker ${worker} after consecutive failed calls`;
       return { id: `${member.id} ${atMs} ${at}`, atMs, type: 'ejected', text };
     }),
   );

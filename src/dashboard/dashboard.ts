@@ -68,7 +68,10 @@ export class Dashboard implements HttpPages {
   /** @throws FlotillaError `OPTION_INVALID` when too many look already */
   private follow(request: IncomingMessage, response: ServerResponse): void {
     if (this.followers.size >= READERS_MAX) {
-      throw new FlotillaError('OPTION_INVALID', `${READERS_MAX} browsers look at this director already; close some`);
+      throw new FlotillaError(
+        'OPTION_INVALID',
+        `${READERS_MAX} browsers are already connected to this director; close some`,
+      );
     }
     const type = 'text/event-stream; charset=utf-8';
     response.writeHead(200, { ...HEADERS, 'content-type': type, 'cache-control': 'no-store' });
@@ -101,7 +104,7 @@ export class Dashboard implements HttpPages {
         if (history !== undefined) sendEvent(response, follower, 'history', history);
       }
     } catch (error) {
-      logger.warn({ error }, 'the dashboard could not be brought up to date');
+      logger.warn({ error }, 'the dashboard could not be updated');
     }
     if (followers.size === 0 || this.isClosed) {
       this.isRunning = false;
@@ -114,7 +117,8 @@ export class Dashboard implements HttpPages {
   private async answerKeys(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
     const { method = 'GET', url = '' } = request;
     const metadata = this.source.metadata();
-    if (metadata === undefined) throw RpcError.of('NO_LEADER', 'the director is still founding or joining its cluster');
+    if (metadata === undefined)
+      throw RpcError.of('NO_LEADER', 'the director is still bootstrapping or joining its cluster');
     const query = new URL(url, 'http://director').searchParams;
     const reader = this.readerOf(request);
     if (path === KEYS) {
@@ -124,12 +128,12 @@ export class Dashboard implements HttpPages {
     const key = query.get('key') ?? '';
     if (method === 'GET' || method === 'HEAD') {
       const found = await readKey(metadata, reader, key);
-      sendJson(response, found === undefined ? 404 : 200, found ?? { error: 'this key does not exist any more' });
+      sendJson(response, found === undefined ? 404 : 200, found ?? { error: 'this key no longer exists' });
       return;
     }
     // A page of another origin cannot send this header, so it cannot use the visitor's certificate to change keys.
     if (request.headers['x-flotilla'] !== 'dashboard')
-      throw RpcError.of('FORBIDDEN', 'only the dashboard changes keys');
+      throw RpcError.of('FORBIDDEN', 'keys can be changed only from the dashboard');
     await changeKey(metadata, reader, request, key);
     sendJson(response, 200, {});
   }
@@ -196,7 +200,7 @@ function assetAt(path: string): Asset {
     try {
       asset = { type, body: readFileSync(new URL(`./page/${file}`, import.meta.url)) };
     } catch {
-      const message = 'the files of the dashboard are not beside the code: keep flotilla-rpc external when you bundle';
+      const message = 'the files of the dashboard are not next to the code: keep flotilla-rpc external when you bundle';
       throw RpcError.of('CLOSED', message);
     }
     loaded.set(path, asset);

@@ -33,7 +33,7 @@ export class Exchange {
       throw new Rejection('INPUT_INVALID', 'connect-timeout-ms must be a number of at most 10 digits');
     }
     const timeoutMs = Number(header ?? PREPARE_TIMEOUT_MS);
-    const expire = (): void => this.abort(new Rejection('DEADLINE', `the call did not end within ${timeoutMs} ms`));
+    const expire = (): void => this.abort(new Rejection('DEADLINE', `the call did not finish within ${timeoutMs} ms`));
     if (header !== null) this.deadlineMs = systemClock.nowMs() + timeoutMs;
     if (timeoutMs === 0) expire();
     const { signal } = this;
@@ -81,14 +81,14 @@ export class Exchange {
     const error = publicError(original);
     if (error !== original && error.reason !== 'CLOSED') {
       const fields = { path: new URL(this.request.url).pathname, reason: error.reason, err: original };
-      if (original instanceof RpcError && error.retryable) this.logger.debug(fields, 'a call of the gateway failed');
-      else this.logger.warn(fields, 'a call of the gateway failed');
+      if (original instanceof RpcError && error.retryable) this.logger.debug(fields, 'a gateway call failed');
+      else this.logger.warn(fields, 'a gateway call failed');
     }
     return error;
   }
 }
 
-const LEFT = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has left');
+const LEFT = new Rejection('CANCELLED_BY_CALLER', 'the HTTP client has disconnected');
 const PREPARE_TIMEOUT_MS = 30_000;
 /**
  * The gateway cancels a call at its deadline, and the call's own timeout is this much longer. A timeout counts against the

@@ -31,7 +31,7 @@ export function defineActor<const M extends ActorMethods>(
   const resumes = (options.resume ?? {}) as Readonly<Record<string, Resume | undefined>>;
   for (const method of Object.keys(resumes)) {
     if (methods[method]?.kind !== 'serverStream')
-      throw invalid(`${name}.${method} is no server stream, so it cannot resume`);
+      throw invalid(`${name}.${method} is not a server stream, so it cannot resume`);
   }
   const shardOf = (message: unknown): number => {
     const key = (message as Partial<KeyedInput> | undefined)?.key;

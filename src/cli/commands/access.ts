@@ -24,22 +24,22 @@ interface LimitFlags extends ConnectFlags {
 export function addAccess(program: Command, finish: Finish): void {
   const access = program
     .command('access')
-    .description('Show and change what the holders of certificates may do.')
+    .description('Show and change the permissions of certificates.')
     .helpCommand(false);
   addConnect(access.command('show'))
-    .description('Print the rules. Of several rules that match an id, only the most exact one applies.')
+    .description('Print the rules. If several rules match an id, only the most specific one applies.')
     .action((flags: ConnectFlags) => finish(show(flags)));
   addConnect(access.command('set'))
     .argument(
       '<WHO>',
-      'role and id, such as client:web; a * at the end stands for all ids with this beginning; client:O=shop for all clients whose certificate has the organization shop; client:etcd:NAME for an etcd user',
+      'role and id, such as client:web; a trailing * matches all ids with that prefix; client:O=shop for all clients whose certificate has the organization shop; client:etcd:NAME for an etcd user',
     )
     .argument(
       '[RIGHT...]',
-      'read:KEY, write:KEY, watch:KEY, read-range:FROM..TO (also write- and watch-), call:SERVICE.METHOD or administer; a * at the end stands for any rest; none at all takes everything away',
+      'read:KEY, write:KEY, watch:KEY, read-range:FROM..TO (also write- and watch-), call:SERVICE.METHOD or administer; a trailing * matches any suffix; an empty list revokes all permissions',
     )
     .description('Replace the rule for WHO on all nodes, within a second.')
-    .option('--reset', 'remove the rule instead: a more general one applies again, or that of a new cluster', false)
+    .option('--reset', 'remove the rule instead: a more general one applies again, or the default rule', false)
     .action((who: string, rights: string[], flags: SetFlags) => finish(set(who, rights, flags)));
   addConnect(access.command('grant'))
     .argument('<WHO>', 'as for `access set`')
@@ -52,13 +52,17 @@ export function addAccess(program: Command, finish: Finish): void {
       'role and id in a certificate, such as client:web, or role and organization, such as client:O=shop',
     )
     .argument('<RIGHT>', 'such as read:shop/prices or call:text.count')
-    .description('Print whether WHO has a right, and the rule that decides. The exit code is 1 if not.')
+    .description('Print whether WHO has a permission, and the rule that decides. The exit code is 1 if not.')
     .action((who: string, right: string, flags: ConnectFlags) => finish(test(who, right, flags)));
   addConnect(access.command('limit'))
-    .argument('[PREFIX]', 'the beginning of the keys; without it, all limits are printed')
-    .description('Limit what the keys of the metadata that begin with PREFIX may have together.')
-    .option('--bytes <SIZE>', 'most bytes of these keys and their values, such as 100MiB (default: no limit)', size())
-    .option('--keys <N>', 'most keys (default: no limit)', wholeNumber(0, Number.MAX_SAFE_INTEGER))
+    .argument('[PREFIX]', 'the key prefix; without it, all limits are printed')
+    .description('Set a quota for the metadata keys that begin with PREFIX.')
+    .option(
+      '--bytes <SIZE>',
+      'maximum total size of these keys and their values, such as 100MiB (default: no limit)',
+      size(),
+    )
+    .option('--keys <N>', 'maximum number of keys (default: no limit)', wholeNumber(0, Number.MAX_SAFE_INTEGER))
     .option('--reset', 'remove the limit', false)
     .action((prefix: string | undefined, flags: LimitFlags) => finish(limit(prefix, flags)));
 }
@@ -86,7 +90,9 @@ async function set(who: string, rights: readonly string[], flags: SetFlags): Pro
   if (flags.json) printJson({ who, ...(flags.reset ? {} : { rights }) });
   else
     print(
-      escapeText(flags.reset ? `${who} has no rule of its own now` : `${who} may ${rights.join(' ') || 'do nothing'}`),
+      escapeText(
+        flags.reset ? `${who} no longer has a dedicated rule` : `${who} may ${rights.join(' ') || 'do nothing'}`,
+      ),
     );
   return EXIT_OK;
 }
@@ -110,7 +116,7 @@ async function grant(who: string, added: readonly string[], flags: ConnectFlags)
     // A new rule for an organization also replaces those for id prefixes and later organizations, which may be narrower.
     if (rule?.who !== who && who.includes(':O=') && overridden !== undefined) {
       throw new UsageError(
-        `a new rule for ${who} may replace that for ${overridden.who}; write it with \`access set\``,
+        `a new rule for ${who} may override the rule for ${overridden.who}; write it with \`access set\``,
       );
     }
     const all = [...new Set([...(rule?.rights ?? []), ...added])];
@@ -128,7 +134,7 @@ async function test(who: string, right: string, flags: ConnectFlags): Promise<nu
   const rules = await withAdmin(flags, (admin) => admin.accessRules(ADMIN_TIMEOUT));
   const [allowed, rule] = [rules.may(holder, right), rules.ruleFor(holder)];
   const why =
-    holder.role === 'director' ? 'directors have all rights' : `the rule for ${rule?.who ?? 'nobody'} decides`;
+    holder.role === 'director' ? 'directors have all permissions' : `the rule for ${rule?.who ?? 'nobody'} decides`;
   if (flags.json) printJson({ allowed, rule });
   else print(`${allowed ? 'yes' : 'no'}: ${why}`);
   return allowed ? EXIT_OK : EXIT_FAILED;
@@ -138,10 +144,10 @@ async function limit(prefix: string | undefined, flags: LimitFlags): Promise<num
   const { bytes: bytesMax, keys: keysMax, reset } = flags;
   const isSet = bytesMax !== undefined || keysMax !== undefined;
   if (prefix === undefined) {
-    if (isSet || reset) throw new UsageError('write the PREFIX of the keys, which is "" for all keys');
+    if (isSet || reset) throw new UsageError('give the PREFIX of the keys, or "" for all keys');
     return await showLimits(flags);
   }
-  if (isSet === reset) throw new UsageError('write --bytes, --keys or both; or --reset, which removes the limit');
+  if (isSet === reset) throw new UsageError('give --bytes, --keys or both; or --reset, which removes the limit');
   await withAdmin(flags, (admin) => admin.setKeyLimit(prefix, { bytesMax, keysMax }, ADMIN_TIMEOUT));
   if (flags.json) printJson({ prefix, bytesMax, keysMax });
   else print(reset ? `${JSON.stringify(prefix)} has no limit now` : `${JSON.stringify(prefix)} is limited`);
@@ -158,13 +164,13 @@ async function showLimits(flags: ConnectFlags): Promise<number> {
     { title: 'OF', value: ({ keysMax }) => (keysMax === undefined ? '-' : String(keysMax)), align: 'right' },
   ];
   if (flags.json) printJson(limits);
-  else print(limits.length === 0 ? 'no keys have a limit of their own' : formatTable(columns, limits));
+  else print(limits.length === 0 ? 'no prefix has a limit' : formatTable(columns, limits));
   return EXIT_OK;
 }
 
 function holderOf(who: string, certs: string): Parameters<AccessRules['ruleFor']>[0] {
   const [, role, name = ''] = /^(director|worker|client):(.*)$/.exec(who) ?? [];
-  if (role === undefined) throw new UsageError(`WHO is ${who}; write a role and an id, such as client:web`);
+  if (role === undefined) throw new UsageError(`WHO is ${who}; give a role and an id, such as client:web`);
   if (name.startsWith('O=')) return { role: role as NodeRole, id: '', organizations: [name.slice(2)] };
   if (name.endsWith('*') || who.startsWith(ETCD_USERS)) return { role: role as NodeRole, id: name, organizations: [] };
   const file = join(certs, `${nodeId(name)}.crt`);

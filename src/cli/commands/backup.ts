@@ -37,7 +37,7 @@ export function addBackup(program: Command, finish: Finish): void {
     .argument('<FILE>', 'the file to write; an existing one is replaced')
     .option(
       '--timeout <MS>',
-      'time for the whole backup in milliseconds',
+      'timeout for the whole backup in milliseconds',
       duration('milliseconds', 1, 86_400_000),
       600_000,
     );
@@ -85,7 +85,7 @@ export function addRestore(program: Command, finish: Finish): void {
   const command = program
     .command('restore')
     .description(
-      'Prepare the empty data directory of a director, so that a new cluster begins with the data of a backup or of etcd.',
+      'Prepare the empty data directory of a director, so that a new cluster starts from a backup or an etcd snapshot.',
     )
     .argument('<FILE>', "a file written by `flotilla backup` or `etcdctl snapshot save`, or etcd's member/snap/db")
     .requiredOption('--data <DIR>', 'data directory of one director of the new cluster; created if missing');

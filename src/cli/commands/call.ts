@@ -37,7 +37,7 @@ export function addCall(program: Command, finish: Finish): void {
     )
     .option(
       '--timeout <MS>',
-      'time for the whole call in milliseconds',
+      'timeout for the whole call in milliseconds',
       duration('milliseconds', 1, 86_400_000),
       30_000,
     )
@@ -113,7 +113,7 @@ function messagesOf({ flags, input }: Call, message: unknown): AsyncIterable<unk
 
 async function firstLine({ input }: Call): Promise<unknown> {
   for await (const line of readJsonLines(input)) return line;
-  throw new UsageError('the input has no line');
+  throw new UsageError('the input has no lines');
 }
 
 async function printStream(flags: CallFlags, replies: AsyncIterable<unknown>): Promise<void> {

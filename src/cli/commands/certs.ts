@@ -82,8 +82,8 @@ function addInit(certs: Command, finish: Finish): void {
       1,
     )
     .option('--days <N>', 'validity of node certificates in days', duration('days', 0.00001, 3_650), 365)
-    .option('--renew', 'renew certificates that expire within 30 days or name other hosts; keys stay the same', false)
-    .option('--force', 'replace everything, including the authority: nodes with old certificates are refused', false)
+    .option('--renew', 'renew certificates that expire within 30 days or name other hosts; keys are kept', false)
+    .option('--force', 'replace everything, including the authority: nodes with old certificates are rejected', false)
     .action((flags: InitFlags) => finish(init(flags)));
 }
 
@@ -147,7 +147,7 @@ async function deny(who: string, flags: DenyFlags): Promise<number> {
   const certificate = file === undefined ? undefined : readCertificate(file);
   const fingerprint = certificate?.fingerprint ?? who;
   if (file === undefined && !/^[0-9a-fA-F:]{64,95}$/.test(who)) {
-    const shared = who.includes('-') ? '; if this worker shares a certificate with others, name that' : '';
+    const shared = who.includes('-') ? '; if this worker shares a certificate with others, name that certificate' : '';
     const why = `there is no certificate ${who} in ${flags.certs}, and ${who} is not a SHA-256 fingerprint`;
     throw new FlotillaError('CERT_MISSING', `${why}${shared}; see \`flotilla certs show\``);
   }
@@ -166,7 +166,7 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
   const identity = certificate?.identity;
   if (identity?.role === 'client') return;
   const holder = identity === undefined ? 'if it is a director or worker, it' : `${identity.role} ${identity.id}`;
-  print(`${holder} can still take part in the gossip, until you run \`flotilla keys rotate\``);
+  print(`${holder} can still take part in gossip until you run \`flotilla keys rotate\``);
 }
 
 /** @throws RpcError with the advice to use `--local` when there is no cluster */
@@ -179,7 +179,7 @@ async function tellCluster(flags: DenyFlags, fingerprint: string, note: string):
     );
   } catch (thrown) {
     const error = RpcError.from(thrown);
-    const what = `the file in ${flags.certs} was changed (--local does just that), and the cluster was not, or only in part; run this again: `;
+    const what = `the file in ${flags.certs} was changed (--local does only that), but the cluster was not, or only partly; run this again: `;
     throw RpcError.of(error.reason, `${what}${error.message}`, { cause: error });
   }
 }

@@ -87,7 +87,7 @@ export function addDirector(program: Command, finish: Finish): void {
     )
     .option(
       '--metadata-memory <SIZE>',
-      'memory for keys and values, such as 2GiB; writes beyond it are refused (default: half of the memory of the machine or container)',
+      'memory for keys and values, such as 2GiB; writes beyond it are rejected (default: half the memory of the machine or container)',
       size(),
     )
     .option('--http <HOST:PORT>', `${HTTP}, with the dashboard at /`, httpAddress)
@@ -99,7 +99,7 @@ export function addDirector(program: Command, finish: Finish): void {
     )
     .option(
       '--operators <ID,...>',
-      'ids of the client certificates that administer the cluster, unless a rule of `flotilla access` says otherwise; give every director the same list (default: operator)',
+      'ids of the client certificates that administer the cluster, unless a `flotilla access` rule overrides this; give every director the same list (default: operator)',
       identifierList,
     );
   addServingNode(addBackupFlags(addEtcdFlags(command))).action((flags: DirectorFlags) => finish(runDirector(flags)));
@@ -109,20 +109,20 @@ function addEtcdFlags(command: Command): Command {
   return command
     .option('--etcd <HOST:PORT>', ETCD, etcdAddress)
     .option('--etcd-http-writes', ETCD_HTTP_WRITES)
-    .option('--etcd-cert-file <FILE>', "certificate that etcd clients are shown (default: the director's)")
+    .option('--etcd-cert-file <FILE>', "server certificate presented to etcd clients (default: the director's)")
     .option('--etcd-key-file <FILE>', 'key of --etcd-cert-file (default: the key of the director)')
     .option(
       '--etcd-client-ca-file <FILE>',
-      'further authorities for etcd clients; the common name of such a certificate is the etcd user (default: none)',
+      'additional certificate authorities for etcd clients; the common name of such a certificate is the etcd user (default: none)',
     )
     .option(
       '--etcd-anonymous-tls',
       'etcd clients may use TLS without a certificate; they are client:etcd unless they log in (default: they need one)',
     )
-    .option('--etcd-max-request-bytes <SIZE>', 'maximum size of a request of an etcd client (default: 1.5MiB)', size())
+    .option('--etcd-max-request-bytes <SIZE>', 'maximum size of an etcd request (default: 1.5MiB)', size())
     .option(
       '--etcd-max-txn-ops <N>',
-      'maximum number of operations in a transaction of an etcd client (default: 128)',
+      'maximum number of operations in an etcd transaction (default: 128)',
       wholeNumber(1, Number.MAX_SAFE_INTEGER),
     )
     .option(
@@ -145,7 +145,7 @@ function metadataOptions(flags: DirectorFlags): Options {
   };
 }
 
-const ETCD = 'serve the metadata to clients of etcd v3 at this address; a port alone means 127.0.0.1 (default: off)';
+const ETCD = 'serve the metadata to etcd v3 clients at this address; a port alone means 127.0.0.1 (default: off)';
 
 async function runDirector(flags: DirectorFlags): Promise<number> {
   checkMembership(flags);
@@ -227,7 +227,7 @@ function addBackupFlags(command: Command): Command {
   return command
     .option(
       '--backup-folder <DIR>',
-      'make scheduled backups of the metadata in this folder, and verify each; give it to all directors (default: none)',
+      'write scheduled backups of the metadata to this directory, and verify each; give it to all directors (default: none)',
     )
     .option(
       '--backup-command <COMMAND>',
@@ -238,12 +238,12 @@ function addBackupFlags(command: Command): Command {
       'time between two scheduled backups, such as 30m (default: 6h)',
       durationWithUnit,
     )
+    .option('--backup-keep <COUNT>', 'number of backups to keep (default: 28)', wholeNumber(1, 1_000_000))
     .option(
-      '--backup-keep <COUNT>',
-      'number of backups that stay in the folder (default: 28)',
-      wholeNumber(1, 1_000_000),
-    )
-    .option('--backup-keep-for <TIME>', 'remove older ones, such as 30d (default: any age stays)', durationWithUnit);
+      '--backup-keep-for <TIME>',
+      'remove backups older than this, such as 30d (default: no age limit)',
+      durationWithUnit,
+    );
 }
 
 function backupOptions(flags: BackupFlags): Options {

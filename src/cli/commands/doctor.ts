@@ -27,7 +27,7 @@ export function addDoctor(program: Command, finish: Finish): void {
   const command = program
     .command('doctor')
     .description(
-      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Says for each what to do.',
+      'Check this machine and the cluster: directors, links in each traffic class and their datagram size, certificates, clocks, versions, QUIC engines and the TCP fallback, disk, socket buffers, open files. Suggests a fix for each problem.',
     )
     .option('--data <DIR>', 'also measure the disk of this data directory (default: no disk)');
   addConnect(command).action((flags: DoctorFlags) => finish(runDoctor(flags)));
@@ -55,7 +55,14 @@ async function clusterFindings(flags: DoctorFlags): Promise<Finding[]> {
     });
   } catch (error) {
     const found = messageOf(error);
-    return [{ check: 'cluster', state: 'failed', found, todo: 'check --connect, --certs, and that UDP or TCP passes' }];
+    return [
+      {
+        check: 'cluster',
+        state: 'failed',
+        found,
+        todo: 'check --connect, --certs, and that UDP or TCP is not blocked',
+      },
+    ];
   }
 }
 
@@ -97,7 +104,7 @@ async function socketBuffers(): Promise<Finding[]> {
         : warning(
             check,
             `${bytes} bytes`,
-            `run \`sysctl -w net.core.${name}=${BUFFER_BYTES}\`, and keep it in /etc/sysctl.d`,
+            `run \`sysctl -w net.core.${name}=${BUFFER_BYTES}\`, and persist it in /etc/sysctl.d`,
           ),
     );
   }
@@ -140,9 +147,9 @@ async function diskSpeed(dir: string): Promise<Finding[]> {
     return [{ check, state: 'failed', found: messageOf(error), todo: 'check its path, owner and free space' }];
   }
   const p99Ms = times.sort((a, b) => a - b)[Math.floor(WRITES * 0.99)] ?? 0;
-  const found = `${p99Ms.toFixed(1)} ms for 99 % of ${WRITES} durable writes`;
+  const found = `${p99Ms.toFixed(1)} ms p99 fsync latency over ${WRITES} writes`;
   if (p99Ms <= DISK_MS) return [ok(check, found)];
-  return [warning(check, found, 'use an SSD that no other program syncs, or a larger raft.electionTimeoutMs')];
+  return [warning(check, found, 'use a dedicated SSD, or a larger raft.electionTimeoutMs')];
 }
 
 /** Compares what the nodes of a cluster say with each other, and with the clock of this machine. */
@@ -156,7 +163,7 @@ function checkCluster(
     return { check: 'cluster', state: state === 'down' ? 'failed' : 'warning', found: what, todo };
   });
   return [
-    ...(problems.length === 0 ? [ok('cluster', 'nothing is wrong')] : problems),
+    ...(problems.length === 0 ? [ok('cluster', 'no problems found')] : problems),
     ...certificates(reports, wallMs),
     ...clocks(survey, wallMs),
     versions(members),
@@ -172,7 +179,7 @@ function certificates(reports: readonly NodeReport[], wallMs: number): Finding[]
   });
   const [first] = ends.sort((a, b) => a.leftMs - b.leftMs);
   if (first === undefined || first.leftMs <= 0) return [];
-  const found = `${ends.length} nodes have valid ones; that of ${first.id} ends first, in ${formatDuration(first.leftMs)}`;
+  const found = `${ends.length} nodes have valid certificates; the certificate of ${first.id} expires first, in ${formatDuration(first.leftMs)}`;
   return [ok('certificates', found)];
 }
 
@@ -184,7 +191,7 @@ function clocks({ answering }: Survey, wallMs: number): Finding[] {
     const check = `clock of ${status.id}`;
     // The answer has travelled, and others were waited for.
     if (offMs < CLOCK_MS) return [ok(check, `within ${formatDuration(CLOCK_MS)} of this machine`)];
-    return [warning(check, `${formatDuration(offMs)} away from this machine`, 'run an NTP client on both machines')];
+    return [warning(check, `${formatDuration(offMs)} off from this machine`, 'run an NTP client on both machines')];
   });
 }
 
@@ -194,7 +201,7 @@ function versions(members: readonly ClusterMember[]): Finding {
   return warning(
     'versions',
     `nodes run ${found.join(', ')}`,
-    'finish the upgrade; `flotilla members` shows who runs what',
+    'finish the upgrade; `flotilla members` shows the version of each node',
   );
 }
 
@@ -212,7 +219,7 @@ function segmentation({ answering }: Survey): Finding[] {
     if (state === undefined) return [];
     const check = `segmentation offload of ${id}`;
     if (state === 'on') return [ok(check, 'on')];
-    return [warning(check, state, 'transfers need more processor time; Linux 5.0 and newer can do it')];
+    return [warning(check, state, 'transfers use more CPU time; UDP GSO and GRO need Linux 5.0 or newer')];
   });
 }
 
@@ -227,7 +234,7 @@ async function checkLinks(
     try {
       return linksFrom(id, await client.admin(address).reach({ timeoutMs: 7 * REACH_MS }));
     } catch (error) {
-      const todo = 'use the certificate of an operator (--as); older directors cannot tell';
+      const todo = 'use an operator certificate (--as); older directors do not report this';
       return [warning(`links from ${id}`, `unknown: ${messageOf(error)}`, todo)];
     }
   });
@@ -238,11 +245,11 @@ function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
   const cut = reaches.flatMap(({ to, problems }) =>
     problems.map(({ trafficClass, address, why }): Finding => {
       const check = `link from ${from} to ${to} (${trafficClass})`;
-      const todo = `let UDP pass to ${address} and back; check that ${to} runs and advertises that address`;
+      const todo = `allow UDP to and from ${address}; check that ${to} is running and advertises that address`;
       return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
     }),
   );
-  const whole = ok(`links from ${from}`, `${reaches.length} nodes answer to control, data and bulk`);
+  const whole = ok(`links from ${from}`, `${reaches.length} nodes are reachable in the control, data and bulk classes`);
   return [...(cut.length > 0 ? cut : [whole]), ...datagramSizes(from, reaches)];
 }
 
@@ -252,7 +259,7 @@ function datagramSizes(from: string, reaches: readonly Reach[]): Finding[] {
   for (const { to, datagrams } of reaches) {
     if (datagrams === undefined) continue;
     const { bytes, bytesMax } = datagrams;
-    const size = `${bytes} bytes (${bytes < bytesMax ? `the path drops those of ${bytesMax}` : 'full size'})`;
+    const size = `${bytes} bytes (${bytes < bytesMax ? `the path drops datagrams of ${bytesMax}` : 'full size'})`;
     nodesBySize.set(size, [...(nodesBySize.get(size) ?? []), to]);
   }
   return [...nodesBySize].map(([size, nodes]) => ok(`datagrams from ${from}`, `${size} to ${nodes.join(', ')}`));

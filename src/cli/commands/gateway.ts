@@ -68,7 +68,7 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
     const server = createServer(toNodeListener(createGateway(client, { logger, ...given, services, hosts, origins })));
     const address = await listenOn(server, parseAddress(flags.listen), `--listen ${flags.listen}`);
     if (!isLoopback(address.host) && given.authenticate === undefined) {
-      logger.warn({}, 'everybody who reaches this address can call the listed methods; set authenticate in --options');
+      logger.warn({}, 'anyone who can reach this address can call the listed methods; set authenticate in --options');
     }
     const stop = new StopRequest();
     const ready = { role: 'gateway', id, address: formatAddress(address) };
@@ -89,7 +89,9 @@ async function loadOptions(file: string | undefined, client: ClusterClient): Pro
   } catch (error) {
     throw new CommandFailure(`--options ${file} cannot be loaded: ${messageOf(error)}`);
   }
-  throw new CommandFailure(`--options ${file} must export by default an object, or a function that returns one`);
+  throw new CommandFailure(
+    `--options ${file} must have a default export that is an object, or a function that returns one`,
+  );
 }
 
 async function drain(server: Server, client: ClusterClient, timeoutMs: number): Promise<void> {

@@ -19,7 +19,7 @@ export function addKeys(program: Command, finish: Finish): void {
   addConnect(rotate)
     .option(
       '--tickets',
-      'replace the keys of TLS session tickets instead, at once: every client makes a full handshake',
+      'replace the TLS session ticket keys instead, immediately: every client makes a full handshake',
       false,
     )
     .action((flags: KeysFlags) => finish(runRotate(flags)));
@@ -31,7 +31,7 @@ async function runRotate(flags: KeysFlags): Promise<number> {
   if (flags.json) printJson({ version });
   else
     print(
-      'the new gossip key is on its way to every node; it is in use after two leases, and the old one is gone after four',
+      'the new gossip key is being distributed; it is in use after two lease periods, and the old one is removed after four',
     );
   return EXIT_OK;
 }

@@ -38,7 +38,7 @@ function addPut(kv: Command, finish: Finish): void {
     .argument('<VALUE>', 'its value; - reads it from standard input')
     .option(
       '--lease <MS>',
-      'delete the key after this many milliseconds, unless it is put again before (default: keep it)',
+      'delete the key after this many milliseconds, unless it is put again first (default: keep it)',
       duration('milliseconds', 100, 604_800_000),
     );
   addKv(put).action((key: string, value: string, flags: PutFlags) =>
@@ -76,7 +76,7 @@ function addWatch(kv: Command, finish: Finish): void {
     .description('Print changes of keys, one per line, until Ctrl-C.')
     .option(
       '--from-revision <N>',
-      'begin with the changes of this revision (default: only changes from now on)',
+      'start from this revision (default: only changes from now on)',
       wholeNumber(1, MAX_REVISION),
     );
   addConnect(watch).action((prefix: string | undefined, flags: WatchFlags) =>
@@ -98,7 +98,7 @@ function addTransaction(kv: Command, finish: Finish): void {
 function addExport(kv: Command, finish: Finish): void {
   const command = addSelection(kv.command('export'))
     .description('Print keys as JSON lines, {"key":"...","value":"..."}, with "base64" for values that are not text.')
-    .option('--leased', 'include the keys that end with a lease; an import keeps them for good', false);
+    .option('--leased', 'include keys that are attached to a lease; an import makes them permanent', false);
   addRead(command).action((prefix: string | undefined, flags: ExportFlags) =>
     finish(import('../kv/transfer-keys.js').then(({ runExport }) => runExport(prefix, flags))),
   );
@@ -107,7 +107,7 @@ function addExport(kv: Command, finish: Finish): void {
 function addImport(kv: Command, finish: Finish): void {
   const command = kv
     .command('import')
-    .description('Set the keys of a file that `kv export` has written. Other keys stay.')
+    .description('Set the keys from a file written by `kv export`. Other keys are kept.')
     .argument('<FILE>', 'the file; - reads standard input');
   addKv(command).action((file: string, flags: KvFlags) =>
     finish(import('../kv/transfer-keys.js').then(({ runImport }) => runImport(file, flags))),

@@ -13,12 +13,12 @@ export function addLoadtest(program: Command, finish: Finish): void {
     .argument('[METHOD]', 'SERVICE.METHOD', 'echo.echo')
     .option(
       '--concurrency <N>',
-      'number of calls in progress; with --rate the maximum (default: 64, with --rate 4096)',
+      'number of concurrent calls; with --rate the maximum (default: 64, with --rate 4096)',
       wholeNumber(1, 100_000),
     )
     .option(
       '--duration <S>',
-      'length of the test in seconds; Ctrl-C ends it early',
+      'duration of the test in seconds; Ctrl-C ends it early',
       duration('seconds', 0.001, 86_400),
       10,
     )
@@ -42,7 +42,7 @@ export function addLoadtest(program: Command, finish: Finish): void {
       'call only workers that match, such as role=worker,zone=a (default: any worker)',
       filter,
     )
-    .option('--timeout <MS>', 'time for each call in milliseconds', duration('milliseconds', 1, 86_400_000), 30_000);
+    .option('--timeout <MS>', 'timeout for each call in milliseconds', duration('milliseconds', 1, 86_400_000), 30_000);
   addConnect(command).action(async (method: string, flags: LoadFlags) => {
     // Imported on demand, so that nodes and other commands do not load the histogram library.
     const { runLoadtest } = await import('../load/run-loadtest.js');

@@ -37,7 +37,7 @@ interface Action {
 export function addMember(program: Command, finish: Finish): void {
   const member = program
     .command('member')
-    .description('Add, promote, demote and remove directors, and move leadership.')
+    .description('Add, promote, demote and remove directors, and transfer leadership.')
     .helpCommand(false);
   const add = subcommand(member, 'add', 'Add a director as a learner: it receives the log, but does not vote yet.');
   add
@@ -60,7 +60,7 @@ function subcommand(member: Command, name: string, description: string): Command
     .option('--group <N>', 'change only this group; 0 is the metadata (default: all groups)', wholeNumber(0, 65_535))
     .option(
       '--timeout <MS>',
-      'time for the whole change in milliseconds',
+      'timeout for the whole change in milliseconds',
       duration('milliseconds', 1, 86_400_000),
       60_000,
     );
@@ -89,7 +89,7 @@ function addAction(address: string | undefined): Action {
 /** Tells the user what to do after `member add`. */
 function nextStep(id: string, directors: readonly string[]): string {
   return [
-    'next, start it and let it vote:',
+    'next, start it and promote it to voter:',
     `  flotilla director --id ${id} --listen HOST:PORT --data DIR --join ${directors.join(',')}`,
     `  flotilla member promote ${id}`,
   ].join('\n');
@@ -185,7 +185,7 @@ export function catchUpText({ members, lastIndex, snapshotIndex }: GroupStatus, 
   if (member?.match === undefined || member.isCaughtUp === true) return undefined;
   const silentMs = member.silentMs ?? 0;
   if (silentMs > SILENT_MS) {
-    return `waiting for ${id}, which has been silent for ${formatDuration(silentMs)}: is it running?`;
+    return `waiting for ${id}, which has not responded for ${formatDuration(silentMs)}: is it running?`;
   }
   const share = lastIndex === 0 ? 100 : Math.floor((100 * member.match) / lastIndex);
   const what = member.match < snapshotIndex ? 'is receiving the snapshot, then the log' : 'is catching up';
@@ -197,7 +197,7 @@ const ACTIONS: readonly Action[] = [
     name: 'promote',
     description: 'Make a learner a voter. The command waits until the learner has caught up.',
     request: (admin, id, options) => admin.promoteDirector(id, options),
-    doneText: (id) => `${id} votes now`,
+    doneText: (id) => `${id} is a voter now`,
   },
   {
     name: 'demote',
@@ -207,7 +207,8 @@ const ACTIONS: readonly Action[] = [
   },
   {
     name: 'remove',
-    description: 'Remove a director from the cluster, whether it runs or not. Its data directory cannot be used again.',
+    description:
+      'Remove a director from the cluster, whether it is running or not. Its data directory cannot be used again.',
     request: (admin, id, options) => admin.removeDirector(id, options),
     doneText: (id) => `removed ${id}`,
   },
@@ -215,7 +216,7 @@ const ACTIONS: readonly Action[] = [
     name: 'transfer',
     description: 'Make a voter the leader.',
     request: (admin, id, options) => admin.transferLeadership(id, options),
-    doneText: (id) => `${id} leads now`,
+    doneText: (id) => `${id} is the leader now`,
   },
 ];
 const PAUSE_MS = 200;

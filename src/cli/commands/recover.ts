@@ -13,10 +13,14 @@ export function addRecover(program: Command, finish: Finish): void {
   const command = program
     .command('recover')
     .description(
-      'After most directors were lost for good: make a survivor, which must be stopped, the only voter of a new cluster with the data that it has.',
+      'Recover from permanent quorum loss: make a surviving director, which must be stopped, the only voter of a new cluster with its data.',
     )
     .requiredOption('--data <DIR>', 'data directory of the surviving director')
-    .option('--dry-run', 'only print what the director has, for example to find the best of several survivors', false);
+    .option(
+      '--dry-run',
+      'only print the state of the director, for example to find the best of several survivors',
+      false,
+    );
   addJson(addCerts(command)).action((flags: RecoverFlags) => finish(runRecover(flags)));
 }
 
@@ -30,12 +34,12 @@ async function runRecover({ data, dryRun, json }: RecoverFlags): Promise<number>
 function describe(report: RecoveryReport, data: string): string {
   const { director, clusterId, formerClusterId, lost, groups, revision, keys, lastWrite } = report;
   const ends = groups.map(({ group, lastIndex, lastTerm, commitIndex }) => {
-    return `group ${group}: last entry ${lastIndex} of term ${lastTerm}; acknowledged for certain up to ${commitIndex}`;
+    return `group ${group}: last entry ${lastIndex} of term ${lastTerm}; known to be committed up to ${commitIndex}`;
   });
   const content = [
     `metadata: revision ${revision}, ${keys} keys${lastWrite === undefined ? '' : `, last written ${lastWrite}`}`,
     ...ends,
-    `Missing is what ${lost.join(', ') || 'other directors'} acknowledged after these entries, without ${director}.`,
+    `Writes that ${lost.join(', ') || 'other directors'} acknowledged after these entries, without ${director}, are lost.`,
   ];
   if (clusterId === undefined) {
     const next =
@@ -48,7 +52,7 @@ function describe(report: RecoveryReport, data: string): string {
     ...content,
     'What to do now:',
     `  flotilla director --id ${director} --listen HOST:PORT --data ${data}`,
-    `  flotilla member add ${others}, then start it with --join HOST:PORT and an empty data directory; so with each director`,
+    `  flotilla member add ${others}, then start it with --join HOST:PORT and an empty data directory; repeat for each director`,
     `Never start ${lost.join(', ') || 'a former director'} with its old data: two of them could continue the former cluster.`,
   ].join('\n');
 }

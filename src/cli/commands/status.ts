@@ -32,7 +32,7 @@ export function addStatus(program: Command, finish: Finish): void {
   const command = program
     .command('status')
     .description(
-      'Say whether the cluster is well and, if not, what to do. Then show a director and all groups of directors. Works without a leader.',
+      'Report whether the cluster is healthy and, if not, what to do. Then show one director and all Raft groups. Works without a leader.',
     );
   command.option('--verbose', 'also print the counters of the director', false);
   addConnect(command).action((flags: StatusFlags) => finish(runStatus(flags)));
@@ -66,7 +66,7 @@ function formatStatus(status: ClusterStatus, transports: string | undefined): st
   const { id, address, version, featureLevel, clusterId, uptimeMs, leaseMs, workers, registry, inFlight } = status;
   const { segmentation, longPackets, disk, metadata, backups } = status;
   return formatPairs([
-    ['cluster', clusterId ?? 'none yet: the director is still founding or joining it'],
+    ['cluster', clusterId ?? 'none yet: the director is still bootstrapping or joining it'],
     ['director', id],
     ['address', address],
     ['version', featureLevel === undefined ? version : `${version}, feature level ${featureLevel}`],
@@ -74,7 +74,7 @@ function formatStatus(status: ClusterStatus, transports: string | undefined): st
     ['workers', `${workers.active} active, ${workers.draining} draining`],
     ['lease', formatDuration(leaseMs)],
     ['registry', `revision ${registry.revision}, ${registry.watchers} watching, epoch ${registry.epoch}`],
-    ['calls', `${inFlight} in progress`],
+    ['calls', `${inFlight} in flight`],
     ...(disk === undefined ? [] : [['disk', formatDisk(disk)] as const]),
     ...(metadata === undefined ? [] : [['metadata', formatMetadata(metadata)] as const]),
     ...(backups === undefined ? [] : [['backup', formatBackups(backups)] as const]),
@@ -95,7 +95,7 @@ function formatDisk({ freeBytes, sizeBytes }: NonNullable<ClusterStatus['disk']>
 
 function formatMetadata({ keys, memoryBytes, fullness }: MetadataStatus): string {
   const percent = Math.floor(fullness * 100);
-  return `${formatCount(keys)} keys in ${formatBytes(memoryBytes)} of memory, ${percent} % of their room`;
+  return `${formatCount(keys)} keys in ${formatBytes(memoryBytes)} of memory, ${percent} % of the quota`;
 }
 
 function formatBackups({ intervalMs, last, failure }: BackupStatus): string {
@@ -108,7 +108,7 @@ function formatBackups({ intervalMs, last, failure }: BackupStatus): string {
 }
 
 function formatSegmentation(segmentation: string): string {
-  return segmentation === 'on' ? 'cut and joined by the kernel' : `one by one (${segmentation})`;
+  return segmentation === 'on' ? 'batched with UDP GSO and GRO' : `one by one (${segmentation})`;
 }
 
 function formatLongPackets(status: NonNullable<ClusterStatus['longPackets']>): string {
@@ -215,7 +215,7 @@ function stateAt(director: string, { hasBegun, missing, problem }: WaitingGroup)
   if (problem !== undefined) return [`${director} does not take part: ${problem}`];
   if (hasBegun) return [`does not run on ${director} yet`];
   if (missing.length === 0) return ['is about to start'];
-  return [`waits until these directors are restarted with the group in their options: ${missing.join(', ')}`];
+  return [`is waiting until these directors are restarted with the group in their options: ${missing.join(', ')}`];
 }
 
 const QUEUE_COLUMNS: readonly Column<QueueStatus>[] = [

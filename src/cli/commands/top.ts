@@ -28,7 +28,7 @@ export function addTop(program: Command, finish: Finish): void {
       duration('seconds', 0.1, 3_600),
       1,
     )
-    .option('--once', 'measure over one interval, print the result and end', false);
+    .option('--once', 'measure over one interval, print the result and exit', false);
   addConnect(command).action((flags: TopFlags) => finish(runTop(flags)));
 }
 
@@ -198,7 +198,7 @@ function summaryOf(rows: readonly NodeRow[]): string {
     plural(count('director'), 'director'),
     plural(count('worker'), 'worker'),
     ...(silent === 0 ? [] : [`${silent} silent`]),
-    `${formatCount(sum(workers.map(({ inFlight }) => inFlight ?? 0)))} calls in progress`,
+    `${formatCount(sum(workers.map(({ inFlight }) => inFlight ?? 0)))} calls in flight`,
     ...(rates.length === 0 ? [] : [`${rateText(sum(rates))} calls/s`]),
   ];
   return parts.join(', ');

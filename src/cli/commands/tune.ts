@@ -11,9 +11,7 @@ export function addTune(program: Command, finish: Finish): void {
       '[OPTION=VALUE...]',
       'such as raft.batch.timeThresholdMs=5; OPTION= resets it to what each director was started with',
     )
-    .description(
-      'Change thresholds of batches, reads and flushes of all directors while they run, and print what is changed.',
-    )
+    .description('Change the batch, read and flush thresholds of all directors at run time, and print the overrides.')
     .action((changes: string[], flags: ConnectFlags) => finish(runTune(changes, flags)));
 }
 
@@ -25,7 +23,7 @@ async function runTune(given: readonly string[], flags: ConnectFlags): Promise<n
   });
   const rows = Object.entries(tuned);
   if (flags.json) printJson(tuned);
-  else if (rows.length === 0) print('no option is changed: each director has those that it was started with');
+  else if (rows.length === 0) print('no option is overridden: each director uses the options that it was started with');
   else {
     const columns = [
       { title: 'OPTION', value: ([option]: [string, unknown]) => option },

@@ -38,7 +38,7 @@ interface UpFlags extends ServingFlags {
 export function addUp(program: Command, finish: Finish): void {
   const command = program
     .command('up')
-    .description('Run a local cluster of separate processes until Ctrl-C. A process that ends is started again.')
+    .description('Run a local cluster of separate processes until Ctrl-C. A process that exits is restarted.')
     .option('--directors <N>', 'number of directors: d1, d2, ...', wholeNumber(1, 9), 1)
     .option('--workers <N>', 'number of workers: w1, w2, ..., each on a free port', wholeNumber(0, 256), 3)
     .option(
@@ -54,7 +54,7 @@ export function addUp(program: Command, finish: Finish): void {
     .option('--service <FILE>', 'ES module that exports implementations (default: built-in echo.echo and text.count)')
     .option(
       '--http <HOST:PORT>',
-      'serve the dashboard, /livez, /readyz, /metrics and /status of d1 at this address, and those of the other directors on the following ports; a port alone means 127.0.0.1, and port 0 free ones',
+      'serve the dashboard, /livez, /readyz, /metrics and /status of d1 at this address, and those of the other directors on the following ports; a port alone means 127.0.0.1, and port 0 picks free ports',
       httpAddress,
       DEFAULT_HTTP,
     )
@@ -62,7 +62,7 @@ export function addUp(program: Command, finish: Finish): void {
     .addOption(httpMetadata())
     .option(
       '--etcd [HOST:PORT]',
-      `serve the metadata to clients of etcd v3: d1 at this address, the other directors on the following ports (default: off; without an address ${DEFAULT_ETCD})`,
+      `serve the metadata to etcd v3 clients: d1 at this address, the other directors on the following ports (default: off; without an address ${DEFAULT_ETCD})`,
       etcdAddress,
     )
     .option('--etcd-http-writes', ETCD_HTTP_WRITES);

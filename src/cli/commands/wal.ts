@@ -30,7 +30,7 @@ export function addWal(program: Command, finish: Finish): void {
     .action((dir: string, flags: JsonFlags) => finish(inspect(dir, flags)));
   addJson(addCerts(wal.command('repair').argument('<DIR>', 'data directory of a director that is not running')))
     .description(
-      'Cut an unfinished write off the end of the log, as every start does. Damage is reported and left as it is.',
+      'Truncate an unfinished write at the end of the log, as every start does. Corruption is reported and left unchanged.',
     )
     .option(
       '--discard-damaged',
@@ -115,10 +115,10 @@ function formatRepair({ group, action, problems, movedTo }: GroupRepair): string
     case 'cut':
       return problems
         .filter(({ kind }) => kind === 'torn')
-        .map(({ file, offset, what }) => `group ${group}: cut off ${what}: ${file} from offset ${offset}`)
+        .map(({ file, offset, what }) => `group ${group}: truncated ${what}: ${file} from offset ${offset}`)
         .join('\n');
     case 'refused':
-      return [`group ${group}: damaged, and left as it is`, ...damage].join('\n');
+      return [`group ${group}: damaged, and left unchanged`, ...damage].join('\n');
     default:
       return [...damage, `group ${group}: moved to ${movedTo}`].join('\n');
   }

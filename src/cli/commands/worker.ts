@@ -44,7 +44,7 @@ export function addWorker(program: Command, finish: Finish): void {
     .requiredOption('--listen <HOST:PORT>', 'UDP address to listen on; port 0 picks a free port', address)
     .requiredOption(
       '--join <HOST:PORT,...>',
-      'directors or workers of the cluster to join; one that answers is enough',
+      'directors or workers of the cluster to join; one reachable address is enough',
       addressList,
     )
     .option(

@@ -19,7 +19,7 @@ import { parseFilter } from '../../client/index.js';
 export function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
-    if (!(value >= min && value <= max)) throw allowed(`a whole number from ${min} to ${max}`);
+    if (!(value >= min && value <= max)) throw allowed(`an integer from ${min} to ${max}`);
     return value;
   };
 }

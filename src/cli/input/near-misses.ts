@@ -14,7 +14,7 @@ export function warnOfNearMisses(command: Command, env: object, warn: (line: str
       count += 1;
       const advice =
         option.flags.includes(',...') || option.name() === 'filter' ? '; separate several values with commas' : '';
-      if (count === 2) problems.push(`only the last --${option.name()} counts${advice}`);
+      if (count === 2) problems.push(`only the last --${option.name()} takes effect${advice}`);
     });
   }
   command.hook('preAction', () => {

@@ -35,7 +35,7 @@ export function parseJson(text: string, name: string, firstLine = 1): unknown {
   const json = text.replace(/^\uFEFF/, '');
   const at = (index: number): string =>
     name === ARGUMENT ? name : `${name}:${firstLine + json.slice(0, index).split('\n').length - 1}:`;
-  if (json.trim() === '') throw new UsageError(`${name} is empty; it has to be JSON`);
+  if (json.trim() === '') throw new UsageError(`${name} is empty; it must be JSON`);
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -71,7 +71,7 @@ function checkLossless(json: string, at: (index: number) => string): void {
 /** @param fields those of its object so far, if the string is the name of a field */
 function stringProblem(token: string, fields: Set<string> | undefined): string | undefined {
   const text: string = token.includes('\\') ? JSON.parse(token) : token.slice(1, -1);
-  if (/\p{Surrogate}/u.test(text)) return 'has a string with half a surrogate pair, which UTF-8 cannot represent';
+  if (/\p{Surrogate}/u.test(text)) return 'has a string with an unpaired surrogate, which UTF-8 cannot represent';
   if (fields?.has(text) === true) return `has the field ${token} twice in one object; remove one`;
   fields?.add(text);
   return undefined;

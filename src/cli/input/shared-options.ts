@@ -57,7 +57,7 @@ function addNode(command: Command, logLevel: string): Command {
 /** Adds the flags of commands that connect to a cluster. */
 export function addConnect(command: Command): Command {
   const what =
-    'directors of the cluster; one that answers is enough; also read from the environment variable FLOTILLA_CONNECT';
+    'directors of the cluster; one reachable address is enough; also read from the environment variable FLOTILLA_CONNECT';
   const option = new Option('--connect <HOST:PORT,...>', what)
     .default(['127.0.0.1:7401'], '127.0.0.1:7401')
     .argParser(addressList);
@@ -83,7 +83,7 @@ export function addServingNode(command: Command): Command {
   return addServing(command)
     .option(
       '--bulk-port <PORT>',
-      'second UDP port, for snapshots and long messages; firewalls have to let both pass (default: a free one)',
+      'second UDP port, for snapshots and large messages; firewalls must allow both ports (default: a free port)',
       wholeNumber(1, 65_535),
     )
     .option(
@@ -98,21 +98,21 @@ export function addServing(command: Command, logLevel = 'info'): Command {
   return addNode(command, logLevel)
     .option(
       '--watchdog <SECONDS>',
-      'kill a process whose event loop is blocked for so many seconds of CPU time, unless by a handler; 0 turns this off',
+      'kill a process whose event loop is blocked for this many seconds of CPU time, unless by a handler; 0 turns this off',
       duration('seconds', 0.5, 3_600, 'off'),
       10,
     )
     .option(
       '--audit <FILE>',
-      'append a JSON line to this file for each administrative act and each denied call (default: they are logged)',
+      'append a JSON line to this file for each administrative action and each denied call (default: they are logged)',
     )
     .option(
       '--drain-timeout <MS>',
-      'time that calls in progress have to finish after SIGTERM, in milliseconds; 0 stops at once',
+      'time that in-flight calls have to finish after SIGTERM, in milliseconds; 0 stops immediately',
       duration('milliseconds', 1, 3_600_000, 'off'),
       10_000,
     )
-    .addOption(new Option('--exit-with-parent', 'stop when the process that started this one has ended').hideHelp());
+    .addOption(new Option('--exit-with-parent', 'stop when the parent process exits').hideHelp());
 }
 
 /** The options of the file `--config`, laid over those of its preset. Without a file there are none. */
@@ -132,7 +132,7 @@ export function servingOptionsOf(flags: NodeFlags): Options {
 
 /** The description of the flag `--http-token`. */
 export const HTTP_TOKEN =
-  'file with the bearer token that --http wants for everything but /livez and /readyz (default: none on loopback; elsewhere HTTPS with a client certificate)';
+  'file with the bearer token that --http requires for everything but /livez and /readyz (default: none on loopback; elsewhere HTTPS with a client certificate)';
 
 /** Reads a token, without the space around it. @throws UsageError when there is none, or it can be guessed */
 export function readToken(file: string): string {
@@ -143,7 +143,7 @@ export function readToken(file: string): string {
     throw new UsageError(`option '--http-token': ${(error as Error).message}`);
   }
   if (/^[\x21-\x7e]{16,}$/.test(text)) return text;
-  throw new UsageError(`the token in ${file} has to be 16 or more letters, digits and signs without spaces`);
+  throw new UsageError(`the token in ${file} must be 16 or more letters, digits and symbols without spaces`);
 }
 
 export interface HttpFlags {
@@ -159,8 +159,7 @@ export type MetadataAccess = 'none' | 'read' | 'write';
 
 /** What the dashboard may do with the keys of the metadata. */
 export function httpMetadata(): Option {
-  const what =
-    'what the dashboard may do with the keys of the metadata; the rights of a client certificate limit it further';
+  const what = 'what the dashboard may do with metadata keys; the permissions of a client certificate limit it further';
   return new Option('--http-metadata <ACCESS>', what).choices(['none', 'read', 'write']).default('read');
 }
 

@@ -22,7 +22,7 @@ export function bytesOfBase64(text: string, where: string): Buffer {
   }
   const isPadded = text.includes('=');
   if (digits.length % 4 === 1 || (isPadded && digits.length % 4 === 0)) {
-    throw new UsageError(`${where} is not valid base64: its length is wrong, so it may be cut off`);
+    throw new UsageError(`${where} is not valid base64: its length is wrong, so it may be truncated`);
   }
   return Buffer.from(digits, 'base64');
 }

@@ -32,7 +32,7 @@ export async function readImportFile(file: string): Promise<ImportFile> {
     if (line.trim() === '') continue;
     const where = `${name}:${number}`;
     if (/^\s*(?:\[|\{\s*$)/.test(line)) {
-      throw new UsageError(`${where}: each line has to be one whole JSON object; \`jq -c\` converts other layouts`);
+      throw new UsageError(`${where}: each line must be one whole JSON object; \`jq -c\` converts other layouts`);
     }
     const pair = pairOf(parseJson(line, name, number), where);
     if (pairs.has(pair.key)) {
@@ -55,7 +55,7 @@ function pairOf(line: unknown, where: string): Pair {
     const content = base64 === undefined ? '"value"' : '"base64"';
     const wrong = typeof key === 'string' ? content : '"key"';
     const forms = '{"key":"...","value":"..."} or {"key":"...","base64":"..."}';
-    throw new UsageError(`${where}: ${wrong} is missing or not a string; a line has to be ${forms}`);
+    throw new UsageError(`${where}: ${wrong} is missing or not a string; a line must be ${forms}`);
   }
   if (typeof value === 'string' && typeof base64 === 'string') {
     throw new UsageError(`${where}: the line has both "value" and "base64"; remove one`);

@@ -15,7 +15,7 @@ export interface ReadFlags extends KvFlags {
 
 /** Adds the flags of all subcommands of `kv` except `watch`, which runs until it is stopped. */
 export function addKv(command: Command): Command {
-  const what = 'time for the whole command in milliseconds';
+  const what = 'timeout for the whole command in milliseconds';
   return addConnect(command).option('--timeout <MS>', what, duration('milliseconds', 1, 86_400_000), 10_000);
 }
 

@@ -78,7 +78,7 @@ function conditionOf(item: unknown, where: string): TxnCondition {
   const operand = fields[target];
   switch (target) {
     case 'exists':
-      if (is !== undefined) throw wrong(where, 'must not have "is" beside "exists"');
+      if (is !== undefined) throw wrong(where, 'must not have "is" together with "exists"');
       return { key, exists: flagOf(operand, `${where}.exists`) };
     case 'value':
       return { key, value: storedValue(operand, `${where}.value`), is };
@@ -153,7 +153,7 @@ function optional<T>(value: unknown, where: string, read: (value: unknown, where
 
 function textOf(value: unknown, where: string): string {
   if (typeof value === 'string' && value !== '') return value;
-  throw wrong(where, 'must be text that is not empty');
+  throw wrong(where, 'must be non-empty text');
 }
 
 function flagOf(value: unknown, where: string): boolean {
@@ -163,7 +163,7 @@ function flagOf(value: unknown, where: string): boolean {
 
 function numberOf(value: unknown, where: string): number {
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;
-  throw wrong(where, 'must be a whole number, 0 or greater');
+  throw wrong(where, 'must be a non-negative integer');
 }
 
 function has(value: unknown, name: string): boolean {

@@ -63,7 +63,7 @@ export function createReport(parts: ReportParts): LoadReport {
 export function formatReport(report: LoadReport): string {
   const { calls, failed, unsent, retries, rescues, latencyMs, errors } = report;
   const unsentText = unsent === 0 ? '' : `, ${formatCount(unsent)} due but not sent`;
-  const rescuesText = rescues === 0 ? '' : `, ${formatCount(rescues)} sent to another worker as well`;
+  const rescuesText = rescues === 0 ? '' : `, ${formatCount(rescues)} also sent to another worker`;
   const blocks = [
     formatPairs([
       ['method', methodText(report)],

@@ -15,7 +15,7 @@ export function makeDataDirectory(dir: string): void {
   } catch (error) {
     throw new FlotillaError(
       'FILE_UNUSABLE',
-      `--data ${dir} cannot be created (${systemCode(error)}); choose a directory that can be written`,
+      `--data ${dir} cannot be created (${systemCode(error)}); choose a writable directory`,
     );
   }
 }

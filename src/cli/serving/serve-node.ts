@@ -65,7 +65,7 @@ export async function serveNode<Node extends ServingNode>(options: ServeOptions<
     logger.info({ cause }, 'draining');
     const idle = await node.drain({ timeoutMs: flags.drainTimeout });
     if (idle) logger.info({}, 'drained');
-    else logger.warn({ drainTimeoutMs: flags.drainTimeout }, 'calls were still in progress when the drain timed out');
+    else logger.warn({ drainTimeoutMs: flags.drainTimeout }, 'calls were still in flight when the drain timed out');
     return EXIT_OK;
   } finally {
     ending.abort();
@@ -78,7 +78,7 @@ function switchLevelOnSignal(logger: SwitchableLogger): void {
   if (process.platform === 'win32') return;
   process.on('SIGUSR2', () => {
     const level = logger.switchLevel();
-    logger.warn({}, `the log level is ${level} from now on`);
+    logger.warn({}, `the log level is now ${level}`);
   });
 }
 

@@ -50,7 +50,7 @@ export class StopRequest {
     if (this.hasParent && process.platform === 'win32' && (name === 'SIGINT' || name === 'SIGBREAK')) return;
     // The parent's request is not counted: a service manager signals the parent and its children together.
     if (this.isSignalled) {
-      printError(`flotilla: ${name} again: ending at once`);
+      printError(`flotilla: ${name} again: exiting immediately`);
       this.onForce();
       process.exit(1);
     }
@@ -66,11 +66,11 @@ export class StopRequest {
 export function parentRequest({ exitWithParent }: { readonly exitWithParent: boolean }): Promise<string> | undefined {
   if (!exitWithParent) return undefined;
   return new Promise((resolve) => {
-    const onEnd = (): void => resolve('the end of the parent process');
+    const onEnd = (): void => resolve('the exit of the parent process');
     if (process.connected === true) process.once('disconnect', onEnd);
     else onEnd();
     process.on('message', (message) => {
-      if (message === SHUTDOWN) resolve('a request of the parent process');
+      if (message === SHUTDOWN) resolve('a request from the parent process');
     });
     // An open channel would keep this process running.
     process.channel?.unref();

@@ -34,7 +34,7 @@ export async function freePorts(host: string, count: number): Promise<number[]> 
     }
     return sockets.map((socket) => socket.address().port);
   } catch (error) {
-    throw new FlotillaError('ADDRESS_UNREACHABLE', `--listen ${host} cannot be listened on (${systemCode(error)})`);
+    throw new FlotillaError('ADDRESS_UNREACHABLE', `--listen ${host} cannot be bound (${systemCode(error)})`);
   } finally {
     for (const socket of [...sockets, ...servers]) socket.close();
   }

@@ -146,7 +146,7 @@ class ManagedProcess {
 
   private restartAfter(ending: Ending, readyForMs: number): void {
     const delayMs = this.backoff.next(readyForMs);
-    printError(`flotilla: ${this.spec.name} ended (${ending}); restarting it in ${delayMs / 1_000} s`);
+    printError(`flotilla: ${this.spec.name} exited (${ending}); restarting it in ${delayMs / 1_000} s`);
     this.restart = setTimeout(() => this.run(), delayMs);
   }
 }
@@ -157,7 +157,7 @@ export class EndedEarly extends Error {
   readonly exitCode: number | null;
 
   constructor(process: string, ending: Ending, exitCode: number | null) {
-    super(`${process} ended before it was ready (${ending})`);
+    super(`${process} exited before it was ready (${ending})`);
     this.exitCode = exitCode;
   }
 }

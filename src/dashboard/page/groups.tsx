@@ -4,14 +4,14 @@ import { Mark, Panel } from './panel.js';
 
 const WORKS = [
   ['proposal', 'Commit', 'from a command to its reply'],
-  ['write', 'Write', 'until a write was on the disk'],
+  ['write', 'Write', 'until a write was durable'],
   ['apply', 'Apply', 'applying entries to the state'],
   ['snapshot', 'Snapshot', 'storing a snapshot'],
 ] as const;
 
 export function Groups({ groups }: { readonly groups: readonly GroupView[] }) {
   return (
-    <Panel id="groups" title="Raft groups" note="p99 of the last minutes in ms">
+    <Panel id="groups" title="Raft groups" note="p99 of the last few minutes, in ms">
       {groups.map((group) => (
         <Group key={group.id} group={group} />
       ))}

@@ -52,7 +52,7 @@ export function Keys({ access }: { readonly access: MetadataAccess }) {
       </form>
       {trouble !== undefined && <p class="mark bad">{trouble}</p>}
       {isNew && <KeyValue name={open} access={access} onDone={() => setOpen(undefined)} onChange={() => void load()} />}
-      {page !== undefined && keys.length === 0 && <p class="note">No key begins like this.</p>}
+      {page !== undefined && keys.length === 0 && <p class="note">No key has this prefix.</p>}
       <ul class="keys">
         {keys.map((item) => (
           <li key={item.key}>

@@ -5,7 +5,7 @@ import { Mark, Panel } from './panel.js';
 /** Calls by method. Those that nobody serves come first. */
 export function Methods({ methods }: { readonly methods: readonly MethodView[] }) {
   return (
-    <Panel id="methods" title="Methods" note="last minutes, times in ms">
+    <Panel id="methods" title="Methods" note="last few minutes, times in ms">
       {methods.length === 0 && <p class="note">No worker serves a method.</p>}
       <div class="table">
         <table>

@@ -14,7 +14,7 @@ export function Traffic({ history }: { readonly history: ClusterHistory | undefi
   return (
     <Panel id="traffic" title="Traffic classes" note="all nodes, last hour">
       {history === undefined || history.steps === 0 ? (
-        <p class="note">The first figures come 15 seconds after a node has started.</p>
+        <p class="note">The first figures appear 15 seconds after a node has started.</p>
       ) : (
         <Classes history={history} />
       )}
@@ -47,7 +47,7 @@ function Classes({ history: { classes, endMs, stepMs } }: { readonly history: Cl
                 <td>{rate(classes[name].at(-1))}</td>
                 <td>{bytes(classes[`${name}Bytes`].at(-1) ?? 0)}</td>
                 <td class="wide">
-                  <Sparkline values={classes[name]} label={`calls of the class ${name} in the last hour`} />
+                  <Sparkline values={classes[name]} label={`${name} calls in the last hour`} />
                 </td>
                 <td class="text note">{carries}</td>
               </tr>

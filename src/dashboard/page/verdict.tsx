@@ -2,7 +2,7 @@ import { useEffect } from 'preact/hooks';
 import { clockTime } from './format.js';
 import type { LiveState } from './live.js';
 
-const WORDS = { well: 'Well', degraded: 'Degraded', down: 'Down' } as const;
+const WORDS = { well: 'Healthy', degraded: 'Degraded', down: 'Down' } as const;
 const SIGNS = { well: '✓', degraded: '!', down: '✕' } as const;
 
 /** The first line: whether the cluster is well and, if not, what to do. */
@@ -14,7 +14,7 @@ export function VerdictLine({ state: { snapshot, connection, trouble } }: { read
   }, [verdict?.state]);
   if (isLost && snapshot === undefined)
     return <Line level="down" word="No answer" text={`This director: ${trouble}`} />;
-  if (verdict === undefined || snapshot === undefined) return <p class="verdict">Asking the nodes …</p>;
+  if (verdict === undefined || snapshot === undefined) return <p class="verdict">Querying the nodes …</p>;
   const { state, summary, problems } = verdict;
   return (
     <div class="top">

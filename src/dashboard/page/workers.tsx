@@ -118,7 +118,7 @@ function Details({ worker, history }: { readonly worker: NodeView; readonly hist
     <tr class="details">
       <td colSpan={FIGURES.length + 1}>
         <p class="note">
-          {worker.address}, version {worker.version ?? 'unknown'}, {worker.inFlight ?? 0} calls in progress
+          {worker.address}, version {worker.version ?? 'unknown'}, {worker.inFlight ?? 0} calls in flight
         </p>
         {own !== undefined && (
           <div class="charts">

@@ -79,7 +79,8 @@ async function* call(
   } catch (cause) {
     if (cause instanceof GatewayError) throw cause;
     if (signal?.aborted) throw localError(CANCELLED, `${path} was cancelled`, isSent, cause);
-    if (controller.signal.aborted) throw localError(LATE, `${path} did not end within ${timeoutMs} ms`, isSent, cause);
+    if (controller.signal.aborted)
+      throw localError(LATE, `${path} did not finish within ${timeoutMs} ms`, isSent, cause);
     throw localError(isSent ? LOST : INVALID, `${path}: ${cause}`, isSent, cause);
   } finally {
     clearTimeout(timer);
@@ -121,7 +122,7 @@ async function* repliesOf(response: Response, signal: AbortSignal): AsyncGenerat
     }
     yield parseMessage(text);
   }
-  throw new TypeError('the stream was cut off');
+  throw new TypeError('the stream was truncated');
 }
 
 async function failureOf(response: Response): Promise<GatewayError> {

@@ -72,7 +72,7 @@ export function connectionFacts(current: () => ContractHarness): void {
     }
   });
 
-  it('closes the connections of a certificate that is denied, and refuses new ones until it is readmitted', async () => {
+  it('closes the connections of a certificate that is denied, and rejects new ones until it is readmitted', async () => {
     const harness = current();
     const { server, clientIdentity } = harness.pair;
     // The method is optional for custom endpoints, although nodes accept only endpoints that have it.
@@ -129,7 +129,7 @@ export function connectionFacts(current: () => ContractHarness): void {
     await expectFailure(harness, handler, 'CONNECT_FAILED');
   });
 
-  it('fails with CONNECT_FAILED at an endpoint that was not told to listen', async () => {
+  it('fails with CONNECT_FAILED at an endpoint that is not listening', async () => {
     const harness = current();
     const { handler } = harness.dial();
     await expectFailure(harness, handler, 'CONNECT_FAILED');

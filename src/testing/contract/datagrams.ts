@@ -6,7 +6,7 @@ import { write } from './recording-handlers.js';
 
 /** Tests of datagrams that another protocol sends over the port of the endpoint. */
 export function datagramFacts(current: () => ContractHarness): void {
-  it('carries datagrams that are not QUIC, with the address of their sender, beside connections', async () => {
+  it('carries datagrams that are not QUIC, with the address of their sender, alongside connections', async () => {
     const harness = current();
     const { client, server } = harness.pair;
     const at = { server: receiver(server), client: receiver(client) };
@@ -24,7 +24,7 @@ export function datagramFacts(current: () => ContractHarness): void {
     assert.deepEqual([client.counters.foreignSent, client.counters.foreignReceived], [1, 1]);
   });
 
-  it('drops and counts datagrams without a receiver, and those that are too long', async () => {
+  it('drops and counts datagrams without a receiver, and those that are too large', async () => {
     const harness = current();
     const { client, server } = harness.pair;
     const sender = receiver(client, 1_000);
@@ -37,7 +37,7 @@ export function datagramFacts(current: () => ContractHarness): void {
     await harness.until('the short one is not', () => target.got.length === 1);
   });
 
-  it('drops datagrams that are empty, too long or look like QUIC, or have no valid target, and never throws', async () => {
+  it('drops datagrams that are empty, too large or look like QUIC, or have no valid target, and never throws', async () => {
     const harness = current();
     const { client, server } = harness.pair;
     const sender = receiver(client, 10);

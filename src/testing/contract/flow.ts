@@ -30,7 +30,7 @@ export function flowFacts(current: () => ContractHarness): void {
       return server.streams[0]?.fins === 1;
     });
     assert.ok(server.streams[0]?.data.equals(payload), 'every byte arrived in order');
-    assert.ok(drainsSeen >= 3, `the writer was told to go on ${drainsSeen} times`);
+    assert.ok(drainsSeen >= 3, `the writer was notified of a drain ${drainsSeen} times`);
   });
 
   it('does not call onDrained when the writer never was above high water', async () => {
@@ -93,7 +93,7 @@ export function flowFacts(current: () => ContractHarness): void {
     assert.equal(server.streams[0]?.sizeBytes, 300_000);
   });
 
-  it('delivers what a handler has put back in a later turn, before anything else of the stream', async () => {
+  it('delivers what a handler has put back in a later event-loop iteration, before anything else of the stream', async () => {
     const harness = current();
     const received: Buffer[] = [];
     let fins = 0;
@@ -104,7 +104,7 @@ export function flowFacts(current: () => ContractHarness): void {
         far.stream?.setHandler({
           ...SILENT_STREAM_HANDLER,
           onData(data, fin) {
-            assert.ok(!isReading, 'the rest does not come at once');
+            assert.ok(!isReading, 'the rest does not arrive immediately');
             const size = Math.ceil(data.length / 2);
             received.push(Buffer.from(data.subarray(0, size)));
             if (size < data.length) {

@@ -94,7 +94,7 @@ export class ContractHarness {
   async until(what: string, holds: () => boolean): Promise<void> {
     const deadlineMs = performance.now() + WAIT_MS_MAX;
     while (!holds()) {
-      if (performance.now() > deadlineMs) assert.fail(`waited ${WAIT_MS_MAX} ms in vain until ${what}`);
+      if (performance.now() > deadlineMs) assert.fail(`timed out after ${WAIT_MS_MAX} ms waiting until ${what}`);
       await this.pass();
     }
   }

@@ -59,7 +59,7 @@ export function sessionFacts(current: () => ContractHarness, hasEarlyData: boole
     assert.deepEqual([client.counters.handshakesResumed, server.counters.handshakesResumed], [1, 1]);
   });
 
-  it('resumes without early data when the target does not want it', async () => {
+  it('resumes without early data when the target does not request it', async () => {
     const harness = current();
     await firstVisit(harness);
     const { connection, handler } = harness.dial({ earlyData: false });

@@ -106,7 +106,10 @@ export class SimulatedClock implements Clock {
             const beforeMs = this.atMs;
             this.step();
             firedAtOnce = this.atMs === beforeMs ? firedAtOnce + 1 : 0;
-            assert(firedAtOnce < TIMERS_PER_INSTANT_MAX, 'timers must not set each other without any delay for ever');
+            assert(
+              firedAtOnce < TIMERS_PER_INSTANT_MAX,
+              'timers that do not schedule each other forever without a delay',
+            );
             this.settle(turn);
           }
         } catch (error) {

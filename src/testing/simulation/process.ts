@@ -110,7 +110,7 @@ export class SimulatedProcess implements Clock {
    * gets all of it again.
    */
   starve(share: number, periodMs = 100): void {
-    assert(share > 0 && share <= 1, 'a share of the processor above 0 and at most 1');
+    assert(share > 0 && share <= 1, 'a CPU share above 0 and at most 1');
     this.share?.cancel();
     this.share = undefined;
     this.resume();

@@ -62,12 +62,12 @@ describe('rights, from the command line', () => {
     expect(granted.stdout).to.equal('client:operator* may read:* write:* watch:* call:* extra\n');
     expect((await flotilla(['access', 'set', 'worker:guest-*'])).code).to.equal(0);
     const wider = await flotilla(['access', 'grant', 'worker:O=lab', 'extra']);
-    expect([wider.code, wider.stderr.includes('may replace that for worker:guest-*')]).to.deep.equal([2, true]);
+    expect([wider.code, wider.stderr.includes('may override the rule for worker:guest-*')]).to.deep.equal([2, true]);
   });
 
   it('end at a limit for the keys with a prefix', async () => {
     const limit = (...args: string[]) => flotilla(['access', 'limit', ...args]);
-    expect((await limit()).stdout).to.equal('no keys have a limit of their own\n');
+    expect((await limit()).stdout).to.equal('no prefix has a limit\n');
     expect((await limit('full/', '--bytes', '1KiB', '--keys', '2')).stdout).to.equal('"full/" is limited\n');
     const full = await flotilla(['kv', 'put', 'full/a', 'x'.repeat(1_020)], 'client');
     expect([full.code, full.stderr.includes('of 1024 allowed bytes')]).to.deep.equal([1, true]);

@@ -100,7 +100,7 @@ describe('three directors as processes', () => {
 
   it('hand leadership over when they are asked to, and when the leader is stopped', async () => {
     const next = await follower();
-    expect(await directors.output(['member', 'transfer', next])).to.equal(`${next} leads now\n`);
+    expect(await directors.output(['member', 'transfer', next])).to.equal(`${next} is the leader now\n`);
     expect(await leader()).to.equal(next);
     const drained = await directors.running.get(next)?.signal('SIGTERM');
     expect(drained?.code).to.equal(0);

@@ -35,7 +35,7 @@ describe('flotilla top in a process of its own', () => {
     for (const row of rows) expect(row).to.include.all.keys('inFlight', 'callsPerS', 'failuresPerS', 'uptimeMs');
     expect(rows.some(({ p99Ms }) => p99Ms !== undefined)).to.equal(true);
     const table = await sandbox.run(once);
-    expect(table.stdout).to.match(/^1 director, 2 workers, 0 calls in progress, 0 calls\/s\n\nID +ROLE +STATE/);
+    expect(table.stdout).to.match(/^1 director, 2 workers, 0 calls in flight, 0 calls\/s\n\nID +ROLE +STATE/);
   });
 
   it('goes on until it is told to stop, and notices a worker that is stopped', async () => {

@@ -98,7 +98,7 @@ describe('the first line of flotilla status', () => {
       child?.kill(isStopped ? 'SIGSTOP' : 'SIGCONT');
     }, 700);
     try {
-      await scene.statusSays(/^DEGRADED: worker w1 (?:gets too little processor time|at \S+ is suspected)/);
+      await scene.statusSays(/^DEGRADED: worker w1 (?:is starved of CPU|at \S+ is suspected)/);
     } finally {
       clearInterval(timer);
       child?.kill('SIGCONT');
@@ -109,7 +109,7 @@ describe('the first line of flotilla status', () => {
     const child = scene.workers.get('w1')?.child;
     child?.kill('SIGSTOP');
     try {
-      await scene.statusSays(/^DEGRADED: worker w1 at \S+ has ended or hangs, and was removed/);
+      await scene.statusSays(/^DEGRADED: worker w1 at \S+ has exited or is unresponsive, and was removed/);
     } finally {
       child?.kill('SIGCONT');
     }
@@ -139,7 +139,7 @@ describe('the first line of flotilla status', () => {
     const pair = new Set(['d1', 'd2']);
     const cut = { path: { lossRate: 1 }, affects: (from: string, to: string) => pair.has(from) && pair.has(to) };
     scene.network.faults.add(cut);
-    await scene.statusSays(/^DEGRADED: .*\b(?:d1 and d2|d2 and d1)\b.*: let UDP pass between their addresses/);
+    await scene.statusSays(/^DEGRADED: .*\b(?:d1 and d2|d2 and d1)\b.*: allow UDP between their addresses/);
     expect(await scene.run('doctor')).to.match(
       /^failed +link from d1 to d2 \(control\): no answer from 127\.0\.0\.1:\d+/m,
     );

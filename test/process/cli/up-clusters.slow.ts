@@ -174,7 +174,7 @@ describe('flotilla up that ends in other ways', () => {
     const second = await sandbox.run(['up', '--listen', address]);
     expect(second.code).to.equal(1);
     expect(second.stderr).to.match(
-      /ADDRESS_IN_USE[^\n]*\nflotilla: director d1 ended before it was ready \(exit code 1\)\n$/,
+      /ADDRESS_IN_USE[^\n]*\nflotilla: director d1 exited before it was ready \(exit code 1\)\n$/,
     );
     expect((await first.signal('SIGINT')).code).to.equal(0);
   });
@@ -184,6 +184,6 @@ describe('flotilla up that ends in other ways', () => {
     await up.sees(/role=director/);
     const { code, stderr } = await up.signal('SIGTERM');
     expect(code).to.equal(0);
-    expect(stderr).to.not.include('ended');
+    expect(stderr).to.not.include('exited');
   });
 });

@@ -33,7 +33,7 @@ describe('flotilla wal', () => {
     expect(inspected.stdout).to.match(/^DAMAGED: \S*1\.wal: offset \d+: a record is corrupt.*\n {2}what to do: stop/m);
     const refused = await sandbox.run(['wal', 'repair', dir]);
     expect(refused.code).to.equal(1);
-    expect(refused.stdout).to.match(/^group 0: damaged, and left as it is$/m);
+    expect(refused.stdout).to.match(/^group 0: damaged, and left unchanged$/m);
     const discarded = await sandbox.run(['wal', 'repair', dir, '--discard-damaged']);
     expect(discarded.code).to.equal(0);
     expect(discarded.stdout).to.match(/^group 0: moved to \S+discarded-1$/m);
@@ -47,7 +47,7 @@ describe('flotilla wal', () => {
     await flip(segmentOf(dir, 3), 25_400);
     const { code, stdout } = await sandbox.run(['wal', 'repair', dir]);
     expect(code).to.equal(0);
-    expect(stdout).to.match(/^group 0: cut off an unfinished write of at least \d+ bytes.*3\.wal from offset \d+$/m);
+    expect(stdout).to.match(/^group 0: truncated an unfinished write of at least \d+ bytes.*3\.wal from offset \d+$/m);
     expect((await sandbox.run(['wal', 'repair', dir])).stdout).to.equal('group 0: nothing to repair\n');
   });
 });

@@ -61,13 +61,13 @@ describe('the dashboard in a browser', () => {
     page.locator(selector, { hasText: shown }).first().waitFor();
 
   it('begins with the verdict, and shows nodes, leader, methods and groups', async () => {
-    await text('.verdict', /Well\s*3 directors and 2 workers/);
+    await text('.verdict', /Healthy\s*3 directors and 2 workers/);
     await text('.map .leader', (await directors.led())?.leader ?? '');
     await text('#workers th', 'w2');
     await text('#methods th', 'text.count');
     await text('#groups caption', /metadata term \d+/);
     await text('#traffic th', 'control');
-    expect(await page.title()).to.match(/Well/);
+    expect(await page.title()).to.match(/Healthy/);
   });
 
   it('shows the tags of a worker, escaped, and each of its figures under its header', async () => {
@@ -136,7 +136,7 @@ describe('the dashboard in a browser', () => {
     await text('.events li', /rotated.*the TLS session ticket keys were rotated/);
     const client = await connect();
     for (let call = 0; call < 50; call += 1) await client.callWorker('sick.fail', {}).catch(() => undefined);
-    await text('.events li', /ejected.*client client sends no calls to worker w1/);
+    await text('.events li', /ejected.*client client has temporarily ejected worker w1/);
     await client.close();
   });
 

@@ -78,7 +78,7 @@ describe('the demo, from beginning to end', () => {
       /^sabotage noticed: 1 of 9 terms differ from the count of a single process: "quick" 49 instead of 50$/m,
     ],
     ['failing', /^sabotage noticed: \d+ of \d+ calls failed, the first with: /m],
-    ['dying', /^sabotage noticed: w\d ended with code 3/m],
+    ['dying', /^sabotage noticed: w\d exited with code 3/m],
   ] as const) {
     it(`fails, and leaves no process behind, with a ${service} service`, async () => {
       const serviceFile = join(ROOT, `dist/test/process/demo/${service}-service.js`);

@@ -12,12 +12,12 @@ describe('the cluster example', () => {
     const certs = temporaryDirectory();
     await initCertificates({ dir: certs });
     const director = new Program('examples/cluster/director', ['--listen', '127.0.0.1:0', '--certs', certs]);
-    const [, address = ''] = await director.until(/director d1 listens at (\S+)/);
+    const [, address = ''] = await director.until(/director d1 is listening on (\S+)/);
     const env = { DIRECTOR_ADDR: address };
     const startWorker = async (label: string, listen = '127.0.0.1:0') => {
       const settings = { env: { ...env, WORKER_ADDR: listen, WORKER_LABEL: label } };
       const worker = new Program('examples/cluster/worker', ['--certs', certs], settings);
-      const [, at = ''] = await worker.until(/worker \S+ listens at (\S+) and is registered/);
+      const [, at = ''] = await worker.until(/worker \S+ is listening on (\S+) and is registered/);
       return { worker, at };
     };
     const run = (program: string, ...args: string[]) =>
@@ -67,6 +67,6 @@ describe('the cluster example', () => {
     expect(wrong.stderr).to.match(/^.*'--lable'.*; allowed: --listen --director --label --certs\n$/);
     const zero = new Program('examples/cluster/client', ['--calls', '0']);
     expect((await zero.ended).code).to.equal(2);
-    expect(zero.stderr).to.equal('--calls is "0"; allowed: a whole number above 0\n');
+    expect(zero.stderr).to.equal('--calls is "0"; allowed: a positive integer\n');
   });
 });

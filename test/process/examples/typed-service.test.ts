@@ -27,9 +27,9 @@ describe('the typed-service example', () => {
       'text.count: 3 words, {"a":2,"b":1}',
       'shop.quote: 45',
       'headers: in SEK, served by w1',
-      'an error of the handler: NOT_FOUND, there is no sail; details {"items":["anchor","rope"]}',
-      'an invalid input: INVALID_ARGUMENT, INPUT_INVALID, not executed',
-      'an exceeded deadline: DEADLINE_EXCEEDED, maybe executed',
+      'handler error: NOT_FOUND, there is no sail; details {"items":["anchor","rope"]}',
+      'invalid input: INVALID_ARGUMENT, INPUT_INVALID, not executed',
+      'deadline exceeded: DEADLINE_EXCEEDED, maybe executed',
       'by name: {"counts":{"by":1,"name":1},"total":2}',
     ]);
     server.kill('SIGTERM');

@@ -255,7 +255,7 @@ describe('actors', () => {
     await cluster.pass(10);
     const full = await failure(at().add(1));
     expect(full).to.include({ reason: 'OVERLOADED', maybeExecuted: false });
-    expect(full.message).to.match(/2 calls wait for actor cell "a" \(mailboxMax\)/);
+    expect(full.message).to.match(/2 calls are queued for actor cell "a" \(mailboxMax\)/);
     expect((await failure(at('b').get())).message).to.match(/actorsMax/);
     expect(((await run(stuck)) as RpcError).message).to.match(/its handler took more than 10000 ms/);
     expect(await run(waiting)).to.deep.equal([1, 'late']);

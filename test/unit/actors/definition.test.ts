@@ -11,11 +11,11 @@ describe('the definition of an actor type', () => {
   it('rejects what an actor cannot do', () => {
     expect(() => defineActor('a', { put: clientStream() as never })).to.throw(/a.put is a clientStream/);
     expect(() => defineActor('a', { put: unary({ concurrency: 2 }) })).to.throw(/one call at a time/);
-    expect(() => defineActor('a', { put: unary() }, { resume: { put: () => 0 } })).to.throw(/no server stream/);
+    expect(() => defineActor('a', { put: unary() }, { resume: { put: () => 0 } })).to.throw(/not a server stream/);
   });
 
   it('rejects wrong options by name', () => {
-    expect(() => implementActor(defineService('a', {}) as never, valid as never)).to.throw(/what defineActor returns/);
+    expect(() => implementActor(defineService('a', {}) as never, valid as never)).to.throw(/the result of defineActor/);
     expect(() => implementActor(Type, undefined as never)).to.throw(/need state/);
     expect(() => implementActor(Type, { ...valid, handlers: {} as never })).to.throw(/no handler for get/);
     expect(() => implementActor(Type, { ...valid, leaseMs: 5 })).to.throw(/leaseMs is 5; allowed: 500/);

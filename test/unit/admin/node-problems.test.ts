@@ -32,7 +32,7 @@ describe('what the nodes tell about themselves', () => {
 
   it('names a starved node, and a certificate that ends', () => {
     expect(problems(report('w1', {}, { lateMs: 1_200 }))).to.deep.equal([
-      'worker w1 gets too little processor time: its event loop runs up to 1.2 s late',
+      'worker w1 is starved of CPU: its event loop runs up to 1.2 s late',
     ]);
     expect(problems(report('w1', {}, { certificateNotAfterMs: WALL_MS + 3_600_000 }))).to.deep.equal([
       'the certificate of worker w1 expires in 1 h 0 min',

@@ -33,7 +33,7 @@ describe('the verdict of flotilla status', () => {
 
   it('names a lost majority first', () => {
     const alone = verdict([director('d1', group({ leader: undefined }))]);
-    expect(alone).to.match(/^DOWN: no leader of group metadata, so it takes no writes: 2 of its 3 voters must run/);
+    expect(alone).to.match(/^DOWN: no leader of group metadata, so it accepts no writes: 2 of its 3 voters must be running/);
     expect(alone).to.include('\nDEGRADED: director d2 at d2:1 does not answer: start it');
   });
 
@@ -48,7 +48,7 @@ describe('the verdict of flotilla status', () => {
     const ending = director('d3', group(), { certificateNotAfterMs: WALL_MS + 2 * DAY_MS });
     expect(verdict([d1, d2, ending])).to.match(/^DEGRADED: the certificate of director d3 expires in 2 d/);
     const deaf = director('d1', group({ role: 'leader' }, { silentMs: 9_000 }));
-    expect(verdict([deaf, d2, d3])).to.include('directors d1 and d2 have not heard of each other for 9.0 s');
+    expect(verdict([deaf, d2, d3])).to.include('directors d1 and d2 have had no contact for 9.0 s');
     expect(verdict(well, [{ ...WORKER, liveness: 'suspected' }])).to.match(/^DEGRADED: worker w1 at h:1 is suspected/);
     expect(verdict(well, [{ ...WORKER, role: 'director' }])).to.match(/^DOWN: no worker is registered/);
     expect(verdict(well, [{ ...WORKER, state: 'draining' }])).to.match(/^DOWN: all workers are draining/);
@@ -69,10 +69,10 @@ describe('the verdict of flotilla status', () => {
     };
     expect(verdict([filled(0.8), d2, d3])).to.match(/^WELL/);
     expect(verdict([filled(0.9), d2, d3])).to.match(
-      /^DEGRADED: the metadata has used 90 % of its room at director d1: del/,
+      /^DEGRADED: the metadata has used 90 % of its quota at director d1: del/,
     );
     expect(verdict([filled(1.01), d2, d3])).to.match(
-      /^DOWN: the metadata is full at director d1, so it takes no writes/,
+      /^DOWN: the metadata is full at director d1, so it accepts no writes/,
     );
   });
 
@@ -81,7 +81,7 @@ describe('the verdict of flotilla status', () => {
     const d3 = director('d3', group(), { missing: [{ method: 'text.count', calls: 3 }], expiredWorkers: ['w2'] });
     expect(verdict([d1, d2, d3])).to.equal(
       [
-        'DEGRADED: the certificate of worker w2 has expired, so the worker was removed: replace its files, which are read without a restart: `flotilla certs init --renew`',
+        'DEGRADED: the certificate of worker w2 has expired, so the worker was removed: replace its files, which are reloaded without a restart: `flotilla certs init --renew`',
         'DEGRADED: no worker serves `text.count`, but clients call it: start a worker with it: `flotilla worker --service FILE`; or correct the name in the clients',
       ].join('\n'),
     );
@@ -92,7 +92,7 @@ describe('the verdict of flotilla status', () => {
     const lost = (...ids: string[]) => ({ lostWorkers: ids.map((id) => ({ id, address: 'h:2', agoMs: 12_000 })) });
     const both = [director('d2', group(), lost('w2')), director('d3', group(), lost('w2'))];
     expect(verdict([d1, ...both])).to.equal(
-      'DEGRADED: worker w2 at h:2 has ended or hangs, and was removed 12.0 s ago: look at its process, its log and the load of its machine; start it again',
+      'DEGRADED: worker w2 at h:2 has exited or is unresponsive, and was removed 12.0 s ago: check its process, its log and the load on its machine; then restart it',
     );
     expect(verdict([d1, d2, director('d3', group(), lost('w2', 'w3', 'w4'))])).to.include('(and 2 other workers)');
     const expired = director('d3', group(), { ...lost('w2'), expiredWorkers: ['w2'] });
@@ -106,6 +106,6 @@ describe('the verdict of flotilla status', () => {
     expect(cut?.what).to.equal('director d3 at d3:1 is alive, but does not answer here');
     const error = RpcError.of('UNAUTHENTICATED', 'the certificate has expired');
     const [refused] = problemsOf({ ...survey, silent: [{ address: 'd3:1', ok: false, error }] }, [WORKER], WALL_MS);
-    expect(refused?.what).to.equal('director d3 cannot be asked: the certificate has expired');
+    expect(refused?.what).to.equal('director d3 cannot be queried: the certificate has expired');
   });
 });

@@ -119,7 +119,7 @@ describe('the command line', () => {
   it('refuses with exit code 2, naming the flag, its value and what is allowed', async () => {
     const error = await refusal('loadtest', '--concurrency', '0');
     expect(exitCodeOf(error)).to.equal(2);
-    expect(error.message).to.include("'--concurrency <N>' argument '0'").and.include('a whole number from 1 to 100000');
+    expect(error.message).to.include("'--concurrency <N>' argument '0'").and.include('an integer from 1 to 100000');
     for (const args of [
       ['call'],
       ['call', 'a.b', '{}', 'more'],

@@ -87,12 +87,12 @@ describe('the demo', () => {
       '1 of 11 calls failed, the first with: gone',
     );
     expect(checkLoad({ ...good, calls: 0 })).to.equal('no call was answered');
-    expect(checkLoad({ ...good, foreign: 2 })).to.match(/no worker of the demo/);
+    expect(checkLoad({ ...good, foreign: 2 })).to.match(/not a worker of the demo/);
   });
 
   it('refuses a restart that was none: another end than SIGKILL, or answers by the dead', () => {
     expect(checkRestart(restart)).to.equal(undefined);
-    expect(checkRestart({ ...restart, endedBy: 'code 0' })).to.match(/should have been killed, but ended code 0/);
+    expect(checkRestart({ ...restart, endedBy: 'code 0' })).to.match(/should have been killed, but exited code 0/);
     expect(checkRestart({ ...restart, callsAfterDeath: 1 })).to.match(/after it was dead/);
   });
 
@@ -112,6 +112,6 @@ describe('the demo', () => {
           ['w2', 'code 1'],
         ]),
       ),
-    ).to.equal('not every node ended with code 0: w1 with SIGKILL, w2 with code 1');
+    ).to.equal('not every node exited with code 0: w1 with SIGKILL, w2 with code 1');
   });
 });

@@ -150,7 +150,7 @@ describe('groups that wait', () => {
       status('d3', []),
     );
     expect(formatWaitingGroups(answers)).to.deep.equal([
-      'group 7 (stock)\nwaits until these directors are restarted with the group in their options: d2, d3',
+      'group 7 (stock)\nis waiting until these directors are restarted with the group in their options: d2, d3',
     ]);
     expect(formatWaitingGroups(survey(status('d1', [])))).to.deep.equal([]);
   });
@@ -198,7 +198,7 @@ describe('how far a learner is', () => {
   });
 
   it('asks about one that is silent', () => {
-    expect(text({ match: 0, isCaughtUp: false, silentMs: 61_000 })).to.match(/been silent for 1 min 1 s: is it/);
+    expect(text({ match: 0, isCaughtUp: false, silentMs: 61_000 })).to.match(/not responded for 1 min 1 s: is it/);
   });
 
   it('is no question once it has caught up', () => {
@@ -261,7 +261,7 @@ describe('the data of a local cluster', () => {
     data.remove();
     expect(new Set(data.addresses.values()).size).to.equal(3);
     expect([...data.addresses.values()].some((address) => address.endsWith(':0'))).to.equal(false);
-    await rejects(freePorts('192.0.2.1', 1), /cannot listen on/, 'ADDRESS_UNREACHABLE');
+    await rejects(freePorts('192.0.2.1', 1), /cannot be bound/, 'ADDRESS_UNREACHABLE');
   });
 
   it('brings its addresses along when the directory is used again, and refuses other ones', async () => {

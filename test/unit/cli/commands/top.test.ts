@@ -66,7 +66,7 @@ describe('flotilla top', () => {
     const worker = answer('w1', 3_000, { started: 3_000, inFlight: 3, recentHandlerMs }, 1);
     const text = formatTop(rows.next([answer('d1', 3_000, {}), worker, silent('w2')]));
     expect(text.split('\n')).to.deep.equal([
-      '1 director, 2 workers, 1 silent, 3 calls in progress, 1,500 calls/s',
+      '1 director, 2 workers, 1 silent, 3 calls in flight, 1,500 calls/s',
       '',
       'ID  ROLE      STATE              HEALTH  IN FLIGHT  CALLS/S  FAILED/S  P50 MS  P99 MS  LOOP P99 MS  UPTIME  ADDRESS',
       'd1  director  active                  -          0        0         0       -       -            -   3.0 s  127.0.0.1:7001',

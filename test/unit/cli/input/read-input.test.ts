@@ -24,7 +24,7 @@ describe('JSON input', () => {
     expect(parse('{"do":[{"a":1}],\n"d\\u006f":[]}')).to.throw(/^txn\.json:2: has the field .* twice/);
     expect(parse('[12345678901234567891]')).to.throw('12345678901234567891, which would become 12345678901234567000');
     expect(parse('[1e999]')).to.throw('would become Infinity');
-    expect(parse('["\\ud83d"]')).to.throw('half a surrogate pair');
+    expect(parse('["\\ud83d"]')).to.throw('an unpaired surrogate');
   });
 
   it('may have the same field in different objects, and anything in strings', () => {

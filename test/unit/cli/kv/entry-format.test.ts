@@ -90,7 +90,7 @@ describe('a transaction on the command line', () => {
       [{ if: [{ key: '', exists: true }] }, 'if[0].key must be text'],
       [{ if: [{ key: 'a', exists: 1 }] }, 'if[0].exists must be true or false'],
       [{ if: [{ key: 'a', exists: true, is: '=' }] }, 'must not have "is"'],
-      [{ if: [{ key: 'a', version: -1 }] }, 'if[0].version must be a whole number'],
+      [{ if: [{ key: 'a', version: -1 }] }, 'if[0].version must be a non-negative integer'],
       [{ if: [{ key: 'a', version: 1, is: '<=' }] }, 'if[0].is must be one of = != < >'],
       [{ do: [{}] }, 'do[0] needs one of put, delete, get'],
       [{ do: [{ put: 'a' }] }, 'do[0].value must be text'],

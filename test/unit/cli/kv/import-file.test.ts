@@ -42,7 +42,7 @@ describe('the file of kv import', () => {
       ['{"key":"k","value":"Zürich"}', /not valid UTF-8/],
       ['{"key":"k","base64":"data:text/plain;base64,aGk="}', /not valid base64.*data URL/],
       ['{"key":"k","base64":"aGk=aGk="}', /not valid base64: it contains "="/],
-      ['{"key":"k","base64":"aGkha"}', /not valid base64.*cut off/],
+      ['{"key":"k","base64":"aGkha"}', /not valid base64.*truncated/],
       ['{"key":"k","value":"a","base64":"aGk="}', /both "value" and "base64"/],
       ['{"key":"k","value":7}', /"value" is missing or not a string/],
       ['{"Key":"k","value":"a"}', /"key" is missing/],

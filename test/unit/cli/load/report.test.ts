@@ -41,7 +41,7 @@ describe('the report of a load test', () => {
   it('is readable', () => {
     const text = formatReport(exampleReport(0));
     expect(text).to.match(/^method +echo\.echo, 64 bytes, 8 callers$/m);
-    expect(text).to.match(/^calls +100 answered, 0 failed, 3 retries, 2 sent to another worker as well$/m);
+    expect(text).to.match(/^calls +100 answered, 0 failed, 3 retries, 2 also sent to another worker$/m);
     expect(text).to.match(/^p99\.9 +100 ms$/m);
     expect(text).to.match(/^w2 +75 +75\.0 %$/m);
     expect(text).to.not.include('ERROR');
