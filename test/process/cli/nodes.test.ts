@@ -41,11 +41,11 @@ describe('a director and a worker as processes', () => {
 
   it('log more while they run after SIGUSR2, and less after another one', async () => {
     director.child.kill('SIGUSR2');
-    await director.sees(/the log level is debug from now on/, 'stderr');
+    await director.sees(/the log level is now debug/, 'stderr');
     await sandbox.run(['keys', 'rotate', '--connect', directorAddress]);
     await director.sees(/"level":"debug".*"msg":"gossip keys"/, 'stderr');
     director.child.kill('SIGUSR2');
-    await director.sees(/the log level is info from now on/, 'stderr');
+    await director.sees(/the log level is now info/, 'stderr');
   });
 
   it('name no field twice in a line of the log, because readers keep only the last one', async () => {

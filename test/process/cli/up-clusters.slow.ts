@@ -65,7 +65,7 @@ describe('flotilla up with a service', () => {
     const load = sandbox.start(['loadtest', '--duration', '4', '--concurrency', '32', '--json'], env);
     await load.sees(/^1\/4 s/m, 'stderr');
     process.kill(before.get('w2') ?? 0, 'SIGKILL');
-    await up.sees(/worker w2 ended \(SIGKILL\); restarting it in 0\.25 s/, 'stderr');
+    await up.sees(/worker w2 exited \(SIGKILL\); restarting it in 0\.25 s/, 'stderr');
     const { code, stdout, stderr } = await load.ended;
     const report = JSON.parse(stdout);
     expect(report.errors, stderr).to.deep.equal([]);
@@ -126,7 +126,7 @@ describe('flotilla up with three directors', () => {
     const { id, pid } = await leader();
     expect((await sandbox.run(put, { env })).code).to.equal(0);
     process.kill(pid, 'SIGKILL');
-    await up.sees(new RegExp(`director ${id} ended \\(SIGKILL\\); restarting it`), 'stderr');
+    await up.sees(new RegExp(`director ${id} exited \\(SIGKILL\\); restarting it`), 'stderr');
     const call = await sandbox.run(['call', 'text.count', '{"text":"a"}', '--json'], { env });
     expect(call).to.include({ code: 0, stdout: '{"counts":{"a":1},"total":1}\n' });
     await up.sees(new RegExp(`(?:^flotilla: ready role=director id=${id} .*$[^]*){2}`, 'm'));

@@ -29,7 +29,7 @@ describe('flotilla', () => {
     expect(code).to.equal(2);
     expect(stdout).to.equal('');
     expect(stderr).to.equal(
-      "flotilla: option '--workers <N>' argument 'many' is invalid. Allowed: a whole number from 0 to 256.\n",
+      "flotilla: option '--workers <N>' argument 'many' is invalid. Allowed: an integer from 0 to 256.\n",
     );
     const alone = await sandbox.run(['director', '--id', 'd1', '--listen', '127.0.0.1:0', '--join', '127.0.0.1:1']);
     expect(alone.code).to.equal(2);

@@ -14,7 +14,7 @@ describe('the metadata example', () => {
       'watch: config/region is south',
       'lease: held, 1 key',
       'lease: revoked, 0 keys',
-      'lock: late write of the first holder refused',
+      'lock: late write of the first holder rejected',
       'election: client 1 leads',
       'eventual: the value that this director has',
       'after the leader left: 50 visits',

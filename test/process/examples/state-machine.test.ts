@@ -8,7 +8,7 @@ describe('the state-machine example', () => {
     const program = new Program('examples/state-machine/main', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.stdout.trimEnd().split('\n')).to.deep.equal([
-      'orders: 50 accepted, 10 refused',
+      'orders: 50 accepted, 10 rejected',
       'after one director was closed: 5 anchors',
       'read at another director: 5 anchors',
     ]);

@@ -29,7 +29,7 @@ describe('flag values', () => {
     const read = wholeNumber(1, 64);
     expect(['1', '64', '007'].map(read)).to.deep.equal([1, 64, 7]);
     refused(read, '', '0', '65', '-1', '1.5', '1e1', '0x10', ' 1', 'x', '9'.repeat(30));
-    expect(() => read('0')).to.throw('Allowed: a whole number from 1 to 64.');
+    expect(() => read('0')).to.throw('Allowed: an integer from 1 to 64.');
   });
 
   it('that are numbers may have a fraction', () => {

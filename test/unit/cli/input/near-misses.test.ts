@@ -21,7 +21,7 @@ describe('a near miss', () => {
   it('in the flags is reported: a repeated one replaces the first', () => {
     expect(warnings(['--tags', 'a=1', '--certs', 'x'])).to.deep.equal([]);
     expect(warnings(['--tags', 'a=1', '--tags=b=2'])).to.deep.equal([
-      'only the last --tags counts; separate several values with commas',
+      'only the last --tags takes effect; separate several values with commas',
     ]);
   });
 
