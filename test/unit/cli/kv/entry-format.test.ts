@@ -87,7 +87,7 @@ describe('a transaction on the command line', () => {
       [{ if: [5] }, 'if[0] must be an object'],
       [{ if: [{ key: 'a' }] }, 'if[0] needs one of exists, value'],
       [{ if: [{ key: 'a', exists: true, version: 1 }] }, 'if[0] needs one of'],
-      [{ if: [{ key: '', exists: true }] }, 'if[0].key must be text'],
+      [{ if: [{ key: '', exists: true }] }, 'if[0].key must be non-empty text'],
       [{ if: [{ key: 'a', exists: 1 }] }, 'if[0].exists must be true or false'],
       [{ if: [{ key: 'a', exists: true, is: '=' }] }, 'must not have "is"'],
       [{ if: [{ key: 'a', version: -1 }] }, 'if[0].version must be a non-negative integer'],
