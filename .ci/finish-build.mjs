@@ -1,6 +1,6 @@
 /**
- * What the compiler leaves undone in `dist`: output of deleted sources is removed, so that deleted tests do not run, `dist` becomes
- * a package of its own and gets the QUIC addons that were built, and `commit.txt` records the commit from which the code was built.
+ * Finishes `dist` after compilation. Output of deleted sources is removed, so that deleted tests do not run. `dist` becomes
+ * a separate package and gets the QUIC addons that were built, and `commit.txt` records the commit from which the code was built.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';

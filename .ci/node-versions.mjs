@@ -1,5 +1,5 @@
 /**
- * Runs a cluster under the oldest supported version of Node.js and under newer ones. Their programs come as npm packages for
+ * Runs a cluster under the oldest supported version of Node.js and under newer ones. Their binaries come as npm packages for
  * Linux x64, which npm keeps in its cache, so nothing has to be installed.
  */
 import { execFileSync } from 'node:child_process';

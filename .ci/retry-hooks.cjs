@@ -5,7 +5,7 @@
 const REAL = /[\\/]test[\\/](?:integration|process)[\\/]/;
 const FRAMES_MAX = 6;
 
-// Tests cause failures on purpose. FLOTILLA_LOG=warn shows what nodes without a logger say.
+// Tests cause failures on purpose. FLOTILLA_LOG=warn shows the log output of nodes that have no logger.
 process.env.FLOTILLA_LOG ??= 'silent';
 
 exports.mochaHooks = {
@@ -24,7 +24,7 @@ exports.mochaHooks = {
   },
 };
 
-/** `this` is the runner, which alone is told of a first try's error; with --parallel that of the main process. */
+/** `this` is the runner, the only object that receives a first attempt's error. With --parallel, it is the main process's. */
 exports.mochaGlobalSetup = function () {
   this.on('retry', (test, error) => console.log(`    first try: ${test.fullTitle()}:\n${describe(error)}`));
 };

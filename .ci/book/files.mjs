@@ -1,7 +1,16 @@
 import { includeCode } from './include-code.mjs';
-import { closeCodesTable, errorsPage, fillIn, layersGraph, layersTable, limitsPage, optionsPage } from './pages.mjs';
+import {
+  closeCodesTable,
+  errorsPage,
+  fillIn,
+  layersGraph,
+  layersTable,
+  limitsPage,
+  modulesTable,
+  optionsPage,
+} from './pages.mjs';
 
-/** Every file that is generated, whole or in part: path to the text it must have. */
+/** Maps the path of each fully or partly generated file to its expected text. */
 export function generatedFiles({ base, config, units, read }) {
   return {
     ...chaptersWithCode(read),
@@ -23,7 +32,7 @@ export function generatedFiles({ base, config, units, read }) {
       'readme-example',
       `\`\`\`ts\n${read('examples/typed-service/readme.ts').trimEnd()}\n\`\`\``,
     ),
-    'CONTRIBUTING.md': fillIn(read('CONTRIBUTING.md'), 'layers-table', layersTable(units)),
+    'CONTRIBUTING.md': fillIn(read('CONTRIBUTING.md'), 'modules-table', modulesTable(units)),
   };
 }
 

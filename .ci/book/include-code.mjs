@@ -1,5 +1,5 @@
 /**
- * The code blocks of the book: what stands between `<!-- code PATH[:ANCHOR] -->` and `<!-- /code -->` is the named file,
+ * The code blocks of the book: the text between `<!-- code PATH[:ANCHOR] -->` and `<!-- /code -->` is the named file,
  * or its lines between `ANCHOR: name` and `ANCHOR_END: name`. The code itself is in the page, so that it can be read in
  * an editor or on a repository's site, not only in the built book.
  */

@@ -160,11 +160,20 @@ export function closeCodesTable(codes, source) {
   );
 }
 
-/** The layer table of CONTRIBUTING.md and of the book, from `.ci/layers/table.cjs`. */
+/** The module overview of CONTRIBUTING.md, from `.ci/layers/table.cjs`. */
+export function modulesTable(units) {
+  return table(['Module', 'Contains'], units.map(moduleCells));
+}
+
+function moduleCells(unit) {
+  return [`\`${unit.name}\`${unit.pure ? ' (pure)' : ''}`, unit.contains];
+}
+
+/** The same table with the allowed imports, for the book. */
 export function layersTable(units) {
   return table(
     ['Module', 'Contains', 'May import'],
-    units.map((unit) => [`\`${unit.name}\`${unit.pure ? ' (pure)' : ''}`, unit.holds, code(unit.imports)]),
+    units.map((unit) => [...moduleCells(unit), code(unit.imports)]),
   );
 }
 

@@ -21,7 +21,7 @@ await bundleTypes(root, values);
 
 chmodSync(join(root, bin.flotilla), 0o755);
 if (existsSync(join(source, 'commit.txt'))) copyFileSync(join(source, 'commit.txt'), join(lib, 'commit.txt'));
-// Directors serve the page from the folder beside their code.
+// Directors serve the page from a folder next to their code.
 cpSync(join(source, 'dashboard/page'), join(lib, 'page'), { recursive: true });
 // The QUIC addons that `npm run build:engine` has built.
 const addons = join(source, 'transport/quic/engine');

@@ -9,7 +9,7 @@ import { ENTRIES } from './entries.mjs';
  * files that they share. A package of single modules would have more files than most whole applications, and the command
  * would start in twice the time.
  *
- * @param dependencies the packages that stay packages of their own
+ * @param dependencies the packages that stay external
  * @returns the names of the values that each entry point exports
  */
 export async function bundle(root, dependencies) {
@@ -39,7 +39,7 @@ export async function bundle(root, dependencies) {
   const { output: pageOutput } = await page.write({ dir, format: 'es', sourcemap: true });
   const modules = await rollup({ ...options, input });
   const graph = await importGraph(modules);
-  // The other entry points have code of their own, which only those load who import them.
+  // The code of the other entry points is loaded only when they are imported.
   const core = Object.values(forNode)
     .filter((path) => path === ENTRIES.index || path.startsWith('src/entries/'))
     .map(compiled);
@@ -108,7 +108,7 @@ export const LICENSES = {
 /**
  * Development dependencies that become parts of the package:
  *
- * - msgpackr, because all who load the same copy share its list of extension types. Its optional addon has an install script and
+ * - msgpackr, because all users of one copy share its list of extension types. Its optional addon has an install script and
  *   makes nothing faster here.
  * - koffi, because its install script makes `pnpm add` fail, although it has nothing to do where a prebuilt addon exists. Those
  *   addons are the optional dependencies, and must have the version of koffi.
@@ -125,7 +125,7 @@ function ownParts(root) {
     name: 'own-parts',
     resolveId: (id) => parts.get(id) ?? null,
     transform: (code, id) => {
-      // The file with the commit lies beside the code of the package.
+      // In the package, `commit.txt` is next to the code.
       if (id.endsWith('version.js')) return { code: code.replace('../commit.txt', './commit.txt'), map: null };
       if (id !== parts.get('tweetnacl')) return null;
       const before =

@@ -17,7 +17,7 @@ export async function bundleTypes(root, values) {
     external: (id) => /^[@\w]/.test(id) && !/^[A-Za-z]:/.test(id),
     plugins: [dts()],
     onwarn: (warning) => {
-      // Types that the API mentions without exporting them are meant to stay without a name.
+      // Types that the API mentions without exporting them are intentionally unexported.
       if (!warning.message.includes('private shared type exports')) console.warn(warning.message);
     },
   });

@@ -8,7 +8,7 @@ interface Schema {
   readonly '~standard': { validate(value: unknown): { readonly issues?: readonly unknown[] } };
 }
 
-const ROOMS = ['access', 'admin', 'gossip', 'metadata', 'node', 'registry'];
+const MODULES = ['access', 'admin', 'gossip', 'metadata', 'node', 'registry'];
 const WRONG_ITEMS = Array.from({ length: 1_000 }, () => []);
 
 /** A value with a thousand mistakes in each list and each record. */
@@ -21,9 +21,9 @@ function mistakesFor({ type, entries, wrapped }: Schema): unknown {
 describe('the schemas of what peers send to the services of Flotilla', () => {
   it('do not describe each mistake in a long list, which would take seconds', async () => {
     const issues = new Map<string, number>();
-    for (const room of ROOMS) {
+    for (const folder of MODULES) {
       const exported: Record<string, { name?: string; methods?: Record<string, { input?: Schema }> }> = await import(
-        `../../../src/${room}/index.js`
+        `../../../src/${folder}/index.js`
       );
       for (const { name, methods = {} } of Object.values(exported)) {
         for (const [method, { input }] of Object.entries(methods)) {

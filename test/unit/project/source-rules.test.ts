@@ -11,16 +11,16 @@ const sources = filesBelow(join(PROJECT_ROOT, 'src')).filter((path) => path.ends
 const tests = filesBelow(join(PROJECT_ROOT, 'test')).filter((path) => path.endsWith('.ts'));
 
 /** The modules of `src`. Each file of `src/entries` is an entry point itself, and `src/engine` is a Rust crate. */
-function rooms(): string[] {
+function modules(): string[] {
   return readdirSync(join(PROJECT_ROOT, 'src'), { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !['entries', 'engine'].includes(entry.name))
     .map((entry) => `src/${entry.name}`);
 }
 
 describe('the sources', () => {
-  it('have an index.ts in every room', () => {
-    expect(rooms()).to.include('src/base');
-    expect(rooms().filter((folder) => !existsSync(join(PROJECT_ROOT, folder, 'index.ts')))).to.deep.equal([]);
+  it('have an index.ts in every module', () => {
+    expect(modules()).to.include('src/base');
+    expect(modules().filter((folder) => !existsSync(join(PROJECT_ROOT, folder, 'index.ts')))).to.deep.equal([]);
   });
 
   it('name their exports: no default export and no export of everything', () => {
