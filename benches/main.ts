@@ -1,4 +1,5 @@
 /** Entry point of `npm run bench -- SUITE`, which runs one suite and prints its results. */
+import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { type BenchOptions, parseBenchArguments, UsageError, usage } from './harness/arguments.js';
 import { checkGoals } from './harness/goal.js';
@@ -7,7 +8,6 @@ import { profileChildren, profileReport } from './harness/profile.js';
 import { Progress } from './harness/progress.js';
 import type { Suite } from './harness/suite.js';
 import { renderTable } from './harness/table.js';
-import { SUITES } from './suites/registry.js';
 import { useTransport } from './systems/flotilla/transport.js';
 
 process.exitCode = await main(process.argv.slice(2));
@@ -17,12 +17,13 @@ process.exitCode = await main(process.argv.slice(2));
  */
 async function main(argv: readonly string[]): Promise<number> {
   try {
-    const options = parseBenchArguments(argv, SUITES);
+    const suites = await loadSuites(argv[0]);
+    const options = parseBenchArguments(argv, suites);
     if (options === undefined) {
-      process.stdout.write(usage(SUITES));
+      process.stdout.write(usage(suites));
       return 0;
     }
-    const suite = SUITES[options.suite];
+    const suite = suites[options.suite];
     if (suite === undefined) throw new UsageError(`unknown suite ${options.suite}`);
     return await runSuite(suite, options);
   } catch (error) {
@@ -31,8 +32,16 @@ async function main(argv: readonly string[]): Promise<number> {
   }
 }
 
+/** Loading all suites takes over a second. `suites/NAME.ts` exports `NAMESuite`, so a run loads only that. */
+async function loadSuites(name = ''): Promise<Readonly<Record<string, Suite>>> {
+  const file = new URL(`./suites/${name}.js`, import.meta.url);
+  const suite: Suite | undefined =
+    /^[a-z]+$/.test(name) && existsSync(file) ? (await import(file.href))[`${name}Suite`] : undefined;
+  return suite === undefined ? (await import('./suites/registry.js')).SUITES : { [name]: suite };
+}
+
 async function runSuite(suite: Suite, options: BenchOptions): Promise<number> {
-  const usual = options.datagramBytes === undefined ? 'those of loopback' : `at most ${options.datagramBytes} bytes`;
+  const usual = options.datagramBytes === undefined ? 'loopback size' : `at most ${options.datagramBytes} bytes`;
   process.stdout.write(`${runHeader(options.suite, suite.describe(options), suite.datagrams?.(options) ?? usual)}\n\n`);
   // An unusable file is reported before the run.
   if (options.jsonFile !== undefined) await writeFile(options.jsonFile, '[]\n');

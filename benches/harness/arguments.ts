@@ -1,23 +1,23 @@
 import { parseArgs } from 'node:util';
 import { LONG_PACKETS, type LongPackets } from '../systems/flotilla/transport.js';
 
-/** The checked options of a bench run. */
+/** The validated options of a benchmark run. */
 export interface BenchOptions {
   readonly suite: string;
   /** Length of each measurement. Every round measures each system and case once. */
   readonly seconds: number;
   readonly warmupSeconds: number;
-  /** How long the suite `rpc` loads new Node.js processes before its first round. */
+  /** How long the `rpc` suite loads new Node.js processes before its first round. */
   readonly settleSeconds: number;
   readonly rounds: number;
-  /** How often the suite `raft` runs, each time with new processes and files. */
+  /** How often the `raft` suite runs, each time with new processes and files. */
   readonly starts: number;
   readonly jsonFile: string | undefined;
   /** Where to draw the results as an SVG image. */
   readonly plotFile: string | undefined;
-  /** Where the processes write their processor profiles; `undefined` for none. */
+  /** Where the processes write their CPU profiles; `undefined` for none. */
   readonly profileDir: string | undefined;
-  /** The largest datagram that Flotilla sends, as with `transport.datagramBytesMax`; `undefined` for that of loopback. */
+  /** The largest datagram that Flotilla sends, as with `transport.datagramBytesMax`; `undefined` for the default of the suite. */
   readonly datagramBytes: number | undefined;
   /** `transport.longPackets` of all nodes. */
   readonly longPackets: LongPackets;
@@ -31,11 +31,11 @@ export interface BenchOptions {
   readonly systems: readonly string[];
   /** Calls per second for an open loop; `undefined` for a closed loop. */
   readonly ratePerSecond: number | undefined;
-  /** Number of calls that the suite `memory` makes. */
+  /** Number of calls that the `memory` suite makes. */
   readonly calls: number;
-  /** Run one round with tiny sizes, to check that the bench works. The figures are meaningless. */
+  /** Run one round with tiny sizes, to check that the benchmark works. The figures are meaningless. */
   readonly smoke: boolean;
-  /** End with exit code 1 when a goal of the suite is missed. */
+  /** Exit with code 1 when a goal of the suite is missed. */
   readonly check: boolean;
 }
 
@@ -52,7 +52,7 @@ export interface SuiteNames {
   readonly systems: readonly string[];
   /** Further systems, which run only if `--system` names them. */
   readonly onRequest?: readonly string[];
-  /** Other names by which `--system` knows some of the systems. */
+  /** Alternative system names that `--system` accepts. */
   readonly aliases?: Readonly<Record<string, string>>;
 }
 
@@ -116,23 +116,23 @@ ${lines.join('\n')}
 
 options
   --seconds N    length of each measurement (default 2)
-  --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 compiles for 10 to 20
-  --settle N     seconds of load for new Node.js processes in the suite rpc (default 10)
+  --warmup N     seconds of load before each measurement (default 1, or half of --seconds); V8 needs 10 to 20 to optimise
+  --settle N     seconds of load for new Node.js processes in the rpc suite (default 10)
   --rounds N     number of rounds; the result is the median (default 3)
-  --starts N     run the suite raft N times with new processes, and show each start beside the median (default 1)
+  --starts N     run the raft suite N times with new processes, and show each run next to the median (default 1)
   --case NAME    run only this case (repeat it or separate names by commas)
   --system NAME  run only this system (repeat it or separate names by commas)
   --rate N       start N calls per second, and measure latency from the scheduled start (open loop)
-  --calls N      number of calls of the suite memory (default 10000000)
+  --calls N      number of calls in the memory suite (default 10000000)
   --datagram N   largest datagram that Flotilla sends, in bytes: 1350 as between machines (default: see the header of a run)
-  --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto, which the suite rpc treats as off)
+  --long-packets auto|off|bulk|directors|all   transport.longPackets (default auto, which the rpc suite treats as off)
   --buffer N     transport.socketBufferBytes: 212992 is what Linux grants unless net.core.rmem_max was raised
   --collect N    transport.collectAfterBytes (default 6291456, as in flotilla director and worker); the library has 0
   --plot FILE    draw the results as an SVG image
-  --profile DIR  write a processor profile of each process, and print where the time went
+  --profile DIR  write a CPU profile of each process, and print where the time went
   --json FILE    write the results as a JSON array of { suite, case, system, metric, value, unit }
   --check        exit with 1 when a goal is missed
-  --smoke        run one tiny round to check that the bench works; its figures are meaningless
+  --smoke        run one tiny round to check that the benchmark works; its figures are meaningless
 `;
 }
 

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { DevelopmentCa } from '../../src/certs/index.js';
 import type { TlsMaterial } from '../systems/types.js';
 
-/** Issues the certificates for one bench run. They are never written to disk. */
+/** Issues the certificates for one benchmark run. They are never written to disk. */
 export class BenchCertificates {
   private readonly ca = DevelopmentCa.ephemeral(60);
 

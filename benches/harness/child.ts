@@ -1,12 +1,12 @@
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { profileArguments } from './profile.js';
 
-/** A program with its arguments that runs Node.js in its place, such as `nsenter`. Empty for none. */
+/** A wrapper command with its arguments, such as `nsenter`, that executes the child. Empty for none. */
 export type Launcher = readonly string[];
 
 /**
- * A child process of the bench. `request` runs a handler in the child over its IPC channel. When the child ends by
- * itself, all pending and later requests reject with an error that names the child.
+ * A child process of a benchmark. `request` runs a handler in the child over its IPC channel. When the child
+ * exits, all pending and later requests reject with an error that names the child.
  */
 export class Child {
   private readonly name: string;
@@ -61,12 +61,12 @@ export class Child {
     });
   }
 
-  /** Kills the child at once. */
+  /** Kills the child immediately. */
   kill(): void {
     this.process.kill('SIGKILL');
   }
 
-  /** Asks the child to end, and kills it when it does not. */
+  /** Asks the child to exit, and kills it after a timeout. */
   async stop(): Promise<void> {
     if (this.stopping || this.ended !== undefined) return;
     this.stopping = true;
@@ -100,7 +100,7 @@ export class Child {
 /** Handles a request in the child. `emit` sends an event to the parent before the answer. */
 export type RequestHandler = (args: never, emit: (event: string) => void) => unknown;
 
-/** Answers the requests of the parent process. The child exits when the parent disconnects. */
+/** Handles the requests of the parent process. The child exits when the parent disconnects. */
 export function serveRequests(handlers: Readonly<Record<string, RequestHandler>>): void {
   process.on('message', (request: Request) => {
     const { id, method, args } = request;

@@ -6,7 +6,7 @@ export interface Goal {
   readonly case: string;
   readonly metric: string;
   readonly system: string;
-  /** The bound applies to the ratio to this system or case. What is missing here is the same as in the goal. */
+  /** The bound applies to the ratio to this system or case. Omitted fields default to those of the goal. */
   readonly against?: { readonly system?: string; readonly case?: string };
   readonly atLeast?: number;
   readonly atMost?: number;

@@ -3,7 +3,7 @@ import { LatencyRecorder } from './latency.js';
 import type { Figure } from './row.js';
 
 export interface LoadOptions {
-  /** Closed loop: number of calls in progress at any time. Open loop: the maximum. */
+  /** Closed loop: number of in-flight calls. Open loop: the maximum. */
   readonly concurrency: number;
   /** Calls in this time are not measured, so that connections, the JIT compiler and caches can settle. */
   readonly warmupMs: number;
@@ -48,7 +48,7 @@ export async function closedLoop(call: Call, options: LoadOptions): Promise<Load
 /**
  * Runs an open loop: calls are due at regular intervals, whether or not earlier ones have ended. Latency is measured
  * from the moment a call was due, so a stall counts for every call that it delayed. This avoids coordinated omission.
- * At most `concurrency` calls are in progress.
+ * At most `concurrency` calls are in flight.
  *
  * @throws the error of the first call that fails
  */
@@ -61,10 +61,10 @@ export async function openLoop(call: Call, options: LoadOptions, ratePerSecond: 
   };
   const pump = new Promise<void>((resolve, reject) => {
     let outstanding = 0;
-    const turn = () => {
+    const iterate = () => {
       if (window.stopped) {
         if (outstanding === 0) resolve();
-        else setImmediate(turn);
+        else setImmediate(iterate);
         return;
       }
       const nowMs = performance.now();
@@ -76,9 +76,9 @@ export async function openLoop(call: Call, options: LoadOptions, ratePerSecond: 
           outstanding--;
         }, reject);
       }
-      setImmediate(turn);
+      setImmediate(iterate);
     };
-    turn();
+    iterate();
   });
   return window.measure(pump, options);
 }
@@ -170,7 +170,7 @@ export function mergeLoads(results: readonly LoadResult[]): LoadResult {
 
 /** The figures of one measurement, beginning with the rate. */
 export function figuresOf(result: LoadResult, serverCpuUs: number, rateUnit: string): Figure[] {
-  if (result.calls === 0) throw new Error('no call was answered within ten seconds');
+  if (result.calls === 0) throw new Error('no call was answered within 10 s');
   return [
     { metric: 'rps', value: result.calls / (result.elapsedMs / 1000), unit: rateUnit },
     ...result.latency,

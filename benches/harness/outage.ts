@@ -63,5 +63,5 @@ export class GapMeter {
   }
 }
 
-/** Pause after a failed call, so that calls that fail at once do not dominate the number of failures. */
+/** Pause after a failed call, so that calls that fail immediately do not dominate the number of failures. */
 const FAILURE_PAUSE_MS = 10;

@@ -4,8 +4,7 @@ import { LatencyRecorder } from './latency.js';
 import type { Figure } from './row.js';
 
 /**
- * Makes calls of some kinds, those of each kind one after the other with pauses. It measures how long they take while
- * something else is going on.
+ * Makes sequential, paced calls of several kinds, and measures their latency during other load.
  */
 export class PacedCalls {
   private readonly latencies = new Map<string, LatencyRecorder>();

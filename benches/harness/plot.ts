@@ -79,7 +79,7 @@ function drawChart(rows: readonly Row[], [least, most]: Domain, all: readonly Ro
   return chart as Chart;
 }
 
-/** The used part of an SVG element. The types of browsers are not loaded here. */
+/** The subset of an SVG element that is used here, because the DOM types are not loaded. */
 interface Chart {
   readonly outerHTML: string;
   getAttribute(name: string): string | null;

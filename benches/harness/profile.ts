@@ -3,19 +3,19 @@ import { join } from 'node:path';
 
 let directory: string | undefined;
 
-/** Lets each child process that starts from now on write a processor profile to `dir` when it ends. */
+/** Makes each child process that starts from now on write a CPU profile to `dir` when it exits. */
 export async function profileChildren(dir: string): Promise<void> {
   await mkdir(dir, { recursive: true });
   directory = dir;
 }
 
-/** The arguments of Node.js with which a child process writes its profile, if it has to. */
+/** The Node.js flags that make a child process write its profile, if profiling is on. */
 export function profileArguments(name: string): readonly string[] {
   if (directory === undefined) return [];
   return ['--cpu-prof', `--cpu-prof-dir=${directory}`, `--cpu-prof-name=${name.replaceAll(' ', '-')}.cpuprofile`];
 }
 
-/** A file as Node.js writes it, as far as it is used here. */
+/** The fields of a `.cpuprofile` file that are used here. */
 export interface CpuProfile {
   readonly nodes: readonly {
     readonly id: number;
@@ -37,7 +37,7 @@ export async function profileReport(dir: string): Promise<string> {
   return (await Promise.all(parts)).join('\n\n');
 }
 
-/** The functions in which a process was, with their share of the time in which it had work, longest first. */
+/** The self time of each function as a percentage of the non-idle time, largest first. */
 export function timeByFunction({ nodes, samples, timeDeltas }: CpuProfile): { place: string; percent: number }[] {
   const places = new Map(nodes.map(({ id, callFrame }) => [id, placeOf(callFrame)]));
   const times = new Map<string, number>();

@@ -1,8 +1,9 @@
-/** Finds or builds the native programs of peers. Each function throws an Error with the reason for skipping the peer. */
+/** Finds or builds the programs that benchmarks run. For a peer, the Error that is thrown is the reason for skipping it. */
 import { execFile, spawnSync } from 'node:child_process';
+import { readdirSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 
 const ROOT = fileURLToPath(new URL(import.meta.url.endsWith('.ts') ? '../..' : '../../..', import.meta.url));
@@ -27,6 +28,20 @@ export function natsServer(): string {
   const program = process.env.NATS_SERVER ?? 'nats-server';
   if (spawnSync(program, ['--version']).status === 0) return program;
   throw new Error(`${program} does not run; to install it: export $(.ci/tool nats)`);
+}
+
+/** Builds Flotilla's package in `lib`, unless it is newer than `dist`. Resolves to the URL of an entry point. */
+export async function packageEntry(name: string): Promise<string> {
+  const [entry, compiled] = [join(ROOT, 'lib', `${name}.js`), join(ROOT, 'dist', 'src')];
+  const changedMs = (file: string): number => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const builtMs = changedMs(entry);
+  const sources = readdirSync(compiled, { recursive: true, encoding: 'utf8' }).filter((file) =>
+    /\.(js|node)$/.test(file),
+  );
+  if (sources.some((file) => changedMs(join(compiled, file)) > builtMs)) {
+    await build('.', process.execPath, ['.ci/package/build.mjs']);
+  }
+  return pathToFileURL(entry).href;
 }
 
 async function build(folder: string, compiler: string, args: readonly string[]): Promise<void> {

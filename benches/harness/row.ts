@@ -1,4 +1,4 @@
-/** One result of a bench. The JSON output is an array of rows, and the table shows the same rows. */
+/** One benchmark result. The JSON output is an array of rows, and the table shows the same rows. */
 export interface Row {
   readonly suite: string;
   readonly case: string;

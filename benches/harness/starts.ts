@@ -1,6 +1,6 @@
 import { findValue, median, type Row } from './row.js';
 
-/** Joins the rows of several runs of a suite: first their medians, then `metric` of each run as a case of its own. */
+/** Joins the rows of several runs of a suite: first their medians, then `metric` of each run as a separate case. */
 export function rowsOfStarts(starts: readonly (readonly Row[])[], metric: string): Row[] {
   const [first = []] = starts;
   if (starts.length === 1) return [...first];

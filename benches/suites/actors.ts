@@ -94,7 +94,7 @@ async function measureCalls({ client, worker }: BenchCluster, options: BenchOpti
   return systems.flatMap(({ system, rounds }) => medianRows({ suite: 'actors', case: 'calls', system }, rounds));
 }
 
-/** The state is a small integer, which takes no memory. The keys count. */
+/** The state is a small integer, which takes no memory. The keys are included. */
 async function measureIdle({ client, worker }: BenchCluster, { smoke }: BenchOptions): Promise<Figure> {
   const count = smoke ? 1_000 : 100_000;
   const before = await worker.request<number>('usedBytes');

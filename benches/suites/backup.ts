@@ -64,7 +64,7 @@ async function runBackup(options: BenchOptions, progress: Progress): Promise<Row
   return rows.filter((row) => cases.includes(row.case));
 }
 
-/** A director with its metadata on the disk, which makes one backup after the other, and a client. */
+/** A director with its metadata on disk, which makes backups on a schedule, and a client. */
 class FilledDirector {
   private readonly dir: string;
   private readonly child: Child;
@@ -90,7 +90,7 @@ class FilledDirector {
     } finally {
       await fresh.stop();
     }
-    show('starting again');
+    show('restarting');
     const child = directorProcess();
     try {
       const backup = { folder: join(dir, 'backups'), intervalMs };
@@ -107,7 +107,7 @@ class FilledDirector {
     }
   }
 
-  /** Measures so many backups and pauses after them. The first backup is not measured, because all code is new then. */
+  /** Measures `rounds` backups and the pauses after them. The first backup is a warm-up. */
   async measure(rounds: number, show: (text: string) => void): Promise<Record<'backup' | 'quiet', Figure[][]>> {
     const figures = { backup: [] as Figure[][], quiet: [] as Figure[][] };
     await this.span(true);

@@ -12,7 +12,7 @@ export const ONE_SLOW = 'oneSlow-64B-c64';
 export const WORKER_KILLED = 'workerKilled-64B-c64';
 /** The strategies that are compared in a cluster with a slow worker. Each appears as a separate system. */
 export const BALANCED_STRATEGIES = ['leastConnections', 'roundRobin', 'random', 'p2c'] as const;
-/** The delay of the slow worker, about a hundred times as long as the other workers take for a call. */
+/** The delay of the slow worker, about 100 times as long as the other workers take for a call. */
 export const SLOW_MS = 10;
 
 type BalancedStrategy = (typeof BALANCED_STRATEGIES)[number];
@@ -71,8 +71,8 @@ async function measureSlow(
 }
 
 /**
- * Kills a worker in the middle of each round. The calls are idempotent, so the client repeats those of the dead worker
- * at another one as soon as it notices. The metric `failedCalls` is the sum of all rounds.
+ * Kills a worker in the middle of each round. The calls are idempotent, so the client retries those of the dead worker
+ * on another one as soon as it detects the failure. The metric `failedCalls` is the sum of all rounds.
  */
 export async function runWorkerKilled(options: BenchOptions, progress: Progress): Promise<Row[]> {
   const rounds: Figure[][] = [];

@@ -6,14 +6,14 @@ import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
 
-/** Measures formats of messages: the time to encode and decode an object of about 10 KB, and its length. */
+/** Measures message formats: the time to encode and decode an object of about 10 KB, and its encoded size. */
 export const codecSuite: Suite = {
   cases: ['records', 'texts', 'bytes'],
   systems: ['flotilla', 'records', 'json', 'v8'],
   plotted: ['encodeUs', 'decodeUs', 'sizeBytes'],
   goals: [],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s, formats in turn; one process. flotilla is MessagePack as messages are sent, records is ` +
+    `${rounds} rounds of ${seconds} s, formats interleaved; one process. flotilla is MessagePack as messages are sent, records is ` +
     'msgpackr with shared structures',
   datagrams: () => 'none are sent, so --datagram has no effect',
   run: runCodec,
@@ -36,7 +36,7 @@ const CODECS: Readonly<Record<string, Codec>> = {
   v8: { encode: (value) => v8.serialize(value), decode: (bytes) => v8.deserialize(bytes) },
 };
 
-/** JSON has no bytes, so it has to write them as text. */
+/** JSON has no binary type, so bytes are encoded as text. */
 const OBJECTS: Readonly<Record<string, (name: string) => unknown>> = {
   records: () =>
     Array.from({ length: 100 }, (_, id) => ({
@@ -77,7 +77,7 @@ function measure(system: string, name: string, durationMs: number): Figure[] {
   const codec = CODECS[system];
   const value = OBJECTS[name]?.(system);
   if (codec === undefined) throw new Error(`unknown format ${system}`);
-  // The encoder uses its buffer again.
+  // The encoder reuses its buffer.
   const bytes = Buffer.from(codec.encode(value));
   return [
     { metric: 'encodeUs', value: timeOf(() => codec.encode(value), durationMs / 2), unit: 'us' },
@@ -86,7 +86,7 @@ function measure(system: string, name: string, durationMs: number): Figure[] {
   ];
 }
 
-/** Returns the time of the fastest of many short series, in microseconds, so that other programs disturb it little. */
+/** Returns the time of the fastest of many short batches, in microseconds, which limits noise from other processes. */
 function timeOf(run: () => void, durationMs: number): number {
   const endMs = performance.now() + durationMs;
   let fastestMs = Number.POSITIVE_INFINITY;

@@ -33,7 +33,7 @@ const LARGE_NODES = 5_000;
  * are suspected.
  *
  * The system `swim-formula` has the values that the SWIM paper predicts: `e / (e - 1)` probe intervals until the first
- * detection (section 3.3), followed by the time of a suspicion and `2 log2(N)` gossip rounds. The probe of a healthy
+ * detection (section 3.3), followed by the suspicion timeout and `2 log2(N)` gossip rounds. The probe of a healthy
  * member fails with probability `(1 - q^2) (1 - q^4)^k`, where q is the fraction of datagrams that arrive.
  */
 export const gossipSuite: Suite = {
@@ -53,7 +53,7 @@ export const gossipSuite: Suite = {
     (seconds >= LONG_SECONDS
       ? 'all loss rates at all sizes'
       : `--seconds ${LONG_SECONDS} adds loss rates for large clusters, which takes half an hour`),
-  datagrams: (options) => `simulated ones of at most ${datagramBytesOf(options)} bytes (gossip.datagramBytesMax)`,
+  datagrams: (options) => `simulated, at most ${datagramBytesOf(options)} bytes (gossip.datagramBytesMax)`,
   run: runGossip,
 };
 
@@ -170,8 +170,8 @@ function expected(nodes: number): Figure[] {
 }
 
 /**
- * The first node must detect a crash within two probe intervals. All others must know of it after the time of a
- * suspicion and `2 log2(N)` gossip rounds more.
+ * The first node must detect a crash within two probe intervals. All others must know of it after the suspicion
+ * timeout and `2 log2(N)` more gossip rounds.
  */
 function goalsOf(nodes: number): Goal[] {
   const common = { case: `n=${nodes}`, system: 'flotilla' };

@@ -45,7 +45,7 @@ interface Network {
 }
 const LOOPBACK: Network = { launcher: [] };
 
-/** Measures how small calls fare beside a transfer between the same two processes, and how fast the transfer is. */
+/** Measures the latency of small calls during a transfer between the same two processes, and the transfer's throughput. */
 export const isolationSuite: Suite = {
   cases: [CASES, LOSSY_CASES, DIRECTOR_CASES, LOSSY_DIRECTOR_CASES].flatMap(Object.keys),
   systems: Object.keys(ISOLATION_SYSTEMS).filter((name) => name !== 'flotilla'),
@@ -68,13 +68,13 @@ export const isolationSuite: Suite = {
     ]),
   ],
   describe: ({ rounds, seconds, warmupSeconds }) =>
-    `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems in turn, median of rounds; small calls of ` +
-    '64 bytes one after the other, beside a transfer in messages of 256 KiB (upload-alone and download-alone: no calls) or beside echoes of 3 MiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
-    'writes (data) of the leader and small calls (call) of a client to it, beside a transfer of that client, beside log entries of 1 MB of another group, or while a new ' +
+    `${rounds} rounds of ${seconds} s after ${warmupSeconds} s of warm-up, systems interleaved, median of rounds; small calls of ` +
+    '64 bytes, sequential, during a transfer in messages of 256 KiB (upload-alone and download-alone: no calls) or during echoes of 3 MiB; mutual TLS 1.3. directors: heartbeats (control) and small ' +
+    'writes (data) of the leader and small calls (call) of a client to it, during a transfer of that client, alongside log entries of 1 MB of another group, or while a new ' +
     "director gets a snapshot; every system but http2 carries Flotilla's Raft and calls there. lossy: 20 ms round trip, 1 % loss in each direction",
   datagrams: ({ datagramBytes }) =>
     datagramBytes === undefined
-      ? `those of loopback; ${LIMITS.datagramBytesWan} bytes in the lossy cases`
+      ? `loopback size; ${LIMITS.datagramBytesWan} bytes in the lossy cases`
       : `at most ${datagramBytes} bytes; TCP keeps the segments of loopback, except in the lossy cases`,
   run: runIsolation,
 };
@@ -90,7 +90,7 @@ async function runIsolation(given: BenchOptions, progress: Progress): Promise<Ro
   ];
 }
 
-/** Runs all systems over a link that loses IP packets. Where there can be none, a proxy loses the datagrams of those with QUIC. */
+/** Runs all systems over a link that drops IP packets. If it is unavailable, a proxy drops the datagrams of the QUIC systems. */
 async function runLossy(
   clientCases: readonly string[],
   directorCases: readonly string[],
@@ -128,7 +128,7 @@ async function runDirectors(
     const { transfer = 'none', snapshotBytes = 0 } = DIRECTOR_CASES[name] ?? LOSSY_DIRECTOR_CASES[name] ?? {};
     return { transfer, snapshotBytes: options.smoke ? Math.min(snapshotBytes, 4_000_000) : snapshotBytes };
   };
-  // A snapshot needs a cluster of its own. The other cases follow each other in one.
+  // A snapshot needs a dedicated cluster. The other cases share one.
   const snapshots = names.filter((name) => jobOf(name).transfer === 'snapshot');
   const clusters = [names.filter((name) => !snapshots.includes(name)), ...snapshots.map((name) => [name])];
   const times = { warmupMs: options.warmupSeconds * 1_000, measureMs: options.seconds * 1_000 };
@@ -209,7 +209,7 @@ async function runClients(
   return rows;
 }
 
-/** Leads both ports of a server through the proxy. Returns the port for clients. */
+/** Routes both ports of a server through the proxy. Returns the port for clients. */
 async function putBehind(proxy: Child, server: Child, { port, bulkPort }: BenchServer): Promise<number> {
   const through = (target: number) =>
     proxy.request<number>('start', { ...LOSSY_PATH, hasExactDelays: false, port: target });

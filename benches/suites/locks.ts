@@ -5,10 +5,10 @@ import type { Figure } from '../harness/row.js';
 import { type FlotillaTarget, flotillaRaftSystem } from '../systems/flotilla/raft-cluster.js';
 import { benchTransport } from '../systems/flotilla/transport.js';
 
-/** What happens while locks are taken: nothing else, or an import whose writes have this priority. */
+/** The background load while locks are acquired: none, or an import whose writes have this priority. */
 export type Beside = 'idle' | 'low' | 'normal';
 
-/** Takes and releases a lock again and again, beside an import through the same directors. */
+/** Acquires and releases a lock repeatedly during an import through the same directors. */
 export async function measureLocks(dir: string, beside: Beside, load: LoadOptions): Promise<Figure[]> {
   const cluster = await flotillaRaftSystem.start(dir);
   const importing = new Child('import', '../systems/flotilla/import-process.js', import.meta.url);

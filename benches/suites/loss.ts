@@ -13,7 +13,7 @@ const ALGORITHMS = ['cubic', 'reno', 'bbr'] as const;
 
 /**
  * Measures one transfer over a path with a round-trip time of 50 ms that loses packets at random: with each QUIC engine and each
- * algorithm for congestion control, and with TCP and the kernel's Cubic. The cases are named after the percentage that is lost. A system
+ * congestion control algorithm, and with TCP and the kernel's Cubic. The cases are named after the percentage that is lost. A system
  * that names only an algorithm has the default engine.
  */
 export const lossSuite: Suite = {
@@ -22,7 +22,7 @@ export const lossSuite: Suite = {
   onRequest: ALGORITHMS,
   goals: [],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s per case and system in turn, median of rounds; round trip ${2 * ONE_WAY_MS} ms, ` +
+    `${rounds} rounds of ${seconds} s per case, systems interleaved, median of rounds; round trip ${2 * ONE_WAY_MS} ms, ` +
     'in a network namespace that loses IP packets',
   datagrams: (options) => `at most ${datagramBytesOf(options)} bytes`,
   run: runLoss,
@@ -37,7 +37,7 @@ async function runLoss(options: BenchOptions, progress: Progress): Promise<Row[]
   return rows;
 }
 
-/** Where there can be no lossy link, a proxy loses the datagrams of QUIC. */
+/** If the lossy link is unavailable, a proxy drops QUIC datagrams. */
 async function runCase(
   name: string,
   systems: string[],
@@ -85,7 +85,7 @@ async function runCase(
   return [...rates].map(([system, values]) => ({ ...common, system, value: median(values) }));
 }
 
-/** No such path has the datagrams of loopback, so they are not the default here. */
+/** Real lossy paths do not carry loopback-sized datagrams, so the default is smaller. */
 function datagramBytesOf({ datagramBytes }: BenchOptions): number {
   return datagramBytes ?? LIMITS.datagramBytesWan;
 }

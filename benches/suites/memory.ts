@@ -18,7 +18,7 @@ export const memorySuite: Suite = {
     { case: 'slope', metric: 'rssMbPerMillionCalls', system: 'flotilla', atMost: 0.5 },
   ],
   describe: ({ calls }) =>
-    `${calls.toLocaleString('en-US')} echo calls of ${PAYLOAD_BYTES} B, ${CONCURRENCY} outstanding, to one worker process`,
+    `${calls.toLocaleString('en-US')} echo calls of ${PAYLOAD_BYTES} B, ${CONCURRENCY} in flight, to one worker process`,
   run: runMemory,
 };
 

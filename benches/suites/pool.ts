@@ -60,7 +60,7 @@ const WORKLOADS: Readonly<Record<string, Workload>> = {
 };
 
 async function runCase(name: string, options: BenchOptions, progress: Progress): Promise<Row[]> {
-  const workload = WORKLOADS[name] as Workload;
+  const workload = { ...(WORKLOADS[name] as Workload), ...(options.smoke ? SMOKE_SHAPE : {}) };
   const systems = selected(poolSuite.systems, options.systems).map((system) => ({
     system,
     pool: new Pool(),
@@ -100,3 +100,4 @@ export function idealMs(durationsMs: readonly number[], slots: number): number {
 }
 
 const SMOKE_JOBS = 24;
+const SMOKE_SHAPE = { workers: 1, clients: 1 };

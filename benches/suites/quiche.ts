@@ -52,7 +52,7 @@ async function runQuiche(options: BenchOptions, progress: Progress): Promise<Row
   return rows;
 }
 
-/** The cases are lengths of datagrams. `--datagram` replaces them, or adds one to those of `--case`. */
+/** The cases are datagram sizes. `--datagram` replaces them, or adds one to those of `--case`. */
 function sizesOf({ cases, datagramBytes }: BenchOptions): string[] {
   if (datagramBytes === undefined) return selected(quicheSuite.cases, cases);
   return [...new Set([...cases, String(datagramBytes)])];

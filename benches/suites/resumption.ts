@@ -16,7 +16,7 @@ import type { BenchServer } from '../systems/types.js';
  *
  * - `full`: a full handshake without a session.
  * - `resumed`: a handshake that resumes a session, without early data.
- * - `zeroRtt`: a resumed session whose first packets already contain the call. TCP lacks it.
+ * - `zeroRtt`: a resumed session whose first packets already contain the call. TCP does not support it.
  */
 export const resumptionSuite: Suite = {
   cases: ['full', 'resumed', 'zeroRtt'],
@@ -24,7 +24,7 @@ export const resumptionSuite: Suite = {
   onRequest: ['flotilla'],
   goals: [{ case: 'zeroRtt', metric: 'p50Ms', system: 'flotilla', against: { case: 'full' }, atMost: 0.65 }],
   describe: (options) =>
-    `${options.rounds} rounds of ${connectionsPerRound(options)} connections per case, cases in turn, median of rounds; ` +
+    `${options.rounds} rounds of ${connectionsPerRound(options)} connections per case, cases interleaved, median of rounds; ` +
     `round trip ${2 * ONE_WAY_MS} ms through a proxy, mutual TLS 1.3`,
   run: runResumption,
 };

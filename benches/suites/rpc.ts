@@ -2,6 +2,7 @@ import { messageOf } from '../../src/base/index.js';
 import type { BenchOptions } from '../harness/arguments.js';
 import { CertificateFiles } from '../harness/certificates.js';
 import type { Goal } from '../harness/goal.js';
+import { packageEntry } from '../harness/programs.js';
 import type { Progress } from '../harness/progress.js';
 import { type Figure, medianRows, type Row } from '../harness/row.js';
 import { type Suite, selected } from '../harness/suite.js';
@@ -19,10 +20,13 @@ interface RpcCase {
   readonly topology: Topology;
   /** Without it, the case measures a process that makes one call. */
   readonly load?: Pick<LoadJob, 'kind' | 'payloadBytes' | 'concurrency'>;
+  /** The entry point of the package that such a process imports. Default: the root. */
+  readonly entry?: 'client';
   readonly peers: readonly string[];
 }
 
 const PAIR: Topology = { servers: 1, connections: 1 };
+const CLUSTER: Topology = { ...PAIR, isCluster: true };
 const RPC_PEERS = ['floor', 'grpc-go', 'rpcnet'];
 const unary = (payloadBytes: number, concurrency: number) => ({ kind: 'unary', payloadBytes, concurrency }) as const;
 const TRANSFER = { kind: 'transfer', payloadBytes: 256 * 1_024, concurrency: 1 } as const;
@@ -44,7 +48,8 @@ export const RPC_CASES: Readonly<Record<string, RpcCase>> = {
     peers: ['floor', 'grpc-go'],
   },
   'transfer-1GiB': { topology: { ...PAIR, isVeth: true }, load: TRANSFER, peers: ['quic-go', 'http2'] },
-  'one-call-process': { topology: { ...PAIR, isCluster: true }, peers: ['nats'] },
+  'one-call-process': { topology: CLUSTER, peers: ['nats'] },
+  'one-call-client': { topology: CLUSTER, entry: 'client', peers: ['nats'] },
 };
 
 const ratio = (name: string, metric: string, system: string, peer: string, bound: Partial<Goal>): Goal => ({
@@ -76,8 +81,9 @@ export const rpcSuite: Suite = {
     ratio('transfer-1GiB', 'throughput', 'addon', 'quic-go', { atLeast: 1.2 }),
     // 70 MiB/s on a machine on which quic-go reaches 171.
     ratio('transfer-1GiB', 'throughput', 'matrixai', 'quic-go', { atLeast: 0.4 }),
-    ratio('one-call-process', 'wallMs', 'addon', 'nats', { atMost: 1.5 }),
-    ratio('one-call-process', 'wallMs', 'matrixai', 'nats', { atMost: 1.5 }),
+    ...['one-call-process', 'one-call-client'].flatMap((name) =>
+      ['addon', 'matrixai'].map((engine) => ratio(name, 'wallMs', engine, 'nats', { atMost: 1.5 })),
+    ),
   ],
   describe: ({ rounds, seconds, warmupSeconds, settleSeconds, ratePerSecond }) =>
     `new Node.js processes get ${settleSeconds} s of load (cold: its first second), then ${rounds} interleaved rounds of ` +
@@ -192,7 +198,8 @@ async function settle(
 
 async function runCase(name: string, deployments: readonly Deployment[], run: Run): Promise<Row[]> {
   const { options, progress, certificates } = run;
-  const { load } = caseOf(name);
+  const { load, entry } = caseOf(name);
+  const module = load === undefined ? await moduleOf(entry, run) : '';
   const { files } = await certificates.issue('client', 'bench-client');
   const timing = {
     warmupMs: load?.kind === 'transfer' ? 0 : options.warmupSeconds * 1_000,
@@ -201,12 +208,12 @@ async function runCase(name: string, deployments: readonly Deployment[], run: Ru
     // The rounds of a transfer add up to 1 GiB.
     messages: options.smoke ? 16 : Math.ceil(2 ** 30 / TRANSFER.payloadBytes / options.rounds),
   };
-  const roundCount = load === undefined && !options.smoke ? 3 * options.rounds : options.rounds;
+  const roundCount = load === undefined && !options.smoke ? 2 * options.rounds : options.rounds;
   const rounds = new Map<string, Figure[][]>(deployments.map(({ system }) => [system, []]));
   for (let round = 1; round <= roundCount; round++) {
     for (const each of deployments) {
       const figures = await (load === undefined
-        ? measureOneCall(each, files)
+        ? measureOneCall(each, files, module)
         : measureLoad(each, { ...load, ...timing }));
       rounds.get(each.system)?.push(figures);
       const first = `${formatValue(figures[0]?.value)} ${figures[0]?.unit}`;
@@ -214,6 +221,14 @@ async function runCase(name: string, deployments: readonly Deployment[], run: Ru
     }
   }
   return [...rounds].flatMap(([system, figures]) => medianRows({ suite: 'rpc', case: name, system }, figures));
+}
+
+/** Users import the bundled package. A smoke run saves its build. */
+async function moduleOf(entry: RpcCase['entry'], { options, progress }: Run): Promise<string> {
+  if (options.smoke)
+    return import.meta.resolve(entry === undefined ? '../../src/index.js' : '../../src/entries/client.js');
+  progress.show('updating the package in lib');
+  return await packageEntry(entry ?? 'index');
 }
 
 function caseOf(name: string): RpcCase {

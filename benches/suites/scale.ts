@@ -21,7 +21,7 @@ import { makeDataDirectory } from '../systems/raft/data-directory.js';
 
 type Measure = (options: BenchOptions) => Promise<Figure[][]>;
 
-/** Each case has one dimension of a cluster, and how large it is. */
+/** Each case is named after a dimension of a cluster and its size. */
 const CASES: Readonly<Record<string, Measure>> = {
   'groups-1': (options) => groups(1, options),
   'groups-10': (options) => groups(10, options),
@@ -91,9 +91,9 @@ export const scaleSuite: Suite = {
     { case: 'clients-1000', metric: 'rps', system: 'flotilla', against: { case: 'clients-100' }, atLeast: 0.7 },
   ],
   describe: ({ rounds, seconds }) =>
-    `${rounds} rounds of ${seconds} s. groups: three directors in one process with so many Raft groups, in memory or on a disk; busy-groups: each has 64 writers at its leader; scrape-groups: the metrics of one of them, and the longest pause of the event loop meanwhile; workers: each a process, ` +
-    'one client with 256 calls; payload: 64 calls, or as many as make 64 MB; clients: connections of two processes to ten workers; ' +
-    'group: small writes to one group, beside entries of 3 MB in another; watchers: of one key that changes, all in one client; compaction: of so many old versions, beside writes; log: restart of a director with so many keys; start-groups: founding and restart of a director with so many groups; entries: with a log of so many entries of a group',
+    `${rounds} rounds of ${seconds} s. groups: three directors in one process with N Raft groups, in memory or on disk; busy-groups: each has 64 writers at its leader; scrape-groups: the metrics of one of them, and the longest event-loop pause during the scrape; workers: each a process, ` +
+    'one client with 256 calls; payload: 64 calls, or 64 MB in flight; clients: connections of two processes to ten workers; ' +
+    'group: small writes to one group, alongside entries of 3 MB in another; watchers: of one key that changes, all in one client; compaction: of N old versions, during writes; log: restart of a director with N keys; start-groups: bootstrap and restart of a director with N groups; entries: with a group log of N entries',
   run: runScale,
 };
 
@@ -290,6 +290,6 @@ function loadOf({ seconds, warmupSeconds }: BenchOptions, concurrency: number): 
   return { concurrency, warmupMs: warmupSeconds * 1_000, measureMs: seconds * 1_000 };
 }
 
-/** Writes in progress for each busy group. */
+/** Concurrent writes for each busy group. */
 const GROUP_WRITERS = 64;
 const GROUP_METRICS = ['rps', 'p99Ms', 'serverCpuUsPerCall'];

@@ -17,7 +17,7 @@ serveRequests({
     const server = createServer({ noDelay: true, allowHalfOpen: true }, (near) => {
       const far = connect({ host: '127.0.0.1', port, noDelay: true, allowHalfOpen: true });
       delay(far, near, delayMs);
-      // The handshake of TCP would take a round trip.
+      // Simulates the round trip of the TCP handshake.
       near.on('error', () => far.destroy());
       setTimeout(delay, 2 * delayMs, near, far, delayMs);
     });

@@ -13,7 +13,7 @@ export const BENCH_SERVER_NAME = 'worker.flotilla.internal';
 /** A server under test. It echoes payloads, and streams messages until the client closes the stream. */
 export interface BenchServer {
   readonly port: number;
-  /** The port that the server names for transfers, if it has one. Set it to that of a proxy before a client connects. */
+  /** The port that the server advertises for transfers, if it has one. Set it to that of a proxy before a client connects. */
   bulkPort?: number | undefined;
   /** The resource usage of another process that is part of the server. */
   otherUsage?(): Promise<{ readonly cpuUs: number; readonly rssBytes: number }>;
@@ -21,7 +21,7 @@ export interface BenchServer {
 
 /** A connected client under test. */
 export interface BenchClient {
-  /** Sends a payload, and resolves when it has come back. `urgent` gives the call priority if the system knows it. */
+  /** Sends a payload, and resolves when it has come back. `urgent` gives the call priority if the system supports that. */
   echo(payload: Uint8Array, urgent?: boolean): Promise<unknown>;
   /** Opens a stream on which the server sends messages of `messageBytes`; missing when the system has no streams. */
   readonly openStream?: (messageBytes: number, onMessage: (message: Uint8Array) => void) => MessageStream;

@@ -1,4 +1,4 @@
-/** Entry point of each process of the suite `actors`. Its role depends on the first request. */
+/** Entry point of each process of the `actors` suite. Its role depends on the first request. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';

@@ -24,7 +24,7 @@ letHeapGrow();
 serveRequests({
   start: async (options: BackupDirectorStart) => {
     director = await Director.start({ id: 'd1', ...options, transport: benchTransport() });
-    // It has applied its log then.
+    // A read returns only after the log has been applied.
     await director.metadata.get('key/0', { timeoutMs: APPLY_MS });
   },
   fill: async ({ keys, valueBytes }: FillJob) => {

@@ -1,5 +1,5 @@
 /**
- * Entry point of each process of a bench cluster. Its role depends on the first request: director, worker or client.
+ * Entry point of each process of a benchmark cluster. Its role depends on the first request: director, worker or client.
  * An argument names the transport.
  */
 

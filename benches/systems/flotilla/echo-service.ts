@@ -6,7 +6,7 @@ export const Echo = defineService('bench', {
   stream: serverStream<{ messageBytes: number }, Uint8Array>(),
   /** Returns the number of messages. */
   sink: clientStream<Uint8Array, number>(),
-  /** Answers each message with as many bytes as its first four say. */
+  /** Answers each message with a message whose size is in its first 4 bytes. */
   mixed: bidiStream<Buffer, Buffer>(),
 });
 

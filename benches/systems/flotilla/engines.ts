@@ -4,7 +4,7 @@ import type { BenchOptions, SuiteNames } from '../../harness/arguments.js';
 import { selected } from '../../harness/suite.js';
 
 /**
- * The systems of a run. Those that are named after a QUIC engine which does not load are left out, and a line says so.
+ * The systems of a run. Those that are named after a QUIC engine which does not load are skipped with a message.
  */
 export async function runnableSystems(suite: SuiteNames, { systems: requested }: BenchOptions): Promise<string[]> {
   let systems =

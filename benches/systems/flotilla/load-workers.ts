@@ -3,7 +3,7 @@ import { type LoadOptions, type LoadResult, mergeLoads } from '../../harness/loa
 import type { BenchCluster } from './bench-cluster.js';
 
 /**
- * Lets processes call the workers at the same time. Returns their load, and the processor time of all workers after the warm-up.
+ * Makes processes call the workers concurrently. Returns their load, and the CPU time of all workers after the warm-up.
  *
  * @param method a request of the processes that emits an event when its warm-up is over
  */
@@ -18,6 +18,6 @@ export async function loadWorkers(
     beforeUs ??= cluster.sumOfWorkers('cpu');
   };
   const loads = await Promise.all(processes.map((each) => each.request<LoadResult>(method, job, onMeasuring)));
-  if (beforeUs === undefined) throw new Error(`expected: ${method} tells the end of its warm-up`);
+  if (beforeUs === undefined) throw new Error(`expected: ${method} reports the end of its warm-up`);
   return { load: mergeLoads(loads), workersCpuUs: (await cluster.sumOfWorkers('cpu')) - (await beforeUs) };
 }

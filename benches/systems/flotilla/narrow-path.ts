@@ -44,7 +44,7 @@ export async function callOver(
 }
 
 const OFF = { algorithm: 'deflate-raw', aboveBytes: Number.POSITIVE_INFINITY } as const;
-/** Text as services send it. It shrinks to about a fifth. */
+/** Typical service data. It compresses to about 20 %. */
 const ORDERS = Buffer.from(
   JSON.stringify(
     Array.from({ length: 90 }, (_, i) => ({

@@ -1,9 +1,9 @@
 /** A program that connects to a cluster, makes one call and exits. It prints its resource usage. */
-import { ClusterClient, defineService, unary } from '../../../src/index.js';
 import { benchTransport } from './transport.js';
 
+const [address = '', caFile = '', certFile = '', keyFile = '', entry = ''] = process.argv.slice(2);
+const { ClusterClient, defineService, unary }: typeof import('../../../src/entries/client.js') = await import(entry);
 const Echo = defineService('bench', { echo: unary<Uint8Array, Uint8Array>({ idempotent: true }) });
-const [address = '', caFile = '', certFile = '', keyFile = ''] = process.argv.slice(2);
 const client = await ClusterClient.connect({
   directors: [address],
   tls: { caFile, certFile, keyFile },

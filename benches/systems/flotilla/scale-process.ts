@@ -1,4 +1,4 @@
-/** Entry point of a process of the scale suite: a cluster of its own, or many clients of another one. */
+/** Entry point of a process of the scale suite: a whole cluster, or many clients of another one. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ import { Echo } from './echo-service.js';
 import { startDirectors } from './three-directors.js';
 import { benchTransport } from './transport.js';
 
-/** Figures of a cluster in which nobody does anything. */
+/** Figures of an idle cluster. */
 export interface IdleCost {
   readonly cpuPercent: number;
   readonly datagramsPerSecond: number;
@@ -47,7 +47,7 @@ let groups = 0;
 let proposals = 0;
 
 serveRequests({
-  /** Starts three directors with `count` groups of the user. Resolves when each group has a leader. */
+  /** Starts three directors with `count` user groups. Resolves when each group has a leader. */
   startGroups: async ({ count, dir }: GroupsStart) => {
     groups = count;
     const own = () => Array.from({ length: count }, (_, i) => ({ id: i + 1, machine: countingMachine() }));
@@ -55,7 +55,7 @@ serveRequests({
     for (let id = 1; id <= count; id += 1) await propose(id);
   },
   idle: async (ms: number): Promise<IdleCost> => {
-    // Groups are quiet only after a while without work.
+    // Groups quiesce only after an idle period.
     await sleep(SETTLE_MS);
     const [sentBefore, bytesBefore] = [sumOf('datagramsSent'), sumOf('bytesSent')];
     const [cpuBefore, startMs] = [cpuUs(), performance.now()];
@@ -68,7 +68,7 @@ serveRequests({
       bytesPerSecond: (sumOf('bytesSent') - bytesBefore) / seconds,
     };
   },
-  /** Writes to all groups in turn. */
+  /** Writes to all groups round-robin. */
   writeGroups: async (job: LoadOptions): Promise<GroupsLoad> => {
     const messagesBefore = sumOf('messagesSent');
     let writes = 0;
@@ -101,12 +101,12 @@ serveRequests({
     const load = await window.measure(Promise.all(all), job);
     return { ...load, leaderChanges: sumOfTerms() - termsBefore };
   },
-  /** Makes the text of `/metrics` of one director. */
+  /** Renders `/metrics` of one director. */
   scrape: async () => {
     await sleep(SETTLE_MS);
     const delay = monitorEventLoopDelay({ resolution: 1 });
     delay.enable();
-    // The monitor notices a pause only between two of its ticks.
+    // The monitor detects a pause only between two of its ticks.
     await sleep(TICKS_MS);
     const { length: bytes } = await formatMetrics(...directors.slice(0, 1));
     await sleep(TICKS_MS);
@@ -117,7 +117,7 @@ serveRequests({
     for (let i = 0; i < count; i += 1)
       clients.push(await ClusterClient.connect({ directors: [director], tls, transport: benchTransport() }));
   },
-  /** All clients call at the same time. */
+  /** All clients call concurrently. */
   callAll: (job: LoadOptions, emit): Promise<LoadResult> => {
     const payload = Buffer.alloc(64, 0x61);
     let next = 0;
@@ -137,7 +137,7 @@ serveRequests({
     const watches = Array.from({ length: count }, () => watcher.metadata.watch('key'));
     await Promise.all(watches.map((watch) => watch.ready()));
     const { metadata } = await cluster.client();
-    // The watches stay open, so that neither this time nor the idle cost after it is that of their end.
+    // The watches stay open, so that neither this time nor the idle cost after it includes closing them.
     const readers = watches.map((watch) => watch[Symbol.asyncIterator]());
     const tookMs: number[] = [];
     while (tookMs.length < 10) {
@@ -182,7 +182,7 @@ serveRequests({
     const value = Buffer.alloc(100, 0x61);
     return costOfRestart({ tls }, count, ({ metadata }, at) => metadata.put(`key${at}`, value));
   },
-  /** Founds a cluster of one director with `count` groups, each with one command, and returns what both starts cost. */
+  /** Bootstraps a cluster of one director with `count` groups, each with one command, and returns what both starts cost. */
   restartGroups: async ({ count, tls }: Restart) => {
     const groups = Array.from({ length: count }, (_, i) => ({ id: i + 1, machine: countingMachine() }));
     const [cpuBefore, startMs] = [cpuUs(), performance.now()];
@@ -193,7 +193,7 @@ serveRequests({
     });
     return { ...founded, ...cost };
   },
-  /** The same with `count` entries in the log of a group of the user, each with one command. */
+  /** The same with `count` entries in the log of a user group, each with one command. */
   restartLog: ({ count, tls }: Restart) => {
     const groups = [{ id: 1, machine: countingMachine() }];
     const raft = { batch: { enabled: false } };
@@ -240,7 +240,7 @@ async function costOfRestart(
   }
 }
 
-/** Proposes at each director in turn, so two of three commands are forwarded. Repeats the command while the leader changes. */
+/** Proposes at the directors round-robin, so two of three commands are forwarded. Retries during a leader change. */
 async function propose(id: number): Promise<unknown> {
   for (;;) {
     try {

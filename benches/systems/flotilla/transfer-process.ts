@@ -55,5 +55,5 @@ serveRequests({
   },
 });
 
-/** More than such a path carries, so that there is always something to send. */
+/** More than such a path can carry, so that there is always something to send. */
 const BYTES_PER_SECOND = 40_000_000;

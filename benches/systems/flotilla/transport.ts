@@ -3,7 +3,7 @@ export function useTransport(changes: Partial<BenchTransport>): void {
   process.env[VARIABLE] = JSON.stringify({ ...benchTransport(), ...changes });
 }
 
-/** The option `transport` of a node in a bench. */
+/** The option `transport` of a node in a benchmark. */
 export function benchTransport(): BenchTransport {
   return { datagramBytesMax: 'auto', ...(JSON.parse(process.env[VARIABLE] ?? '{}') as Partial<BenchTransport>) };
 }

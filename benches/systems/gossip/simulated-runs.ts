@@ -37,7 +37,7 @@ export function crashes(setup: RunSetup, count: number): CrashTimes {
 }
 
 /**
- * Lets the first `count` nodes crash. Measures when each is first suspected, and when all others have declared it dead.
+ * Crashes the first `count` nodes. Measures when each is first suspected, and when all others have declared it dead.
  */
 export function crashesIn(sim: SimulatedGossip, count: number, seed: string, found: CrashTimes): void {
   const random = new Prng(seed);
@@ -65,7 +65,7 @@ export function crashesIn(sim: SimulatedGossip, count: number, seed: string, fou
   sim.runUntil(() => found.allMs.length >= target, 200_000);
 }
 
-/** Adds `count` nodes one after the other. Measures the time until all other nodes know each new one. */
+/** Adds `count` nodes sequentially. Measures the time until all other nodes know each new one. */
 export function joinsIn(sim: SimulatedGossip, count: number): number[] {
   const times: number[] = [];
   let newcomer: NodeId | undefined;
@@ -105,7 +105,7 @@ export function lossyIn(sim: SimulatedGossip, lossRate: number, seconds: number)
   return { failed: seen.failed.size, suspected: seen.suspected.size };
 }
 
-/** Counts the false verdicts about healthy nodes while a tenth of all nodes is stalled most of the time. */
+/** Counts the false verdicts about healthy nodes while 10 % of the nodes are stalled most of the time. */
 export function stalling({ nodes, seed, options }: RunSetup, seconds: number): FalseVerdicts {
   const { falselyFailed, falselySuspected } = starve({ nodes, seed, options, encoded: false }, seconds * 1_000);
   return { failed: falselyFailed, suspected: falselySuspected };
@@ -139,7 +139,7 @@ export const WITHOUT_LIFEGUARD: Partial<GossipOptions> = {
   stallToleranceMs: Number.POSITIVE_INFINITY,
 };
 
-/** With more crashes at once, updates about one would delay those about others. */
+/** With more simultaneous crashes, updates about one would delay those about others. */
 const CRASHES_PER_RUN_MAX = 40;
 
 export const LAN: GossipOptions = gossipNodeOptions(parseOptions().gossip).options;

@@ -10,7 +10,7 @@ export interface StreamRequest {
   readonly messageBytes: number;
 }
 
-/** Defines the service of the bench, as if it were loaded from a .proto file. */
+/** Defines the benchmark service, as if it were loaded from a .proto file. */
 export function echoService(): ServiceClientConstructor {
   const loaded = loadPackageDefinition(
     fromJSON({

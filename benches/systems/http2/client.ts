@@ -41,7 +41,7 @@ function send(
     onMessage(message);
     stream.write(message, next);
   };
-  // Two messages are always on their way, so that the connection is never idle.
+  // Two messages are always in flight, so that the connection is never idle.
   next();
   next();
   return {
@@ -67,7 +67,7 @@ function echo(session: http2.ClientHttp2Session, payload: Uint8Array): Promise<B
 function listen(stream: http2.ClientHttp2Stream, onMessage: (message: Uint8Array) => void): MessageStream {
   let parts: Buffer[] = [];
   let partsBytes = 0;
-  /** The parts are joined only when they are enough for a frame, so that a long message is copied once. */
+  /** The parts are joined only when they are enough for a frame, so that a large message is copied once. */
   let neededBytes = FRAME_HEADER_BYTES;
   const onData = (chunk: Buffer) => {
     parts.push(chunk);

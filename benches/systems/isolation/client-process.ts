@@ -12,7 +12,7 @@ import { MESSAGE_BYTES } from './sizes.js';
 
 export interface IsolationJob {
   readonly transfer: 'none' | 'upload' | 'download' | 'longCalls';
-  /** Whether small calls are made beside the transfer. */
+  /** Whether small calls are made during the transfer. */
   readonly hasCalls: boolean;
   readonly warmupMs: number;
   readonly measureMs: number;
@@ -32,7 +32,7 @@ serveRequests({
   },
 });
 
-/** Makes small calls one after the other, with pauses of a millisecond, while a transfer is in progress. */
+/** Makes sequential small calls, with pauses of 1 ms, during a transfer. */
 async function measure({ small, transfer, hasPriority }: MixedClients, job: IsolationJob): Promise<Figure[]> {
   let bytes = 0;
   const onMessage = (message: Uint8Array): void => {
@@ -63,7 +63,7 @@ async function measure({ small, transfer, hasPriority }: MixedClients, job: Isol
   return figures;
 }
 
-/** Makes ordinary calls with a long request and a long reply, one after the other. */
+/** Makes sequential unary calls with a large request and a large reply. */
 function longCalls(client: TransferClient, onMessage: (message: Uint8Array) => void): MessageStream {
   const payload = Buffer.alloc(LONG_CALL_BYTES, 0x61);
   const stopping = new AbortController();

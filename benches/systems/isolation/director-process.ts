@@ -1,6 +1,6 @@
 /**
  * Entry point of a director of the isolation suite. It measures heartbeats and small writes while a client transfers,
- * or directors exchange long log entries or a snapshot.
+ * or directors exchange large log entries or a snapshot.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodeId } from '../../../src/base/index.js';
@@ -54,18 +54,18 @@ serveRequests({
     await director.begin();
   },
   leader: () => started().status().groups[0]?.leader ?? '',
-  /** Lets `id` lead the user's group, if this director leads it. Returns whether `id` leads now. */
+  /** Transfers the leadership of the user group to `id`, if this director is the leader. Returns whether `id` leads now. */
   handOver: async (id: string): Promise<boolean> => {
     const group = started().group(GROUP);
     if (group instanceof RaftGroup && group.leadership.isLeading) await group.transferLeadership(nodeId(id));
     return group.leadership.leader === id;
   },
-  /** The terms of all groups together, which grow with each election. */
+  /** The sum of the terms of all groups, which grows with each election. */
   terms: () =>
     started()
       .status()
       .groups.reduce((sum, { term }) => sum + term, 0),
-  /** A confirmed read needs one round of heartbeats. */
+  /** A linearizable read needs one round of heartbeats. */
   beginCalls: async (warmupMs: number) => {
     const { metadata } = started();
     calls = new PacedCalls(
@@ -89,7 +89,7 @@ serveRequests({
     await proposing;
   },
   entries: () => entries,
-  /** Takes a snapshot of the user's group with so many bytes. */
+  /** Takes a snapshot of the user group with the given size. */
   takeSnapshot: async (sizeBytes: number) => {
     const command = Buffer.alloc(8);
     command.writeDoubleLE(sizeBytes);
@@ -97,7 +97,7 @@ serveRequests({
     await group.propose(command);
     if (group instanceof RaftGroup) await group.snapshotNow();
   },
-  /** Resolves when the snapshot of the user's group is installed here. */
+  /** Resolves when the snapshot of the user group is installed here. */
   installed: async () => {
     const group = await started().groupStarted(GROUP, { timeoutMs: INSTALL_MS });
     const endMs = performance.now() + INSTALL_MS;
@@ -106,7 +106,7 @@ serveRequests({
   },
 });
 
-/** Goes on after a change of the leader, which is counted elsewhere. */
+/** Continues after a leader change, which is counted elsewhere. */
 async function proposeEntries(): Promise<void> {
   const entry = Buffer.alloc(ENTRY_BYTES, 0x61);
   while (isProposing) {
@@ -119,7 +119,7 @@ async function proposeEntries(): Promise<void> {
   }
 }
 
-/** A state machine whose state is random bytes, which cannot be compressed. The commands say how many. */
+/** A state machine whose state is random bytes, which cannot be compressed. A command sets the size. */
 function growingMachine(): StateMachine {
   const chunk = Buffer.alloc(CHUNK_BYTES);
   crypto.getRandomValues(chunk.subarray(0, RANDOM_BYTES));
@@ -149,6 +149,6 @@ const GROUP = 1;
 const ENTRY_BYTES = 1_000_000;
 const INSTALL_MS = 120_000;
 const CHUNK_BYTES = 262_144;
-/** More than the window of the compression, so that it finds no repetition. */
+/** Larger than the compression window, so that the data is incompressible. */
 const RANDOM_BYTES = 65_536;
 const VALUE = Buffer.alloc(64, 0x61);

@@ -18,7 +18,7 @@ export interface DirectorSetup {
   readonly measureMs: number;
 }
 
-/** What happens beside heartbeats, small writes and small calls. */
+/** The load that runs alongside heartbeats, small writes and small calls. */
 export interface DirectorJob {
   /** Uploads and downloads are between the client and the leader, the others between directors. */
   readonly transfer: 'none' | 'upload' | 'download' | 'entries' | 'snapshot';
@@ -26,7 +26,7 @@ export interface DirectorJob {
 }
 
 /**
- * Three directors, each a process with a data directory, and a client. The director that leads makes small writes and confirmed
+ * Three directors, each a process with a data directory, and a client. The leader makes small writes and linearizable
  * reads, and the client makes small calls to it. Returns the figures of each job. A job with a snapshot adds a director, so it
  * must be the last one.
  */
@@ -103,7 +103,7 @@ class MixedDirectors {
     return [{ metric: 'bulkMBs', value: entries / ((performance.now() - startMs) / 1_000), unit: 'MB/s' }];
   }
 
-  /** Adds a director, which gets the snapshot of the user's group from its leader. */
+  /** Adds a director, which gets the snapshot of the user group from its leader. */
   private async moveSnapshot(snapshotBytes: number): Promise<Figure[]> {
     const added = this.child(NEW_ID);
     await this.client.request('addDirector', NEW_ID);

@@ -3,7 +3,7 @@ import type { TlsMaterial, TransferClient } from '../types.js';
 
 /** A system of the isolation suite: small calls and a transfer between the same two processes. */
 export interface IsolationSystem {
-  /** The system of the rpc suite whose server it uses. */
+  /** The system in `../registry.ts` whose server it uses. */
   readonly server: string;
   connect(port: number, tls: TlsMaterial): Promise<MixedClients>;
 }
@@ -31,7 +31,7 @@ export const ISOLATION_SYSTEMS: Readonly<Record<string, IsolationSystem>> = {
     server: 'flotilla',
     connect: async (port, tls) => same(await (await import('./single-stream.js')).connect(port, tls), false),
   },
-  /** node:http2 with a connection of its own for transfers. */
+  /** node:http2 with a dedicated connection for transfers. */
   http2: {
     server: 'http2',
     connect: async (port, tls) => {

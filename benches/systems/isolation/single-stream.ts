@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { echoClient } from '../flotilla/client.js';
 import type { MessageStream, TlsMaterial, TransferClient } from '../types.js';
 
-/** Connects with one bidirectional stream for everything. The server answers its messages in their order. */
+/** Connects with one bidirectional stream for everything. The server answers its messages in order. */
 export async function connect(port: number, tls: TlsMaterial): Promise<TransferClient> {
   const client = await echoClient(port, tls, 'streams');
   const requests = new PassThrough({ objectMode: true });
@@ -40,6 +40,6 @@ function requestOf(bytes: number, replyBytes: number): Buffer {
   return request;
 }
 
-/** So many messages of the transfer are on their way, as in the upload with node:http2. */
+/** The number of transfer messages in flight, as in the upload with node:http2. */
 const IN_FLIGHT = 2;
 const SHORT_BYTES = 8;

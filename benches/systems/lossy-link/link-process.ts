@@ -1,5 +1,5 @@
 /**
- * Entry point of the process that is the lossy link. It runs in a network namespace of its own. There it routes all packets for
+ * Entry point of the process that is the lossy link. It runs in a dedicated network namespace. There it routes all packets for
  * 127.0.0.1 to a TUN device, from which it reads them, and to which it writes those that it does not lose after the delay. Unlike
  * `tc netem`, which many kernels of virtual machines lack, this needs no module but `tun`.
  */
@@ -17,7 +17,7 @@ export interface LinkPath {
 serveRequests({
   start: async ({ path, outerNamespace }: { readonly path: LinkPath; readonly outerNamespace: string }) => {
     if (readlinkSync('/proc/self/ns/net') === outerNamespace)
-      throw new Error('expected: a network namespace of its own');
+      throw new Error('expected: a dedicated network namespace');
     const libc = await loadLibc();
     const device = openDevice(libc);
     route();
@@ -30,7 +30,7 @@ function openDevice(libc: Libc): number {
   const request = Buffer.alloc(IFREQ_BYTES);
   request.write(DEVICE);
   request.writeUInt16LE(IFF_TUN | IFF_NO_PI, IFNAMSIZ);
-  if (libc.ioctl(device, TUNSETIFF, request) !== 0) throw new Error('the kernel refuses a TUN device');
+  if (libc.ioctl(device, TUNSETIFF, request) !== 0) throw new Error('cannot create a TUN device');
   return device;
 }
 
@@ -95,6 +95,6 @@ async function loadLibc(): Promise<Libc> {
 
 const DEVICE = 'lossy0';
 const PACKET_BYTES_MAX = 2_048;
-/** After this time the process looks whether the bench has ended. */
+/** The interval at which the process checks whether the benchmark has ended. */
 const WAIT_MS_MAX = 100;
 const [IFREQ_BYTES, IFNAMSIZ, IFF_TUN, IFF_NO_PI, TUNSETIFF, POLLIN] = [40, 16, 0x1, 0x1000, 0x4004_54ca, 0x1];

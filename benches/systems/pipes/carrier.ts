@@ -3,7 +3,7 @@ import type { ConnectTarget } from '../../../src/transport/index.js';
 
 /** A protocol that provides pipes: reliable sequences of bytes in both directions, with mutual TLS. */
 export interface Carrier {
-  /** Whether a connection of the protocol can have further pipes beside its first one. */
+  /** Whether a connection of the protocol can have more than one pipe. */
   readonly hasManyPipes: boolean;
   /** Accepts pipes at this port of loopback, or at a free one for 0. */
   listen(port: number, onPipe: (pipe: Duplex) => void): Promise<Listener>;
@@ -17,7 +17,7 @@ export interface Listener {
 }
 
 export interface Dialled {
-  /** The pipe takes bytes at once, also while the connection is being made. */
+  /** The pipe accepts writes immediately, even while connecting. */
   openPipe(): Duplex;
   close(): void;
 }

@@ -9,7 +9,7 @@ export const FRAME = {
   /** The number is the error code, as with `stop`. */
   reset: 4,
   stop: 5,
-  /** The receiver has read so many more bytes. */
+  /** The number is how many more bytes the receiver has read. */
   credit: 6,
 } as const;
 

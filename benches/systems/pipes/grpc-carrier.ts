@@ -23,7 +23,7 @@ export function grpcCarrier(tls: TlsMaterial): Carrier {
       const client = new Client(`${host}:${port}`, credentials.createSsl(ca, key, cert), {
         'grpc.ssl_target_name_override': serverNameOf(role),
         'grpc.default_authority': serverNameOf(role),
-        // Otherwise a new attempt would share the pause that follows a failed one.
+        // Otherwise a new attempt would inherit the backoff of a failed one.
         'grpc.use_local_subchannel_pool': 1,
       });
       return { openPipe: () => asPipe(client.makeBidiStreamRequest(METHOD, same, same)), close: () => client.close() };
@@ -31,7 +31,7 @@ export function grpcCarrier(tls: TlsMaterial): Carrier {
   };
 }
 
-/** Bidirectional calls extend `Duplex`, which their types do not say. */
+/** Bidirectional calls extend `Duplex`, which their types omit. */
 function asPipe(call: unknown): Duplex {
   return call as Duplex;
 }

@@ -8,7 +8,7 @@ import { PipeConnection } from './pipe-connection.js';
 
 /**
  * A transport that carries Flotilla's streams over another protocol, so that real directors can be measured on a single TCP connection, gRPC
- * or a single QUIC stream. It is for benches only: it believes what a peer says about its identity, and has no limits.
+ * or a single QUIC stream. It is for benchmarks only: it trusts the identity that a peer claims, and has no limits.
  *
  * Gossip stays on the UDP socket of the node.
  */
@@ -19,7 +19,7 @@ export class PipeEndpoint implements NodeEndpoint {
   address: SocketAddress;
   private readonly carrier: Carrier;
   private readonly udp: NodeEndpoint;
-  /** By the token that the side which dials has chosen. */
+  /** Keyed by the token that the dialing side chose. */
   private readonly open = new Map<string, PipeConnection>();
   private listener: Listener | undefined;
   private accept: ((connection: Connection) => ConnectionHandler) | undefined;
@@ -130,5 +130,5 @@ function read(pipe: Duplex, onHello: (hello: Hello) => void, connection: () => P
     else connection()?.receive(pipe, type, streamId, value, body);
   });
   pipe.on('data', onChunk);
-  pipe.on('error', () => undefined); // The connection ends with its first pipe. The calls on another one run into their deadlines.
+  pipe.on('error', () => undefined); // The connection ends with its first pipe. The calls on another one time out.
 }

@@ -23,7 +23,7 @@ export class PipeStream implements Stream {
   private isFlushDue = false;
   private isDrainOwed = false;
   private creditBytes = STREAM_WINDOW_BYTES;
-  /** Bytes that were read, and for which the peer has got no credit yet. */
+  /** Bytes that were read, and for which the peer has not received credit yet. */
   private readBytes = 0;
 
   /** @param onDone is called when both directions have ended */
@@ -169,5 +169,5 @@ export class PipeStream implements Stream {
   }
 }
 
-/** As long as the messages of the transfers. */
+/** The message size of transfers. */
 const FRAME_BYTES_MAX = 256 * 1024;

@@ -1,4 +1,4 @@
-/** Entry point of each worker and client of a BullMQ pool. Clients add jobs in bulk and learn of results from the event stream. */
+/** Entry point of each worker and client of a BullMQ pool. Clients add jobs in bulk and receive results from the event stream. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Queue, QueueEvents, Worker } from 'bullmq';
 import { serveRequests } from '../../harness/child.js';

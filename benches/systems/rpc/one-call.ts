@@ -6,11 +6,19 @@ import { environmentOf } from '../flotilla/transport.js';
 import type { TlsMaterial } from '../types.js';
 import type { Deployment } from './deployment.js';
 
-/** Runs a new process that makes one call, and measures it from its start to its exit. */
-export async function measureOneCall({ system, address }: Deployment, files: TlsMaterial): Promise<Figure[]> {
+/**
+ * Runs a new process that makes one call, and measures it from its start to its exit.
+ *
+ * @param entry the URL of the module that a Flotilla client imports
+ */
+export async function measureOneCall(
+  { system, address }: Deployment,
+  files: TlsMaterial,
+  entry: string,
+): Promise<Figure[]> {
   const folder = system === 'nats' ? 'nats' : 'flotilla';
   const program = fileURLToPath(new URL(`../${folder}/one-call.js`, import.meta.url));
-  const args = [program, address, files.ca, files.cert, files.key];
+  const args = [program, address, files.ca, files.cert, files.key, entry];
   const startMs = performance.now();
   const { stdout } = await promisify(execFile)(process.execPath, args, {
     env: environmentOf(system),

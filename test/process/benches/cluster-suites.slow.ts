@@ -28,7 +28,7 @@ describe('npm run bench -- cluster', () => {
     expect(figureOf('roundRobin', 'slowShare')).to.be.above(figureOf('leastConnections', 'slowShare') as number);
   });
 
-  it('the smoke size tells what callers notice of a worker that is killed', async () => {
+  it('the smoke size reports the effect of a killed worker on callers', async () => {
     const { rows } = await smokeRows('cluster', '--case', 'workerKilled-64B-c64');
     const values = new Map(rows.map((row) => [row.metric, row.value]));
     expect(values.get('failedCalls')).to.equal(0);

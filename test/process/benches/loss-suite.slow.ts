@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { smokeRows } from './run-bench.js';
 
-describe('the bench of lossy paths', () => {
+describe('npm run bench -- loss', () => {
   it('the smoke size yields a throughput for QUIC with an engine and an algorithm, and for TCP', async () => {
     const { rows, outcome } = await smokeRows(
       'loss',

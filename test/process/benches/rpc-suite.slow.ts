@@ -8,6 +8,7 @@ const COST = ['clientCpuUsPerCall', 'serverCpuUsPerCall', 'clientRssMiB', 'serve
 const METRICS: Readonly<Record<string, readonly string[]>> = {
   'transfer-1GiB': ['throughput', 'clientCpuUsPerMiB', 'serverCpuUsPerMiB', 'clientRssMiB', 'serverRssMiB'],
   'one-call-process': ['wallMs', 'clientCpuMs', 'clientRssMiB'],
+  'one-call-client': ['wallMs', 'clientCpuMs', 'clientRssMiB'],
 };
 
 /** Runs cases, and checks that each system that takes part has every metric. */
@@ -51,7 +52,7 @@ describe('npm run bench -- rpc', () => {
     expect(stdout).to.contain('skipped: transfer-1GiB, because it needs');
   });
 
-  it('isolation measures small calls beside transfers, and draws them', async () => {
+  it('isolation measures small calls during transfers', async () => {
     const { rows } = await smokeRows(
       'isolation',
       '--datagram',
@@ -79,7 +80,7 @@ describe('npm run bench -- rpc', () => {
     expect(findValue(rows, 'lossy-upload', 'http2', 'dataP50Ms')).to.be.at.least(20);
   });
 
-  it('isolation measures heartbeats, small writes and calls of directors beside an upload, long entries and a snapshot', async () => {
+  it('isolation measures heartbeats, small writes and calls of directors during an upload, large entries and a snapshot', async () => {
     const names = ['directors-upload', 'directors-entries-1MB', 'directors-snapshot-100MB'];
     const rows = [
       ...(await smokeRows('isolation', '--system', 'single-tcp', '--case', names.slice(0, 2).join())).rows,

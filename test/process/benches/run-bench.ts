@@ -11,7 +11,7 @@ export interface BenchOutcome {
   readonly stderr: string;
 }
 
-/** Runs the bench program as `npm run bench` does, from the same kind of file (source or build) as this one. */
+/** Runs the benchmark program as `npm run bench` does, from the same kind of file (source or build) as this one. */
 export function runBench(...args: string[]): Promise<BenchOutcome> {
   return runBenchIn({}, ...args);
 }
