@@ -13,11 +13,11 @@ export interface ActivationHost {
   readonly busy: Map<Activation, number>;
   /** The number of calls so far. */
   turns: number;
-  /** The number of searches for idle actors so far. */
+  /** The number of sweeps for idle actors so far. */
   readonly sweeps: number;
 }
 
-/** What an activation needs of its `Shard`. */
+/** The part of a `Shard` that an activation uses. */
 export interface ActivationHome {
   readonly host: ActivationHost;
   readonly token: number;
@@ -41,7 +41,9 @@ interface Call {
   readonly answer: ReturnType<typeof deferred<unknown>>;
 }
 
-/** One actor in memory, from the load of its state to its deactivation. An idle one has no timer, promise or list. */
+/**
+ * One actor in memory, from the load of its state to its deactivation. An idle one has no timer, promise or mailbox.
+ */
 export class Activation implements Actor<unknown> {
   readonly key: string;
   readonly home: ActivationHome;
@@ -101,7 +103,7 @@ export class Activation implements Actor<unknown> {
     );
   }
 
-  /** Runs a call now, or after those that wait. A handler that returns its result without saving costs no promise. */
+  /** Runs a call immediately, or queues it. A synchronous handler that does not save allocates no promise. */
   call(handler: ActorHandler, input: unknown, context: ChainedContext): unknown {
     if (this.isBusy) return this.enqueue({ handler, input, context, answer: deferred() });
     const output = this.begin(handler, input, context);
@@ -122,14 +124,14 @@ export class Activation implements Actor<unknown> {
     return this.beginSave(() => [this.home.host.settings.state(this.key), undefined]);
   }
 
-  /** Fails the calls that have not begun. By default their clients send them again. */
+  /** Fails the calls that have not started. By default their clients retry them. */
   rejectWaiting(why: string, error?: RpcError): void {
     const { mailbox = [] } = this;
     this.mailbox = undefined;
     for (const { answer } of mailbox) answer.reject(error ?? this.moved(why));
   }
 
-  /** Ends the calls and streams. A handler that goes on can neither save nor answer. */
+  /** Ends the calls and streams. A handler that keeps running can neither save nor reply. */
   deactivate(why: string, rejection?: RpcError): void {
     if (this.endedBecause !== undefined) return;
     this.endedBecause = why;
@@ -298,7 +300,7 @@ export class Activation implements Actor<unknown> {
   }
 }
 
-/** An error of a save or of a nested call may say that nothing was executed, but the handler may have saved before it. */
+/** The error of a save or nested call may report that nothing was executed, but the handler may have saved earlier. */
 function afterHandler(error: unknown): unknown {
   return error instanceof RpcError && error.reason !== 'APPLICATION' ? error.asMaybeExecuted() : error;
 }

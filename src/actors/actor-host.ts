@@ -9,7 +9,7 @@ import type { ShardHost } from './shard.js';
 import { subscribe } from './subscription.js';
 import { Tenure } from './tenure.js';
 
-/** One actor type on one worker: it passes calls to their actors, and begins a new `Tenure` whenever one has ended. */
+/** One actor type on one worker. It dispatches calls to their actors, and starts a new `Tenure` whenever one ends. */
 export class ActorHost implements Attachment, ShardHost {
   readonly servesWhileDraining = true;
   readonly handlers: Record<string, UntypedHandler> = {};
@@ -23,7 +23,7 @@ export class ActorHost implements Attachment, ShardHost {
   /** Resolves when the latest tenure has ended and its lease is revoked. */
   private released: Promise<void> = Promise.resolve();
   /** Why the last tenure could not begin or has failed. */
-  private problem: { readonly message: string; readonly refusal: RpcError | undefined } | undefined;
+  private problem: { readonly message: string; readonly rejection: RpcError | undefined } | undefined;
   private readonly stopping = new AbortController();
   private readonly settled = deferred<void>();
   private timer: Timer | undefined;
@@ -44,7 +44,7 @@ export class ActorHost implements Attachment, ShardHost {
   start(): void {
     this.sweptAtMs = this.worker.clock.nowMs();
     this.tick();
-    void this.takePart();
+    void this.runTenures();
   }
 
   ready(): Promise<void> {
@@ -91,7 +91,7 @@ export class ActorHost implements Attachment, ShardHost {
 
   private redirection(shard: number): RpcError {
     const { tenure, problem, settings } = this;
-    if (problem?.refusal !== undefined && tenure?.hasJoined !== true) return asRejection(problem.refusal.copy());
+    if (problem?.rejection !== undefined && tenure?.hasJoined !== true) return asRejection(problem.rejection.copy());
     const isCurrent = tenure?.lease.isHeld === true;
     const owner = isCurrent ? tenure.ownerOf(shard) : undefined;
     const worker = owner === this.worker.id ? undefined : owner;
@@ -102,7 +102,7 @@ export class ActorHost implements Attachment, ShardHost {
     return asRejection(RpcError.of('ACTOR_MOVED', message, worker === undefined ? {} : { details: { worker } }));
   }
 
-  private async takePart(): Promise<void> {
+  private async runTenures(): Promise<void> {
     const { signal } = this.stopping;
     while (!signal.aborted) {
       try {
@@ -110,7 +110,7 @@ export class ActorHost implements Attachment, ShardHost {
       } catch (error) {
         if (!signal.aborted) this.report(error);
       }
-      await pause(this.worker.clock, this.problem?.refusal === undefined ? RETRY_MS : REFUSED_RETRY_MS, signal);
+      await pause(this.worker.clock, this.problem?.rejection === undefined ? RETRY_MS : REJECTED_RETRY_MS, signal);
     }
   }
 
@@ -137,22 +137,27 @@ export class ActorHost implements Attachment, ShardHost {
     }
   }
 
-  /** Logs each problem once. Callers get one that needs an operator, instead of waiting for their deadlines. */
+  /**
+   * Logs each problem once. A problem that needs an operator is returned to callers, so they do not wait for a timeout.
+   */
   private report(error: unknown): void {
     const { name, rights } = this.settings;
     let message = messageOf(error);
-    let refusal: RpcError | undefined;
+    let rejection: RpcError | undefined;
     if (error instanceof RpcError && error.reason === 'FORBIDDEN') {
       message = `worker ${this.worker.id} lacks the permissions for the actors of ${name}; run \`${grantCommand(rights)}\``;
     }
     if (error instanceof FlotillaError || (error instanceof RpcError && isRefusal(error))) {
-      refusal = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
+      rejection = new RpcError('FAILED_PRECONDITION', message, { maybeExecuted: false });
       this.settled.resolve();
     }
     if (message !== this.problem?.message) {
-      this.worker.logger[refusal ? 'error' : 'warn']({ type: name, error: message }, 'the worker cannot serve actors');
+      this.worker.logger[rejection ? 'error' : 'warn'](
+        { type: name, error: message },
+        'the worker cannot serve actors',
+      );
     }
-    this.problem = { message, refusal };
+    this.problem = { message, rejection };
   }
 
   /** Deactivates the actors that are stuck or idle. */
@@ -188,5 +193,5 @@ function badKey({ method }: CallContext): RpcError {
 const KEY_CHARS_MAX = 512;
 const TICK_MS_MAX = 1_000;
 const RETRY_MS = 100;
-const REFUSED_RETRY_MS = 1_000;
+const REJECTED_RETRY_MS = 1_000;
 const REVOKE_MS = 1_000;

@@ -18,7 +18,11 @@ export interface Actor<State> {
    * other error, such as `KV_TOO_LARGE` or `KV_FULL`, nothing has changed.
    */
   save(state: State): Promise<void>;
-  /** Deletes the stored state and returns to the initial one. @throws RpcError as {@link save} */
+  /**
+   * Deletes the stored state and resets to the initial state.
+   *
+   * @throws RpcError as {@link save}
+   */
   clear(): Promise<void>;
 }
 
@@ -42,11 +46,11 @@ export interface ActorOptions<M extends ActorMethods, State> {
   /** Returns the state of an actor that has saved none. */
   readonly state: (key: string) => State;
   readonly handlers: ActorHandlers<M, NoInfer<State>>;
-  /** Where the state is saved. Default: the metadata, as one value for each actor. */
+  /** Where the state is saved. Default: the metadata store, one value per actor. */
   readonly store?: ActorStore | undefined;
   /**
-   * How long the actors of a dead worker are unavailable, 500 ms to 10 minutes. With less, shorter pauses of a worker or of the
-   * directors deactivate its actors. Default 5 s.
+   * How long the actors of a dead worker are unavailable, 500 ms to 10 minutes. With a lower value, shorter pauses of a
+   * worker or of the directors deactivate its actors. Default 5 s.
    */
   readonly leaseMs?: Duration | undefined;
   /** An actor without calls and streams is deactivated after this time, or up to 50 % later. Default 60 s. */
@@ -55,14 +59,17 @@ export interface ActorOptions<M extends ActorMethods, State> {
   readonly handlerTimeoutMs?: Duration | undefined;
   /** Maximum number of calls that wait for one actor. More fail with `OVERLOADED`. Default 1,000. */
   readonly mailboxMax?: number | undefined;
-  /** Maximum number of active actors of this type on one worker. Calls to more fail with `OVERLOADED`. Default 1,000,000. */
+  /**
+   * Maximum number of active actors of this type on one worker. Calls to further actors fail with `OVERLOADED`. Default
+   * 1,000,000.
+   */
   readonly actorsMax?: number | undefined;
 }
 
-/** The options of an actor type after the check, with defaults filled in. */
+/** The validated options of an actor type, with defaults filled in. */
 export interface ActorSettings {
   readonly name: string;
-  /** The beginning of the type's keys in the metadata. */
+  /** The prefix of the type's metadata keys. */
   readonly prefix: string;
   readonly rights: readonly string[];
   readonly state: (key: string) => unknown;

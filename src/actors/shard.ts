@@ -6,7 +6,7 @@ export interface ShardHost extends ActivationHost {
   activeCount: number;
 }
 
-/** What a shard needs of its `Tenure`. */
+/** The part of a `Tenure` that a shard uses. */
 export interface ShardHolder {
   readonly lease: { readonly isHeld: boolean };
   readonly store: ActorStore;
@@ -14,7 +14,9 @@ export interface ShardHolder {
   wake(): void;
 }
 
-/** The active actors of one claim on a shard. It is open, then closing until its running calls have ended, and then over. */
+/**
+ * The active actors of one claim on a shard. The shard is open, then closing until its running calls end, then over.
+ */
 export class Shard implements ActivationHome {
   readonly host: ShardHost;
   readonly number: number;
@@ -40,14 +42,15 @@ export class Shard implements ActivationHome {
     return this.holder.store;
   }
 
-  /** Whether no other worker can own the shard now. It reads the clock, so it is right after a pause too. */
+  /** Whether no other worker can own the shard now. It reads the clock, so it is correct even after a process pause. */
   get isHeld(): boolean {
     return !this.isOver && this.holder.lease.isHeld;
   }
 
   /**
-   * Whether a closing shard accepts a call that an actor waits for. Its running calls may depend on that one, and then could never
-   * end. Such calls are accepted only in every other interval, so that a steady flow of them cannot keep the shard here.
+   * Whether a closing shard accepts a nested call, one that an actor is waiting for. The shard's running calls may
+   * depend on it, and would deadlock otherwise. Nested calls are accepted only in alternate intervals, so that a steady
+   * stream of them cannot block the handover.
    */
   acceptsNested(key: string): boolean {
     const interval = Math.floor((this.host.worker.clock.nowMs() - this.closedAtMs) / NESTED_INTERVAL_MS);
@@ -71,7 +74,10 @@ export class Shard implements ActivationHome {
     if (!this.isOpen && this.busyCount === 0) this.drop('it has moved to another worker');
   }
 
-  /** The late save could overwrite those of the actor's next activation, so that one needs a new claim with a higher token. */
+  /**
+   * A late save could overwrite those of the actor's next activation, which therefore needs a new claim with a higher
+   * token.
+   */
   taint(): void {
     this.isTainted = true;
     this.close();
@@ -86,7 +92,7 @@ export class Shard implements ActivationHome {
     else for (const actor of this.actors.values()) actor.rejectWaiting('it is moving to another worker');
   }
 
-  /** Deactivates all actors, whatever they do. */
+  /** Deactivates all actors, even busy ones. */
   drop(why: string): void {
     if (this.isOver) return;
     this.isOpen = false;
@@ -96,5 +102,5 @@ export class Shard implements ActivationHome {
   }
 }
 
-/** Longer than the longest pause between the attempts of a client. */
+/** Longer than a client's maximum backoff. */
 const NESTED_INTERVAL_MS = 250;

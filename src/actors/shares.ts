@@ -1,4 +1,4 @@
-/** What one worker has to do so that all have their shares. */
+/** What one worker must do to balance the shards. */
 export interface Plan {
   /** The number of shards that it should own. */
   readonly share: number;
@@ -9,11 +9,11 @@ export interface Plan {
 }
 
 /**
- * Divides the shards evenly. The oldest members get the remainder, so no share grows when a member joins, and shards move only to
- * that member. Members with the same view claim different shards.
+ * Divides the shards evenly. The oldest members get the remainder, so no share grows when a member joins, and shards
+ * move only to that member. Members with the same view claim different shards.
  *
  * @param members their leases, the oldest first
- * @param owners for each shard the lease of its owner, who may have stopped being a member
+ * @param owners the lease of each shard's owner, which may not be a member any more
  */
 export function planFor(self: number, members: readonly number[], owners: readonly (number | undefined)[]): Plan {
   const free: number[] = [];

@@ -4,8 +4,8 @@ import { decodeMessage, encodeMessage, joinedMessage } from '../rpc/index.js';
 import { shardOfKey } from './definition/index.js';
 
 /**
- * Holds the state of one actor type. For each key it must remember the highest token that `load` or `save` has brought, also while
- * the key has no state, and compare and update it atomically with the state.
+ * Holds the state of one actor type. For each key it must remember the highest token passed to `load` or `save`, even
+ * while the key has no state, and compare and update it atomically with the state.
  */
 export interface ActorStore {
   /** Raises the key's token to `token`, and returns its latest state; `undefined` when it has none. */
@@ -52,5 +52,5 @@ export function decodeState(stored: Uint8Array): unknown {
   return decodeMessage(Buffer.from(stored.buffer, stored.byteOffset, stored.length), 1, stored.length);
 }
 
-/** Of states, claims and members. */
+/** The format version of states, claims and members. */
 export const FORMAT = 1;

@@ -11,9 +11,9 @@ interface Claim {
 }
 
 /**
- * A worker's part in an actor type for the life of one lease: it follows the members and the claims on shards, and claims and
- * releases shards until it has its share. What it owns is taken only from the watch, so a write with an unknown outcome needs no
- * special treatment.
+ * A worker's membership in an actor type for the lifetime of one lease. It watches the members and the shard claims,
+ * and claims and releases shards until it has its share. Ownership is derived only from the watch, so a write with an
+ * unknown outcome needs no special handling.
  */
 export class Tenure {
   /** The shards that this worker has claimed, by number. */
@@ -31,7 +31,10 @@ export class Tenure {
   private writtenRevision = 0;
   private isLeaving = false;
 
-  /** @param owners the keys under `owners/` @throws FlotillaError `FORMAT_UNSUPPORTED` */
+  /**
+   * @param owners the keys under `owners/`
+   * @throws FlotillaError `FORMAT_UNSUPPORTED`
+   */
   constructor(host: ShardHost, metadata: Metadata, lease: MetadataLease, owners: RangeResult) {
     this.host = host;
     this.metadata = metadata;
@@ -42,7 +45,7 @@ export class Tenure {
   }
 
   /**
-   * Takes part until the lease is lost, {@link end} is called, or all shards are released after {@link leave}.
+   * Runs until the lease is lost, {@link end} is called, or all shards are released after {@link leave}.
    *
    * @param onSettled called whenever all members have their shares
    */
@@ -117,7 +120,7 @@ export class Tenure {
       try {
         const result = transaction && (await this.metadata.txn(transaction, WRITE));
         if (result?.succeeded === true) this.writtenRevision = result.revision;
-        // A condition fails only because of a change that the watch has yet to bring.
+        // A condition fails only because of a change that the watch has yet to deliver.
         await this.changed.promise;
       } catch (thrown) {
         if (isRefusal(RpcError.from(thrown))) throw thrown;
@@ -159,6 +162,6 @@ export class Tenure {
 
 /** A handover must not wait behind the saves of busy actors. */
 const WRITE = { priority: 'high' } as const;
-/** Shards in one transaction, which has at most 128 operations. */
+/** Maximum number of shards per transaction, which is limited to 128 operations. */
 const BATCH_MAX = 64;
 const RETRY_MS = 100;

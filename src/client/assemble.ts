@@ -27,7 +27,7 @@ import type { WorkerLink } from './workers/link.js';
 import { LinkSet } from './workers/link-set.js';
 import { OutlierDetector } from './workers/outlier-detection.js';
 
-/** The parts that every kind of client needs. The sockets are open already. */
+/** Dependencies shared by every kind of client. The sockets are already open. */
 export interface CommonParts {
   readonly runtime: Pick<NodeRuntime, 'clock' | 'random' | 'logger' | 'resolve'>;
   readonly settings: Pick<ClientSettings, 'balancing' | 'network' | 'outlier' | 'reconnect' | 'retry' | 'rpc'>;
@@ -35,11 +35,11 @@ export interface CommonParts {
   readonly open: (target: ChannelTarget) => NodeChannel;
   /** Replaces the strategy that `settings.balancing` names. */
   readonly strategy: Strategy | undefined;
-  /** Knows the certificates that the cluster denies. Without it, only the node's own deny list counts. */
+  /** Holds the cluster's certificate deny list. Without it, only the node's own deny list applies. */
   readonly access?: AccessControl | undefined;
-  /** Measures the sockets, unless they are those of another node. */
+  /** Returns the socket metrics. Absent if the sockets belong to another node. */
   readonly measure?: (() => readonly Metric[]) | undefined;
-  /** Counts the loops of users over the changes of the registry. */
+  /** Counts the application's active `registry.watch()` loops. */
   readonly watches?: { count: number } | undefined;
   /** Closes the sockets. */
   readonly dispose: () => Promise<void>;
@@ -66,7 +66,7 @@ export interface ClusterClientDependencies {
   readonly dispose: () => Promise<void>;
 }
 
-/** Creates the parts that every kind of client needs. The sockets can be simulated ones. */
+/** Creates the dependencies shared by every kind of client. The sockets may be simulated. */
 export function commonParts({ settings, directors, strategy }: CheckedOptions, runtime: NodeRuntime): CommonParts {
   const open = channelOpener(runtime, settings);
   const dispose = () => closeSockets(runtime, 'closed by the client');
@@ -83,7 +83,7 @@ export function assembleClient(
   const { runtime, settings, open } = options;
   const { clock, random, logger } = runtime;
   const table = new WorkerTable();
-  // One owner of the connections to directors: the registry, the metadata and the administration share them.
+  // The registry, metadata and admin clients share one pool of director connections.
   const channels = new ChannelPool(open, clock);
   const watcher = registryWatcher(options, channels, table, () => workersToAsk(table, links.links()));
   const reporter = new ClientReporter(watcher, clock);
@@ -139,7 +139,10 @@ export function assembleClient(
   return { table, env, registry, watcher, accessFollower, measure, openMetadata, interceptors, dispose };
 }
 
-/** Follows the registry into `table`. When no known director has a leader, it asks them and `workers` for other directors. */
+/**
+ * Mirrors the registry into `table`. If no known director has a leader, discovers other directors through the known
+ * ones and through `workers`.
+ */
 function registryWatcher(
   { runtime, settings, directors }: CommonParts,
   channels: ChannelPool,
@@ -149,7 +152,7 @@ function registryWatcher(
   return new RegistryWatcher({ ...runtime, directors, channels, table, reconnect: settings.reconnect, workers });
 }
 
-/** The workers that have a connection, which are probably alive; without any, all of them. */
+/** Returns the connected workers, which are probably alive, or all workers if none is connected. */
 function workersToAsk(table: WorkerTable, links: readonly WorkerLink[]): readonly WorkerRecord[] {
   const connected = links.filter(({ channel }) => channel.state === 'ready').map(({ record }) => record);
   return connected.length > 0 ? connected : table.list();
@@ -206,7 +209,7 @@ export function assembleRegistry(options: CommonParts): {
   return { registry: new WorkerRegistry({ table, watcher, router, watches, dispose }), watcher, start };
 }
 
-/** Keeps the deny list of a client up to date. `undefined` when only the node's own deny list counts. */
+/** Keeps the deny list of a client up to date. `undefined` when only the node's own deny list applies. */
 function accessFollowerOf(
   { runtime, settings, access: control }: CommonParts,
   channels: ChannelPool,

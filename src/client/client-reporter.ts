@@ -11,9 +11,9 @@ export interface QueueReport {
 }
 
 /**
- * Tells the director about failures that only this client sees, so that operators can see them: calls of methods that no worker
- * serves, and workers that were ejected. It sends at most one small message in ten seconds, and none while there is nothing to
- * tell. While calls are in the queue, it also reports them every second. A report that does not arrive is not repeated.
+ * Reports to the director, for operators, the failures that only this client can observe: calls to methods that no
+ * worker serves, and ejected workers. It sends at most one small message every 10 s, and none if there is nothing to
+ * report. While calls are queued, it also reports the queue every second. Lost reports are not retried.
  */
 export class ClientReporter {
   private readonly watcher: Pick<RegistryWatcher, 'director' | 'isConnected'>;
@@ -56,7 +56,7 @@ export class ClientReporter {
     this.queueTimer = this.clock.setTimer(QUEUES_MS, report, { unref: true });
   }
 
-  /** Sends what was not told yet, and waits for a moment until it has arrived: many programs end after a failed call. */
+  /** Flushes the pending report and waits briefly for its delivery, because many programs exit after a failed call. */
   async close(): Promise<void> {
     this.isClosed = true;
     this.queueTimer?.cancel();
@@ -95,7 +95,7 @@ export class ClientReporter {
 }
 
 const REPORT = methodRef(RegistryService, 'report');
-/** The first report comes soon, so that an operator sees a failure while it is new. */
+/** The first report is sent early, so that an operator sees a new failure promptly. */
 const FIRST_MS = 500;
 const PAUSE_MS = 10_000;
 const TIMEOUT_MS = 5_000;

@@ -50,8 +50,8 @@ type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
  * - *Calls by definition*: `service` returns the typed client of a service. That client uses `unary`, `serverStream`,
  *   `clientStream` and `bidiStream`, which you only need to call yourself when you have no service definition.
  * - *Calls by name*: `callWorker` calls one worker, `callAllWorkers` calls every worker that matches.
- * - *The cluster*: `registry`, `workers` and `stats` answer at once from what the client knows. `status`, `members`,
- *   `admin` and `metadata` send requests to directors.
+ * - *The cluster*: `registry`, `workers` and `stats` return immediately from local state. `status`, `members`, `admin`
+ *   and `metadata` send requests to directors.
  * - *Closing*: `drain` lets calls finish and closes the client, `close` does not wait for them.
  */
 export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposable {
@@ -79,7 +79,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
    * Connects to a director, copies its worker registry and keeps the copy up to date.
    *
    * @throws RpcError `CONNECT_FAILED` when no director answers within `connectTimeoutMs`, `UNAUTHENTICATED` when one
-   * refuses the certificate; FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID`, `CERT_MISSING`, `CERT_INVALID`
+   *   rejects the certificate; FlotillaError `OPTION_INVALID`, `ADDRESS_INVALID`, `CERT_MISSING`, `CERT_INVALID`
    */
   static async connect(options: ClusterClientOptions): Promise<ClusterClient> {
     const { connectTimeoutMs, slowStartMs, warmMax } = clientNumbers(options);
@@ -125,11 +125,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
-   * Calls a unary method by its full name, `service.method`. The workers tell whether the method is idempotent.
+   * Calls a unary method by its full name, `service.method`. Whether it is idempotent is taken from the registry.
    *
    * @param filter the workers that may serve the call; overrides `options.filter`
    * @throws RpcError `NO_WORKER` when no worker serves the method and matches, `METHOD_UNKNOWN` when all workers of the
-   * service lack the method, `KIND_MISMATCH` when it is a streaming method, and every error that a call can fail with
+   *   service lack the method, `KIND_MISMATCH` when it is a streaming method, and every error that a call can fail with
    */
   callWorker(method: string, input: unknown, filter?: string, options?: ClusterCallOptions): Promise<unknown> {
     const ref = this.env.router.advertised(method) ?? { name: method, definition: UNADVERTISED };
@@ -177,22 +177,22 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return this.registry.workers(filter);
   }
 
-  /** Asks the director that this client is connected to for its own status and that of the cluster. */
+  /** Returns the status of the connected director and of the cluster. */
   async status(options?: ClusterCallOptions): Promise<ClusterStatus> {
     return (await this.askDirector(STATUS, options)) as ClusterStatus;
   }
 
-  /** Asks the director that this client is connected to for all directors and workers. */
+  /** Returns all directors and workers, as reported by the connected director. */
   async members(options?: ClusterCallOptions): Promise<readonly ClusterMember[]> {
     return ((await this.askDirector(MEMBERS, options)) as { readonly members: readonly ClusterMember[] }).members;
   }
 
-  /** Returns what the client measures; `formatMetrics` makes text of it. */
+  /** Returns the client's metrics. `formatMetrics` renders them as text. */
   metrics(): readonly Metric[] {
     return [...this.deps.measure(), ...clientMetrics(this.env, this.stats())];
   }
 
-  /** Returns the client's counters and the state of each worker at this moment. */
+  /** Returns a snapshot of the client's counters and of each worker's state. */
   stats(): ClientStats {
     return clientStats(this.env, this.deps.watcher.isConnected);
   }
@@ -262,11 +262,11 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
     return idle;
   }
 
-  /** Fails calls in progress with `CLOSED` and closes all connections. May be called more than once. */
+  /** Fails in-flight calls with `CLOSED` and closes all connections. May be called more than once. */
   async close(): Promise<void> {
     this.env.closed = true;
     this.env.waiting.close();
-    // The report needs the connection to the director that the registry is followed at.
+    // The report is sent over the registry's director connection.
     const registryClosed = this.env.reporter.close().then(() => this.registry.close());
     await Promise.all([registryClosed, this.env.links.close(), this.openedMetadata?.close()]);
     await this.deps.accessFollower?.close();
@@ -290,7 +290,7 @@ export class ClusterClient implements Caller<ClusterCallOptions>, AsyncDisposabl
   }
 
   /**
-   * Returns what stands for the present state of an input in a call that is made later.
+   * Snapshots an input for a call that is made later.
    *
    * @internal
    */
@@ -335,7 +335,7 @@ function withFilter(options: ClusterCallOptions | undefined, filter: string | un
   return Object.assign(checked, { filter: CALL_OPTIONS.argument('filter', filter) });
 }
 
-/** @param options a copy, which is changed */
+/** @param options a copy, which is modified in place */
 function withShard(options: ClusterCallOptions | undefined, shard: number): OwnedCallOptions {
   return options === undefined ? { shard } : Object.assign(options, { shard });
 }
@@ -345,7 +345,7 @@ function kindMismatch({ name, definition }: MethodRef): RpcError {
 }
 
 // All calls share one executor function for their promises, because a closure per call would cost more than the
-// promise. `new Promise` runs it at once, so the captured function is that of the promise that was just created.
+// promise. `new Promise` runs it synchronously, so the captured function is that of the promise that was just created.
 let capturedResolve: (value: unknown) => void = () => undefined;
 
 function captureResolve(resolve: (value: unknown) => void): void {
@@ -355,6 +355,6 @@ function captureResolve(resolve: (value: unknown) => void): void {
 const UNADVERTISED = { kind: 'unary' } as const;
 const STATUS = methodRef(ClusterService, 'status');
 const MEMBERS = methodRef(ClusterService, 'members');
-/** Time for questions about the cluster. They wait for a director while the client changes to another one. */
+/** Timeout of cluster queries. They wait while the client fails over to another director. */
 const ASK_TIMEOUT_MS = 10_000;
 const DRAIN_POLL_MS = 10;

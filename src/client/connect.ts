@@ -34,7 +34,7 @@ export async function connectWorkerRegistry(options: DirectoryOptions): Promise<
   return registry;
 }
 
-/** Checks the options, opens the client's sockets and creates the parts that every kind of client needs. */
+/** Validates the options, opens the client's sockets and creates the dependencies shared by every kind of client. */
 export async function openParts(options: ClusterClientOptions): Promise<CommonParts> {
   const checked = checkOptions(options);
   const runtime = await openNode(checked.node);

@@ -18,14 +18,18 @@ import type { ClusterClient } from './cluster-client.js';
 declare module '../rpc/service.js' {
   interface CallContext {
     /**
-     * Calls other services of the cluster and uses its metadata, with the certificate of this node. All that ends with the call
-     * that the handler serves: at its deadline, and when it is cancelled. Workers need rights for it (`flotilla access set`).
+     * Calls other services and uses the cluster's metadata with this node's certificate. Its operations end with the
+     * handler's own call, at the deadline or on cancellation. Workers need permissions for them (`flotilla access
+     * set`).
      */
     readonly client: ContextClient;
   }
 }
 
-/** Lists the turns of actors that wait for a call, separated by commas, so that an actor can reject a call that it waits for. */
+/**
+ * Comma-separated ids of the actor turns that are waiting for this call. An actor uses it to reject a call that would
+ * deadlock.
+ */
 export const CHAIN_HEADER = 'flotilla-chain';
 
 /** The context of a call that an actor serves. */
@@ -35,7 +39,7 @@ export interface ChainedContext extends CallContext {
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
-/** What a handler needs of the client of its node. */
+/** The part of a node's client that handlers use. */
 export interface ClientOfNode {
   /** The client, which may have no list of workers yet. */
   readonly client: ClusterClient;
@@ -45,7 +49,7 @@ export interface ClientOfNode {
   ready(): Promise<ClusterClient>;
 }
 
-/** The cluster as the handler of one call uses it: `context.client`. Calls have the options of a `ClusterClient`. */
+/** The cluster client of one handler invocation: `context.client`. Calls have the options of a `ClusterClient`. */
 export class ContextClient implements Caller<ClusterCallOptions> {
   private readonly node: ClientOfNode;
   private readonly context: CallContext;
@@ -55,7 +59,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     this.context = context;
   }
 
-  /** The cluster's metadata store. What waits for it stops when the call ends. */
+  /** The cluster's metadata store. Pending operations are cancelled when the call ends. */
   get metadata(): Metadata {
     return this.node.client.metadata.within(this.context);
   }
@@ -107,7 +111,7 @@ export class ContextClient implements Caller<ClusterCallOptions> {
     );
   }
 
-  /** Makes a call as soon as the client has its list of workers, with the input and options as they are now. */
+  /** Snapshots the input and options, and makes the call as soon as the client has its worker list. */
   private async whenReady<Result>(
     kind: MethodKind,
     input: unknown,

@@ -3,12 +3,12 @@ import { RpcError } from '../base/index.js';
 import type { RegistryWatcher } from '../registry/index.js';
 import type { CallOptions, MethodRef, NodeChannel } from '../rpc/index.js';
 import type { CallEnvironment } from './calls/environment.js';
-import { costNothing } from './calls/retries.js';
+import { causedNoLoad } from './calls/retries.js';
 
 /**
  * Sends calls to the director from which the client currently receives the registry. A call that certainly did not
- * reach a director is retried until its deadline, for example while the client changes directors, or when its director
- * refuses the call. It fails with `NOT_CONNECTED` if no director could be reached in that time.
+ * reach a director is retried until its deadline, for example while the client fails over to another director, or when
+ * its director rejects the call. It fails with `NOT_CONNECTED` if no director could be reached in that time.
  */
 export class FollowedDirector implements DirectorCaller {
   private readonly watcher: RegistryWatcher;
@@ -71,7 +71,7 @@ export class FollowedDirector implements DirectorCaller {
   private director(): NodeChannel {
     const { watcher } = this;
     if (watcher.closed.aborted) throw RpcError.of('CLOSED', 'the client was closed');
-    // A director that has not sent the registry yet may be dead, and a call to it would notice that late.
+    // A director that has not sent the registry yet may be dead, and a call to it would be slow to fail.
     if (watcher.isConnected && watcher.director !== undefined) return watcher.director;
     const cause = watcher.lastError;
     const why = cause === undefined ? '' : `: ${cause.message}`;
@@ -110,13 +110,13 @@ export class FollowedDirector implements DirectorCaller {
 
 /** Whether the call certainly was not executed and another director, or the same one later, may accept it. */
 function mayRetry(error: RpcError): boolean {
-  return error.retryable && !error.maybeExecuted && (costNothing(error) || error.reason === 'CONNECTION_LOST');
+  return error.retryable && !error.maybeExecuted && (causedNoLoad(error) || error.reason === 'CONNECTION_LOST');
 }
 
-/** Whether the call or its answer was lost, with the director or with the leader that it has asked. */
+/** Whether the call or its reply was lost, along with the director or the leader that it forwarded to. */
 function isLoss(error: RpcError): boolean {
   const { reason, retryable } = error;
-  return retryable && (costNothing(error) || reason === 'CONNECTION_LOST' || reason === 'PROPOSAL_UNKNOWN');
+  return retryable && (causedNoLoad(error) || reason === 'CONNECTION_LOST' || reason === 'PROPOSAL_UNKNOWN');
 }
 
 /** The time between two attempts. */

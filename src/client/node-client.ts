@@ -17,8 +17,8 @@ export interface NodeClientOptions {
 }
 
 /**
- * The client of a node that serves calls. It begins to follow the registry when it is first used, so that nodes that only serve
- * cost the directors nothing more.
+ * The client of a node that serves calls. It starts watching the registry on first use, so nodes that only serve put no
+ * extra load on the directors.
  */
 export class NodeClient implements ClientOfNode {
   isReady = false;
@@ -35,7 +35,7 @@ export class NodeClient implements ClientOfNode {
     return this.opened;
   }
 
-  /** @throws RpcError `CONNECT_FAILED` when no director answers within ten seconds */
+  /** @throws RpcError `CONNECT_FAILED` when no director answers within 10 s */
   async ready(): Promise<ClusterClient> {
     const { client } = this;
     if (!this.isReady) {
@@ -71,7 +71,7 @@ export class NodeClient implements ClientOfNode {
       directors: directors(),
       open: channelOpener(runtime, settings),
       strategy: undefined,
-      // Users may close the client that they got. The next use opens another one.
+      // The application may close this client. The next use opens a new one.
       dispose: async () => {
         this.opened = undefined;
         this.isReady = false;

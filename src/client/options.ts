@@ -17,26 +17,26 @@ import type { SessionStore, TlsOptions } from '../transport/index.js';
 import type { Strategy } from './balancing/strategy.js';
 
 /**
- * Options of everything that connects to a cluster. They include groups of `Options`: `{ retry: { attemptsMax: 2 }
- * }`.
+ * Options shared by everything that connects to a cluster. They include the groups of `Options`, such as `{ retry: {
+ * attemptsMax: 2 } }`.
  */
 export interface DirectoryOptions extends ClientGroups {
-  /** Addresses of directors as `HOST:PORT`, in a list or separated by commas. One that can be reached is enough. */
+  /** Director addresses as `HOST:PORT`, in an array or separated by commas. One reachable director is enough. */
   readonly directors: string | readonly string[];
-  /** The client's certificate, its private key and the certificate of the authority. */
+  /** The client's certificate, its private key and the CA certificate. */
   readonly tls: TlsOptions;
-  /** How the worker of a call is picked: the name of a built-in strategy or your own. Default `leastConnections`. */
+  /** The load-balancing strategy: the name of a built-in one, or a custom one. Default `leastConnections`. */
   readonly strategy?: StrategyName | Strategy | undefined;
   /**
-   * Prefers workers whose tag `zone` has this value. Others get calls when none of these is usable or they are
+   * Prefers workers whose `zone` tag has this value. Others get calls when none of these is usable or they are
    * overloaded.
    */
   readonly zone?: string | undefined;
-  /** The time in which a director must have answered, in milliseconds. Default 10,000. */
+  /** Maximum time to wait for a director to respond, in milliseconds. Default 10,000. */
   readonly connectTimeoutMs?: number | undefined;
   /**
    * Where TLS sessions are kept for resumption: `memory` (default) keeps them until the client is closed, the path of a
-   * file keeps them for the next process, and a `SessionStore` is your own way to keep them.
+   * file keeps them for the next process, and a `SessionStore` is a custom store.
    */
   readonly sessions?: string | SessionStore | undefined;
   /** The local address of the client's socket. Default `0.0.0.0:0`, or `[::]:0` when a director has an IPv6 address or a name. */
@@ -51,18 +51,18 @@ export interface ClusterClientOptions extends DirectoryOptions {
   readonly interceptors?: readonly ClientInterceptor<ClusterCallOptions>[] | undefined;
   /**
    * The number of workers that the client connects to as soon as it knows them. It connects to the others with their
-   * first call. `true` (default) means 16, `false` means 0. A larger number spares more first calls the handshake, and
-   * costs a connection per worker.
+   * first call. `true` (default) means 16, `false` means 0. A larger number saves more first calls a handshake, at the
+   * cost of a connection per worker.
    */
   readonly warmConnections?: boolean | number | undefined;
   /**
-   * The length of a new worker's slow start in milliseconds: its share of the calls grows during that time. Default
-   * 3,000. With 0 it gets its full share at once, which may overload a worker that has just started.
+   * Duration of a new worker's slow start in milliseconds, during which its share of the calls ramps up. Default 3,000.
+   * With 0 it gets its full share immediately, which may overload a worker that has just started.
    */
   readonly slowStartMs?: number | undefined;
 }
 
-/** The valid options that every kind of client uses. */
+/** The validated options that every kind of client uses. */
 export interface CheckedOptions {
   readonly settings: ClientSettings;
   readonly directors: readonly SocketAddress[];

@@ -8,7 +8,7 @@ import type { WorkerLink } from './workers/link.js';
 export interface ClientStats extends CallCounters {
   /** The number of calls that wait for a worker or for their next attempt. */
   readonly waiting: number;
-  /** Whether a director keeps the registry up to date at the moment. */
+  /** Whether a director is currently keeping the registry up to date. */
   readonly directorConnected: boolean;
   /**
    * The latencies of unary calls to all workers so far. Each attempt counts; health pings count in the class `control`.
@@ -22,13 +22,13 @@ export interface WorkerStats {
   readonly id: string;
   readonly address: string;
   readonly connection: NodeChannelState;
-  /** The number of calls in progress at the worker. */
+  /** The number of in-flight calls at the worker. */
   readonly outstanding: number;
   /** The number of attempts that were sent to the worker since it appeared. */
   readonly calls: number;
-  /** The exponentially weighted mean of the latency. */
+  /** The exponentially weighted moving average of the latency. */
   readonly latencyMs: number;
-  /** Whether the worker gets no calls for a while, because several have failed in a row. */
+  /** Whether the worker is temporarily ejected after consecutive failed calls. */
   readonly ejected: boolean;
   /** Whether the worker has not answered a health ping, or the cluster's failure detector suspects it. */
   readonly suspected: boolean;
@@ -38,7 +38,7 @@ export interface WorkerStats {
   readonly earlyData: boolean;
 }
 
-/** Returns a client's counters and the state of each worker at this moment. */
+/** Returns a snapshot of a client's counters and of each worker's state. */
 export function clientStats({ counters, links, waiting }: CallEnvironment, directorConnected: boolean): ClientStats {
   const workers = links
     .links()
@@ -63,10 +63,10 @@ function statsOf(link: WorkerLink): WorkerStats {
   };
 }
 
-/** What a client measures: its unary calls with all their attempts, and the workers that it knows. */
+/** Returns a client's metrics: unary calls, including all attempts, and known workers. */
 export function clientMetrics({ methods, counters }: CallEnvironment, stats: ClientStats): Metric[] {
   const calls = [...methods.values()].flatMap((method) => method.latencies());
-  const workers = (isMeant: (worker: WorkerStats) => boolean): number => stats.workers.filter(isMeant).length;
+  const workers = (matches: (worker: WorkerStats) => boolean): number => stats.workers.filter(matches).length;
   return [
     callDurations('client_call_duration_seconds', 'Duration of unary calls, including all attempts.', calls),
     ...countersOf(counters, 'client_'),

@@ -17,7 +17,7 @@ export interface SelectOptions {
 
 /** A worker that `WorkerRegistry` can select. In a `ClusterClient` it is the client's own link to the worker. */
 export interface SelectableWorker extends RoutedWorker {
-  /** Counts the beginning of a use as a call in progress. */
+  /** Counts the start of a use as an in-flight call. */
   countStart(): void;
   /** Counts the end of that use. */
   countEnd(): void;
@@ -27,7 +27,7 @@ export interface WorkerRegistryDependencies {
   readonly table: WorkerTable;
   readonly watcher: RegistryWatcher;
   readonly router: Router<SelectableWorker>;
-  /** Counts the loops over `watch` that are running. */
+  /** Counts the active `watch` loops. */
   readonly watches?: { count: number } | undefined;
   /** Closes the sockets, if the registry has its own. */
   readonly dispose: () => Promise<void>;
@@ -44,7 +44,7 @@ export class WorkerRegistry implements AsyncDisposable {
     this.deps = deps;
   }
 
-  /** Whether a director keeps this copy up to date at the moment. If not, it may be outdated. */
+  /** Whether a director is currently keeping this copy up to date. If not, it may be stale. */
   get connected(): boolean {
     return this.deps.watcher.isConnected;
   }
@@ -80,7 +80,7 @@ export class WorkerRegistry implements AsyncDisposable {
   }
 
   /**
-   * Selects a worker and passes it to `use`. Until `use` has ended it counts as a call in progress at that worker, so
+   * Selects a worker and passes it to `use`. Until `use` has ended it counts as an in-flight call at that worker, so
    * that `leastConnections` takes it into account.
    *
    * @throws RpcError `NO_WORKER`; FlotillaError `FILTER_INVALID`; what `use` throws

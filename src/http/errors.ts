@@ -49,7 +49,7 @@ export function errorResponse(error: RpcError, headers: Headers): Response {
   return new Response(JSON.stringify(errorJson(error)), { status, headers });
 }
 
-/** Whether `RpcError.from` has made the error of another one, such as that of a client interceptor. */
+/** Whether `RpcError.from` created the error by wrapping another, such as a client interceptor's. */
 function isWrapped({ code, cause }: RpcError): boolean {
   return code === 'UNKNOWN' && cause !== undefined && (!(cause instanceof RpcError) || isWrapped(cause));
 }

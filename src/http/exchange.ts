@@ -3,16 +3,16 @@ import type { ClusterCallOptions } from '../rpc/index.js';
 import { systemClock } from '../system/index.js';
 import { publicError, Rejection } from './errors.js';
 
-/** The lifetime of one request: it ends with its response, at its deadline, or when the HTTP client leaves. */
+/** The lifetime of one request: it ends with its response, at its deadline, or when the HTTP client disconnects. */
 export class Exchange {
   /** The headers of the response. */
   readonly headers: Headers = new Headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
-  /** Those of the handler's headers that the HTTP client may receive. */
+  /** The handler's headers that the HTTP client may receive. */
   readonly replyHeaders = new Map<string, string>();
   private readonly request: Request;
   private readonly logger: Logger;
   private readonly controller = new AbortController();
-  /** Is aborted when the call is cancelled. */
+  /** Aborted when the call is cancelled. */
   readonly signal: AbortSignal = this.controller.signal;
   private timer: Timer | undefined;
   private deadlineMs: number | undefined;
@@ -26,7 +26,10 @@ export class Exchange {
     if (request.signal.aborted) this.end();
   }
 
-  /** Runs what precedes the call, within the request's deadline. Without one, that alone has a default timeout. */
+  /**
+   * Runs the steps that precede the call, within the request's deadline. Without a deadline, only these steps get a
+   * default timeout.
+   */
   async prepare<T>(steps: () => Promise<T>): Promise<T> {
     const header = this.request.headers.get('connect-timeout-ms');
     if (header !== null && !/^\d{1,10}$/.test(header)) {

@@ -4,8 +4,8 @@ import { INTERNAL_PREFIX, type MethodRef, methodRef, type Service } from '../rpc
 import { Rejection } from './errors.js';
 
 /**
- * An entry of a gateway's list: a service, an actor type, or a name such as `text.count` or `text.*`. The kind of a method that
- * is listed by name is that which the workers advertise.
+ * An entry of a gateway's list: a service, an actor type, or a name such as `text.count` or `text.*`. A method listed
+ * by name has the kind that the workers advertise.
  */
 export type Exposed = Service | string;
 

@@ -43,8 +43,8 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
 }
 
 /**
- * Returns the user whom a gateway's `authenticate` has named for this call. HTTP clients cannot set it. Any node that may call
- * the method directly can, so grant that permission only to nodes that you trust.
+ * Returns the user that a gateway's `authenticate` returned for this call. HTTP clients cannot set it. Any node that
+ * may call the method directly can, so grant that permission only to nodes that you trust.
  */
 export function userOf({ headers }: Pick<CallContext, 'headers'>): string | undefined {
   return headers[USER_HEADER];
@@ -99,7 +99,7 @@ async function callHeaders(request: Request, method: string, settings: Settings)
   return headers;
 }
 
-/** A body that breaks off cancels the call, so that the handler does not take a part for the whole. */
+/** A truncated body cancels the call, so that the handler does not mistake partial input for complete input. */
 async function* abortOnError(inputs: AsyncIterable<unknown>, exchange: Exchange): AsyncGenerator<unknown> {
   try {
     yield* inputs;

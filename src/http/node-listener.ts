@@ -5,14 +5,14 @@ import { errorResponse } from './errors.js';
 import type { FetchHandler } from './gateway.js';
 
 /**
- * Adapts a Fetch handler to `node:http`, Express and Fastify. Bodies are streamed with backpressure, and the request's signal
- * is aborted when the client leaves. It must run before any middleware that reads the body.
+ * Adapts a Fetch handler to `node:http`, Express and Fastify. Bodies are streamed with backpressure, and the request's
+ * signal is aborted when the client disconnects. It must run before any middleware that reads the body.
  */
 export function toNodeListener(handler: FetchHandler): (request: IncomingMessage, response: ServerResponse) => void {
   const serve = (request: IncomingMessage, response: ServerResponse): void => {
     const left = new AbortController();
     response.once('close', () => response.writableFinished || left.abort());
-    // The client may have left while middleware ran.
+    // The client may have disconnected while middleware ran.
     if (request.socket.destroyed) left.abort();
     void answer(handler, request, left.signal)
       .then((answered) => send(answered, response, left.signal))
@@ -65,7 +65,7 @@ function bodyOf(incoming: IncomingMessage): ReadableStream<Uint8Array> {
 async function send({ status, headers, body }: Response, response: ServerResponse, left: AbortSignal): Promise<void> {
   response.statusCode = status;
   for (const [name, value] of headers) response.appendHeader(name, value);
-  // The first message of a stream may be far off.
+  // The first message of a stream may take a long time to arrive.
   if (headers.has('x-accel-buffering')) response.flushHeaders();
   for await (const chunk of body ?? []) {
     if (!response.write(chunk)) await once(response, 'drain', { signal: left });

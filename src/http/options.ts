@@ -15,9 +15,9 @@ export interface GatewayOptions {
   /** What HTTP clients may call. Nothing else is exposed. */
   readonly services: readonly Exposed[];
   /**
-   * Runs before the body is read, and returns the user, whom handlers get from `userOf(context)`. Without a user the call fails
-   * with `UNAUTHENTICATED`; throw an `RpcError` for another code. `method` is `service.method`. Default: all calls are admitted,
-   * and have no user.
+   * Runs before the body is read, and returns the user, which handlers get from `userOf(context)`. Without a user the
+   * call fails with `UNAUTHENTICATED`; throw an `RpcError` for another code. `method` is `service.method`. Default: all
+   * calls are admitted, and have no user.
    */
   readonly authenticate?: ((request: Request, method: string) => User | Promise<User>) | undefined;
   /** The path before `/SERVICE/METHOD`, such as `/rpc`, unless the framework removes it. Default: none. */

@@ -33,8 +33,8 @@ export function admitOrigin({ headers, method }: Request, url: URL, settings: Se
 }
 
 /**
- * Browsers send `sec-fetch-site` only to HTTPS and loopback. It is preferred, because it stays right behind a proxy that changes
- * the host. A request with neither header is not the POST of a browser.
+ * Browsers send `sec-fetch-site` only to HTTPS and loopback. It is preferred, because it stays correct behind a proxy
+ * that changes the host. A request with neither header is not a browser POST.
  */
 function isSameOrigin(site: string | null, origin: string | null, host: string): boolean {
   if (site !== null) return site === 'same-origin' || site === 'none';

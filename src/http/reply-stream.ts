@@ -27,8 +27,8 @@ export const EVENTS: Framing = {
 };
 
 /**
- * Responds immediately, because a subscription may be silent for long; the handler's headers therefore become trailers. A reply
- * is taken from the worker only when the HTTP client has taken the previous one.
+ * Responds immediately, because a subscription may stay silent for a long time; the handler's headers therefore become
+ * trailers. A reply is read from the worker only when the HTTP client has consumed the previous one.
  */
 export function streamResponse(exchange: Exchange, framing: Framing, replies: AsyncIterable<unknown>): Response {
   const iterator = replies[Symbol.asyncIterator]();
@@ -62,7 +62,8 @@ export function streamResponse(exchange: Exchange, framing: Framing, replies: As
     controller.close();
     stop();
   };
-  // The worker's slot is free only when the iterator has ended, and a client that has left or stalls never reads that far.
+  // The worker's slot is free only when the iterator has ended, and a client that has disconnected or stalled never
+  // reads that far.
   exchange.signal.addEventListener('abort', () => {
     clearInterval(timer);
     iterator.return?.().catch(() => undefined);

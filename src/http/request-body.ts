@@ -9,8 +9,8 @@ import type { Settings } from './options.js';
 export type Format = 'json' | 'query' | 'connect' | 'lines' | 'bytes';
 
 /**
- * A page can POST to another site without a preflight only with the content types of forms, or without one. None of them is
- * accepted. It can always send a GET, so that is limited to `EventSource`, which repeats its call anyway.
+ * A page can POST to another site without a preflight only with the content types of forms, or without one. None of
+ * them is accepted. It can always send a GET, so that is limited to `EventSource`, which retries its call anyway.
  *
  * @throws RpcError `KIND_MISMATCH`, `MESSAGE_UNDECODABLE`, `METHOD_UNKNOWN`
  */
@@ -57,7 +57,7 @@ export async function readInput(request: Request, format: Format, { messageBytes
   }
 }
 
-/** The inputs of a client stream. The body is read only as fast as the worker takes them. */
+/** The inputs of a client stream. The body is read only as fast as the worker consumes them. */
 export async function* readInputs(request: Request, format: Format, settings: Settings): AsyncGenerator<unknown> {
   const { messageBytesMax, uploadBytesMax } = settings;
   const chunks = limited(request, uploadBytesMax, 'upload');

@@ -3,7 +3,7 @@ import type { ClusterClient } from '../client/index.js';
 import type { Policy } from './plan.js';
 import { cronTimetable, intervalTimetable, type Timetable } from './timetable.js';
 
-/** Give either `every` or `cron`. */
+/** Set either `every` or `cron`. */
 export interface ScheduleOptions {
   /** An interval of at least 100 ms. Runs are due at its multiples since the Unix epoch, so `'1h'` means on the hour in UTC. */
   readonly every?: Duration | undefined;

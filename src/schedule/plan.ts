@@ -1,7 +1,7 @@
 import type { JobState } from './state.js';
 import { latestOccurrence, type Timetable } from './timetable.js';
 
-/** The checked options of a job that decide what runs. */
+/** The validated job options that decide which occurrences run. */
 export interface Policy {
   readonly timetable: Timetable;
   readonly missed: 'latest' | 'all' | 'skip';

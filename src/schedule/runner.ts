@@ -21,8 +21,8 @@ interface Ending {
 }
 
 /**
- * One worker's part in a job. It sleeps until an occurrence is due, and competes for it with a compare-and-swap on the job's state.
- * So a job costs the directors nothing between its runs.
+ * Runs a job on one worker. It sleeps until an occurrence is due, and competes for it with a compare-and-swap on the
+ * job's state, so a job puts no load on the directors between runs.
  */
 export class JobRunner implements Attachment {
   private readonly job: Job;
@@ -152,7 +152,7 @@ export class JobRunner implements Attachment {
     }
   }
 
-  /** Tries as long as the worker lives, because a run without a recorded end counts as interrupted. */
+  /** Retries until the worker shuts down, because a run without a recorded end counts as interrupted. */
   private async record(metadata: Metadata, { run, error }: Ending): Promise<void> {
     const { clock, random } = this.host;
     for (let failures = 0; ; ) {
@@ -194,7 +194,9 @@ export class JobRunner implements Attachment {
     for await (const _ of metadata.watch(this.keys.claim, options)) return;
   }
 
-  /** Looks at the wall clock once a minute, because timers do not follow it when it is set or the machine is suspended. */
+  /**
+   * Checks the wall clock once a minute, because timers do not follow it when it is set or the machine is suspended.
+   */
   private async sleepUntil(wallMs: number): Promise<void> {
     const { clock } = this.host;
     const { signal } = this.stopping;

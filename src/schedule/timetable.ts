@@ -25,9 +25,9 @@ export function cronTimetable(expression: string, timeZone: string): Timetable {
   } catch {
     throw new Error(`timeZone must be an IANA name such as Europe/Berlin, not ${JSON.stringify(timeZone)}`);
   }
-  // Croner takes a text with a colon for a single date.
+  // Croner treats a string with a colon as a single date.
   if (expression.includes(':')) throw new Error(`${JSON.stringify(expression)} is not a cron expression`);
-  // With `no-wildcard`, "30 2,14 * * *" runs twice on every day, also when daylight saving time skips or repeats 02:30.
+  // With `no-wildcard`, "30 2,14 * * *" runs twice every day, even when daylight saving time skips or repeats 02:30.
   const cron = new Cron(expression, { timezone: timeZone, mode: '5-or-6-parts', fixedTimeRule: 'no-wildcard' });
   const next = (afterMs: number): number | undefined => cron.nextRun(new Date(afterMs))?.getTime();
   if (next(0) === undefined) throw new Error(`the cron expression ${JSON.stringify(expression)} matches no date`);

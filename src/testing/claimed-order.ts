@@ -1,16 +1,16 @@
 import { KV_MODEL, type KvOperation } from './kv-model.js';
 
 /**
- * Returns whether the order that the store itself claims with its revisions is valid. The operations are then linearizable,
- * and nobody has to search for an order, which can take long. Otherwise they may still be linearizable.
+ * Returns whether the order given by the store's own revisions is valid. If so, the operations are linearizable and the
+ * expensive search can be skipped. If not, they may still be linearizable.
  *
- * @param operations those of one key. False when an answer names no revision.
+ * @param operations the operations on one key. The result is false if a response has no revision.
  */
 export function isClaimedOrderValid(operations: readonly KvOperation[]): boolean {
   const answered = operations.filter(({ output }) => output !== undefined);
   if (answered.some(({ revision }) => revision === undefined)) return false;
   answered.sort(byClaim);
-  // A write whose value somebody has seen is needed there, so others are tried first.
+  // A write whose value was observed is needed at that observation, so other writes are tried first.
   const seen = seenValues(operations);
   const isSeen = ({ input }: KvOperation) => Number('value' in input && seen.has(input.value));
   const unanswered = operations
@@ -33,7 +33,7 @@ export function isClaimedOrderValid(operations: readonly KvOperation[]): boolean
   return agreesWithTimes(order);
 }
 
-/** The values that operations have found or expected. */
+/** The values that operations have observed or expected. */
 export function seenValues(operations: readonly KvOperation[]): Set<string | undefined> {
   const seen = new Set<string | undefined>();
   for (const { input, output } of operations) {
@@ -44,7 +44,7 @@ export function seenValues(operations: readonly KvOperation[]): Set<string | und
   return seen;
 }
 
-/** Looks for `count` writes without an answer after which the answer to `operation` is right. */
+/** Looks for `count` writes with an unknown outcome that make the output of `operation` valid. */
 function explained(
   state: string | undefined,
   operation: KvOperation,
@@ -62,7 +62,7 @@ function explained(
   return undefined;
 }
 
-/** No operation may come after one that began when it had already returned. */
+/** Checks real-time order: no operation may come after one that was invoked after it had returned. */
 function agreesWithTimes(order: readonly KvOperation[]): boolean {
   let earliestReturn = Number.POSITIVE_INFINITY;
   for (const { output, invokedAt, returnedAt } of order.toReversed()) {
@@ -72,7 +72,7 @@ function agreesWithTimes(order: readonly KvOperation[]): boolean {
   return true;
 }
 
-/** The write that made a revision comes before all that saw it. */
+/** The write that created a revision comes before all operations that observed it. */
 function byClaim(a: KvOperation, b: KvOperation): number {
   const laterMs = (a.revision ?? 0) - (b.revision ?? 0);
   return laterMs || Number(hasChanged(b)) - Number(hasChanged(a)) || a.invokedAt - b.invokedAt;
@@ -82,5 +82,5 @@ function hasChanged({ output }: KvOperation): boolean {
   return output?.type === 'written' || output?.type === 'swapped' || (output?.type === 'deleted' && output.existed);
 }
 
-/** How many writes without an answer may explain one answer. */
+/** Maximum number of writes with an unknown outcome that may explain one output. */
 const WRITES_MAX = 3;

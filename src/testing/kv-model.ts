@@ -28,7 +28,7 @@ export type KvInput =
   /** Compare-and-swap: sets the key to `value` if its value is `expected`. */
   | { readonly type: 'cas'; readonly expected: string | undefined; readonly value: string };
 
-/** The answer to a request. `before` is the previous value of a key, if the answer contains it. */
+/** The response to a request. `before` is the key's previous value, if the response contains it. */
 export type KvOutput =
   | { readonly type: 'got'; readonly value: string | undefined }
   | { readonly type: 'written'; readonly before?: { readonly value: string | undefined } }
@@ -39,8 +39,8 @@ export type KvOutput =
 export interface KvOperation extends Operation<KvInput, KvOutput> {
   readonly key: string;
   /**
-   * The revision of the store that the answer named: for a change the one that it made, otherwise the one that it saw. The
-   * check never trusts it, but is much faster if it is true.
+   * The store revision in the response: the one that a write created, or the one that a read observed. The check never
+   * trusts it, but is much faster if it is correct.
    */
   readonly revision?: number | undefined;
 }

@@ -18,7 +18,7 @@ export interface KvHistoryResult {
 export function checkKvHistory(history: readonly KvOperation[], options: LinearizabilityOptions = {}): KvHistoryResult {
   const byKey = new Map<string, KvOperation[]>();
   for (const operation of history) {
-    // A read without an answer has no effect and no result to check.
+    // A read without a response has no effect and no result to check.
     if (operation.input.type === 'get' && operation.output === undefined) continue;
     const ofKey = byKey.get(operation.key);
     if (ofKey === undefined) byKey.set(operation.key, [operation]);
@@ -27,8 +27,8 @@ export function checkKvHistory(history: readonly KvOperation[], options: Lineari
   const undecided: string[] = [];
   for (const [key, operations] of byKey) {
     if (isClaimedOrderValid(operations)) continue;
-    // What may never have happened need not be in the order. So if the search succeeds without the writes that nobody has
-    // seen, which is much faster, the whole history is linearizable.
+    // An operation that may never have happened need not be in the order. So if the much faster search without the
+    // unobserved writes succeeds, the whole history is linearizable.
     const seen = withoutUnseenWrites(operations);
     if (seen.length < operations.length) {
       if (checkLinearizable(seen, KV_MODEL, options).verdict === 'linearizable') continue;
@@ -42,7 +42,10 @@ export function checkKvHistory(history: readonly KvOperation[], options: Lineari
   return { verdict: undecided.length > 0 ? 'undecided' : 'linearizable', keys: undecided, explanation: '' };
 }
 
-/** Leaves out the deletes with an unknown outcome, and such writes whose value no other operation has found or expected. */
+/**
+ * Omits deletes with an unknown outcome, and writes with an unknown outcome whose value no other operation observed or
+ * expected.
+ */
 function withoutUnseenWrites(operations: readonly KvOperation[]): KvOperation[] {
   const found = seenValues(operations);
   return operations.filter(({ input, output }) => output !== undefined || ('value' in input && found.has(input.value)));
@@ -52,18 +55,18 @@ type Violation = Extract<LinearizabilityResult<KvInput, KvOutput>, { verdict: 'v
 
 /** Describes the operations around the point that no valid order gets past. */
 function explain(key: string, operations: readonly KvOperation[], { linearized, stuck }: Violation): string {
-  const places = new Map(linearized.map((operation, index) => [operation, index + 1]));
+  const positions = new Map(linearized.map((operation, index) => [operation, index + 1]));
   const stuckSince = Math.min(...stuck.map((operation) => operation.invokedAt));
   const isNear = (one: KvOperation) => one.output === undefined || one.returnedAt >= stuckSince;
-  const isRecent = (one: KvOperation) => (places.get(one) ?? 0) > places.size - PLACES_SHOWN;
+  const isRecent = (one: KvOperation) => (positions.get(one) ?? 0) > positions.size - POSITIONS_SHOWN;
   const lines = operations
     .filter((one) => isNear(one) || isRecent(one))
     .sort((a, b) => a.invokedAt - b.invokedAt)
     .slice(0, LINES_MAX)
     .map((one) => {
-      const place = stuck.includes(one) ? 'stuck' : `${places.has(one) ? '#' : ''}${places.get(one) ?? ''}`;
+      const position = stuck.includes(one) ? 'stuck' : `${positions.has(one) ? '#' : ''}${positions.get(one) ?? ''}`;
       const call = `client ${one.client} ${timesOf(one)} ${describeInput(one.input)} -> ${describeOutput(one.output)}`;
-      return `  ${place.padEnd(6)} ${call}`;
+      return `  ${position.padEnd(6)} ${call}`;
     });
   const head = `key ${JSON.stringify(key)} is not linearizable (#: position in the longest valid order)`;
   return [head, ...lines].join('\n');
@@ -101,4 +104,4 @@ function describeOutput(output: KvOutput | undefined): string {
 }
 
 const LINES_MAX = 40;
-const PLACES_SHOWN = 8;
+const POSITIONS_SHOWN = 8;

@@ -1,12 +1,12 @@
-/** The behaviour of an object whose operations are carried out one after the other. */
+/** The sequential specification of an object. */
 export interface SequentialModel<State, Input, Output> {
   readonly initial: State;
   /**
-   * Returns the state after `input`, or `undefined` when the object cannot have answered `output` in `state`. An
-   * `output` of `undefined` means that the answer is not known, so every answer is possible.
+   * Returns the state after `input`, or `undefined` when the object cannot have returned `output` in `state`. An
+   * `output` of `undefined` means that the result is unknown, so any result is possible.
    */
   step(state: State, input: Input, output: Output | undefined): { readonly state: State } | undefined;
-  /** Returns a text that is equal for equal states, and different for different ones. */
+  /** Returns a string that is equal for equal states, and different for different ones. */
   keyOf(state: State): string;
 }
 
@@ -49,7 +49,7 @@ export interface LinearizabilityOptions {
 }
 
 /**
- * Checks whether a history is linearizable (Herlihy and Wing, 1990). The algorithm is that of Wing and Gong ("Testing
+ * Checks whether a history is linearizable (Herlihy and Wing, 1990). It uses the algorithm of Wing and Gong ("Testing
  * and verifying concurrent objects", 1993) with the cache of Lowe ("Testing for linearizability", 2017), as in
  * Porcupine.
  *
@@ -81,7 +81,7 @@ interface HistoryEvent<Input, Output> {
 class Search<State, Input, Output> {
   private readonly model: SequentialModel<State, Input, Output>;
   private readonly head: HistoryEvent<Input, Output>;
-  /** Number of operations with a known outcome that are not in the order yet. */
+  /** Number of operations with a known outcome that are not linearized yet. */
   private open = 0;
   /** The operations that are linearized so far, each with the state before it. */
   private readonly order: { readonly call: HistoryEvent<Input, Output>; readonly before: State }[] = [];
@@ -94,7 +94,7 @@ class Search<State, Input, Output> {
    * operations with the same state need not be searched again.
    */
   private readonly seen = new Set<string>();
-  /** A number for each state by its key, which can be long. */
+  /** Maps each state's key, which can be long, to a number. */
   private readonly states = new Map<string, number>();
 
   constructor(operations: readonly Operation<Input, Output>[], model: SequentialModel<State, Input, Output>) {
@@ -121,8 +121,7 @@ class Search<State, Input, Output> {
         } else event = event.after;
         continue;
       }
-      // An operation returns here that is not linearized, and no operation can be linearized next. So go back by one
-      // step.
+      // An operation that is not linearized returns here, and none can be linearized next, so backtrack.
       this.noteStuck();
       const last = this.order.pop();
       if (last === undefined) return { verdict: 'violated', steps, linearized: this.longest, stuck: this.stuck };

@@ -1,12 +1,12 @@
 import { DeadlineHeap } from '../base/index.js';
 
 /**
- * Runs functions after a delay that is exact to about 0.1 ms while the event loop is not busy. `setTimeout` takes whole
- * milliseconds and may be 1 ms late, which is too much for measurements over a simulated path of 20 ms.
+ * Runs functions after a delay that is accurate to about 0.1 ms while the event loop is not busy. `setTimeout` takes
+ * whole milliseconds and may be 1 ms late, which is too much for measurements over a simulated path of 20 ms.
  *
  * The queue sets a timer for all but the last millisecond, and then polls the time with `setImmediate`. The event loop
- * stays responsive, but the polling uses processor time: two delays of 10 ms in a row took 20.2 ms (p50) and 20.3 ms
- * (p90), at 21 % of a core.
+ * stays responsive, but the polling uses CPU: two consecutive delays of 10 ms take 20.2 ms (p50) and 20.3 ms (p90), at
+ * 21 % of a core.
  */
 export class PreciseQueue {
   private readonly due = new DeadlineHeap<() => void>();
@@ -21,7 +21,7 @@ export class PreciseQueue {
     this.pollingMs = isExact ? POLLING_MS : 0;
   }
 
-  /** Calls `action` after `delayMs`, or at once when `delayMs` is 0 or less. */
+  /** Calls `action` after `delayMs`, or immediately when `delayMs` is 0 or less. */
   run(delayMs: number, action: () => void): void {
     if (this.closed) return;
     if (delayMs <= 0) {

@@ -4,7 +4,7 @@ import { PreciseQueue } from './precise-queue.js';
 
 /** The properties of one direction through the proxy. Each rate is a probability that applies to every datagram. */
 export interface ProxyPath {
-  /** One-way delay that the proxy adds. With the default of 0, datagrams are forwarded at once. */
+  /** One-way delay that the proxy adds. With the default of 0, datagrams are forwarded immediately. */
   readonly delayMs: number;
   /** Upper bound of an additional random delay, by which datagrams can overtake each other. Default 0. */
   readonly jitterMs: number;
@@ -17,7 +17,7 @@ export interface ProxyPath {
   /** Additional delay of reordered datagrams. Default 5. */
   readonly reorderMs: number;
   /**
-   * Bytes per second that the path carries. Datagrams above that wait in a queue, and are lost when it holds those of 100 ms.
+   * Bandwidth of the path in bytes per second. Excess datagrams are queued for up to 100 ms, and dropped beyond that.
    * Default: no limit.
    */
   readonly bytesPerSecond: number;
@@ -35,13 +35,13 @@ export interface UdpProxyOptions {
   /** Properties that differ from `path` in the direction from the target to clients. */
   readonly toClient?: Partial<ProxyPath>;
   /**
-   * Properties that differ for one client, asked for each datagram: `{ lossRate: 1 }` cuts it off. Nodes of a cluster send
-   * from the port on which they listen, so the address tells them apart.
+   * Returns per-client overrides, and is called for each datagram: `{ lossRate: 1 }` cuts the client off. Nodes of a
+   * cluster send from the port on which they listen, so the address identifies them.
    */
   readonly pathOf?: (client: SocketAddress, direction: ProxyDirection) => Partial<ProxyPath> | undefined;
   /**
-   * Whether delays are exact to a fraction of a millisecond, which takes up to a whole core while datagrams are delayed.
-   * Otherwise they may be one or two milliseconds longer. Default true.
+   * Whether delays are accurate to a fraction of a millisecond, which uses up to a whole core while datagrams are
+   * delayed. Otherwise they may be one or two milliseconds longer. Default true.
    */
   readonly hasExactDelays?: boolean;
   /**
@@ -62,7 +62,7 @@ export type ProxyDirection = 'toTarget' | 'toClient';
  * ```
  *
  * Like a NAT, it uses a separate upstream socket for each client address, so that the target can tell clients apart.
- * `rebind` replaces these sockets. Delays are exact to a fraction of a millisecond (see {@link PreciseQueue}).
+ * `rebind` replaces these sockets. Delays are accurate to a fraction of a millisecond (see {@link PreciseQueue}).
  */
 export class UdpProxy {
   readonly counters = {
@@ -73,7 +73,7 @@ export class UdpProxy {
   private readonly listener: Socket;
   private readonly clients = new Map<string, ProxyClient>();
   private readonly paths: Record<ProxyDirection, ProxyPath>;
-  /** When the path has carried all datagrams so far, with `bytesPerSecond`. */
+  /** When the path will have sent all queued datagrams, if `bytesPerSecond` is set. */
   private readonly freeMs: Record<ProxyDirection, number> = { toTarget: 0, toClient: 0 };
   private readonly cuts: Record<ProxyDirection, boolean> = { toTarget: false, toClient: false };
   private readonly pathOf: UdpProxyOptions['pathOf'];
@@ -128,7 +128,7 @@ export class UdpProxy {
     this.target = target;
   }
 
-  /** Drops all datagrams in one direction, or in both by default, including those on their way. */
+  /** Drops all datagrams in one direction, or in both by default, including those in flight. */
   cut(direction?: ProxyDirection): void {
     for (const each of directionsOf(direction)) this.cuts[each] = true;
   }
@@ -143,7 +143,7 @@ export class UdpProxy {
     this.clients.clear();
   }
 
-  /** Drops the datagrams on their way and closes all sockets. Idempotent. */
+  /** Drops the in-flight datagrams and closes all sockets. Idempotent. */
   close(): Promise<void> {
     this.closing ??= new Promise((resolve) => {
       this.queue.close();
@@ -208,7 +208,7 @@ export class UdpProxy {
     }
   }
 
-  /** How long a datagram takes to get onto the path; `undefined` if the queue before it is full. */
+  /** The queueing and transmission delay of a datagram; `undefined` if the queue is full. */
   private queuedMs(direction: ProxyDirection, bytesPerSecond: number, bytes: number): number | undefined {
     if (bytesPerSecond === Number.POSITIVE_INFINITY) return 0;
     const nowMs = performance.now();
@@ -250,7 +250,7 @@ class ProxyClient {
   }
 }
 
-/** How long a datagram waits at most for a path with limited bandwidth. */
+/** Maximum queueing delay on a path with limited bandwidth. */
 const QUEUE_MS = 100;
 const PATH_DEFAULTS: ProxyPath = {
   bytesPerSecond: Number.POSITIVE_INFINITY,

@@ -18,7 +18,11 @@ export interface WorkerHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** As `Worker.client`. @throws RpcError `CONNECT_FAILED` when no director answers within ten seconds */
+  /**
+   * Like `Worker.client`.
+   *
+   * @throws RpcError `CONNECT_FAILED` when no director answers within 10 s
+   */
   client(): Promise<ClusterClient>;
 }
 
@@ -30,7 +34,7 @@ export interface Attachment {
   readonly servesWhileDraining?: boolean;
   /** Called when the worker begins to register. */
   start(): void;
-  /** `Worker.start` waits for it after the first registration, for at most two seconds. It must not reject. */
+  /** `Worker.start` waits for it after the first registration, for at most 2 s. It must not reject. */
   ready?(): Promise<void>;
   /** Called when the worker begins to drain. The worker waits for it at most `timeoutMs`, and keeps its client open that long. */
   drain(timeoutMs: number): Promise<void>;
@@ -44,12 +48,12 @@ export function isAttached(implementation: Implementation): implementation is At
 
 /** The permissions that workers need for these services. */
 export function neededRights(services: readonly Implementation[]): string[] {
-  // `Worker.start` reports services that are no list of implementations.
+  // `Worker.start` reports a `services` option that is not an array of implementations.
   if (!Array.isArray(services)) return [];
   return services.filter(isAttached).flatMap(({ rights }) => rights);
 }
 
-/** The command that gives `rights` to all workers. */
+/** The command that grants `rights` to all workers. */
 export function grantCommand(rights: readonly string[]): string {
   return `flotilla access grant ${['worker:*', ...rights].map((word) => `'${word}'`).join(' ')}`;
 }

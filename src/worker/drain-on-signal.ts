@@ -16,7 +16,7 @@ export function drainOnSignal(drain: () => Promise<unknown>): () => void {
 }
 
 function onSignal(name: NodeJS.Signals): void {
-  // Not yet: the package signal-exit, which many libraries use, kills the process if its listener is the only one.
+  // Deferred, because the widely used signal-exit package kills the process if its listener is the only one.
   process.nextTick(stopListening);
   const programListens = process.listenerCount(name) > 1;
   const draining = [...drains].map((drain) => drain());

@@ -22,26 +22,26 @@ export interface WorkerGossipDependencies {
   readonly advertise: SocketAddress;
   readonly tags: Tags;
   readonly channels: ChannelPool;
-  /** Addresses of directors or workers of the cluster. One that answers is enough. */
+  /** Addresses of directors or workers of the cluster. One reachable address is enough. */
   readonly seeds: () => readonly SocketAddress[];
   readonly settings: GossipSettings;
   /** Whether the worker has the deny list of the cluster yet. */
   readonly knowsDenied: () => boolean;
-  /** Pauses between attempts to join. */
+  /** Backoff between attempts to join. */
   readonly reconnect: BackoffOptions;
 }
 
 /**
- * Makes a worker a member of the cluster's gossip. Any other member can tell it the keys and the addresses of the
- * directors. It tries to join until it succeeds or is closed; the registration of the worker does not wait for that.
+ * Joins a worker to the cluster's gossip. Any other member can supply the keys and the director addresses. It retries
+ * until it succeeds or is closed; the worker's registration does not wait for it.
  */
 export class WorkerGossip {
   private readonly deps: WorkerGossipDependencies;
   private readonly ended = new AbortController();
   private gossip: GossipNode | undefined;
   private readonly startedOrClosed = deferred<void>();
-  /** Ends the pause between two attempts to join. */
-  private resting = new AbortController();
+  /** Interrupts the backoff between attempts to join. */
+  private backingOff = new AbortController();
   private running: Promise<void> | undefined;
   private keysVersion: number | undefined;
   private isRefreshing = false;
@@ -50,7 +50,7 @@ export class WorkerGossip {
     this.deps = deps;
   }
 
-  /** `undefined` until another member has told the keys. */
+  /** `undefined` until another member has supplied the keys. */
   get node(): GossipNode | undefined {
     return this.gossip;
   }
@@ -59,15 +59,15 @@ export class WorkerGossip {
     this.running ??= this.run();
   }
 
-  /** Waits until there is a gossip node. Resolves with `undefined` when the worker is closed before. */
+  /** Waits until there is a gossip node. Resolves with `undefined` if the worker is closed first. */
   async started(): Promise<GossipNode | undefined> {
     if (this.gossip === undefined) await this.startedOrClosed.promise;
     return this.gossip;
   }
 
   /**
-   * The addresses at which directors may be, according to the other members. A director that has moved is in the list with
-   * both addresses until it is clear that nobody is at the old one.
+   * The possible director addresses, according to gossip. A director that has moved is listed with both addresses until
+   * the old one is confirmed dead.
    */
   knownDirectors(): string[] {
     const members = this.gossip?.members() ?? [];
@@ -97,19 +97,19 @@ export class WorkerGossip {
     }
   }
 
-  /** A director has named the version of the current keys. Fetches the keys when they have changed. */
+  /** Called with the key version that a director has reported. Fetches the keys if they have changed. */
   onKeysVersion(version: number): void {
     // A director is reachable, so try to join now: gossip is how this worker finds the others when that one is gone.
-    // Every renewal comes here, and `abort` creates an exception even for a signal that is already aborted.
-    if (!this.resting.signal.aborted) this.resting.abort();
+    // This runs on every lease renewal, and `abort` creates an exception even for a signal that is already aborted.
+    if (!this.backingOff.signal.aborted) this.backingOff.abort();
     if (this.keysVersion === version) return;
     const isFirst = this.keysVersion === undefined;
     this.keysVersion = version;
-    // The keys that belong to the first version were fetched a moment ago.
+    // The keys of the first reported version have just been fetched.
     if (!isFirst) void this.refresh();
   }
 
-  /** Tells the other members that this worker leaves. */
+  /** Notifies the other members that this worker is leaving. */
   async leave(): Promise<void> {
     await this.gossip?.leave();
   }
@@ -123,7 +123,7 @@ export class WorkerGossip {
   private async run(): Promise<void> {
     const { runtime, reconnect } = this.deps;
     for (let attempt = 0; !this.ended.signal.aborted; attempt += 1) {
-      this.resting = new AbortController();
+      this.backingOff = new AbortController();
       try {
         const secrets = await this.fetchSecrets();
         if (this.ended.signal.aborted) return;
@@ -133,7 +133,7 @@ export class WorkerGossip {
         const { message } = thrown as FlotillaError;
         runtime.logger.debug({ error: message }, 'gossip not joined yet');
       }
-      const { signal, unlink } = linkSignals(this.ended.signal, this.resting.signal);
+      const { signal, unlink } = linkSignals(this.ended.signal, this.backingOff.signal);
       await pause(runtime.clock, backoffMs(reconnect, attempt, runtime.random.float()), signal);
       unlink();
     }
@@ -167,7 +167,7 @@ export class WorkerGossip {
   private addressFrom(observed: string | undefined): SocketAddress {
     const { advertise } = this.deps;
     if (!isWildcard(advertise.host)) return advertise;
-    // The port is right, because connections to seeds use the socket that this worker listens on.
+    // The port is correct, because connections to seeds use the socket that this worker listens on.
     const host = observed?.replace(/:\d+$/, '').replace(/^\[|\]$/g, '');
     if (host === undefined || host === '') throw RpcError.of('NOT_CONNECTED', 'its own address is not known yet');
     return { host: unmapped(host), port: advertise.port };
@@ -181,7 +181,7 @@ export class WorkerGossip {
       const { keys } = await this.fetchSecrets();
       this.gossip.keyring.replace(keys);
     } catch (thrown) {
-      // So the next reply of a director, which names the version, leads to another attempt.
+      // The next director reply, which includes the version, then triggers another attempt.
       this.keysVersion = -1;
       runtime.logger.warn({ error: RpcError.from(thrown).message }, 'the new gossip keys could not be fetched');
     } finally {

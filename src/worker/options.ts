@@ -19,8 +19,8 @@ import type { SessionStore, TlsOptions } from '../transport/index.js';
 /** Options of a worker. They include groups of `Options`, for example `{ rpc: { concurrentCallsMax: 100 } }`. */
 export interface WorkerOptions extends WorkerGroups {
   /**
-   * Id of the worker. Default: the id in the certificate. Workers that share the certificate of `thumbs` have ids such as
-   * `thumbs-1`; `thumbs-*` takes a random suffix. Another worker that runs must not have the same id.
+   * Id of the worker. Default: the id in the certificate. Workers that share the certificate of `thumbs` have ids such
+   * as `thumbs-1`; `thumbs-*` takes a random suffix. It must be unique among running workers.
    */
   readonly id?: string | undefined;
   /**
@@ -37,20 +37,20 @@ export interface WorkerOptions extends WorkerGroups {
    * address that it listens on. A worker that listens on all interfaces uses the address that the director sees.
    */
   readonly advertise?: string | undefined;
-  /** Addresses of directors or workers of the cluster, `HOST:PORT` each. One that answers is enough. */
+  /** Addresses of directors or workers of the cluster, `HOST:PORT` each. One reachable address is enough. */
   readonly join: string | readonly string[];
   readonly tls: TlsOptions;
   /**
-   * Labels for filters. Two of them have a meaning for balancing: `zone` is compared with the option `balancing.zone`,
-   * and a worker with twice the `weight` (0.01 to 1,000, default 1) gets twice as many calls.
+   * Labels for filters. Two of them affect load balancing: `zone` is compared with the option `balancing.zone`, and a
+   * worker with twice the `weight` (0.01 to 1,000, default 1) gets twice as many calls.
    */
   readonly tags?: Readonly<Record<string, string>> | undefined;
-  /** What `implement` or `inThreads` returns. */
+  /** Implementations returned by `implement` or `inThreads`. */
   readonly services: readonly Implementation[];
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   /**
-   * Longest time to wait for the first registration, in milliseconds. Default ∞: as long as it takes, unless a director
-   * refuses the worker. 0 does not wait.
+   * Maximum time to wait for the first registration, in milliseconds; 0 does not wait. Default ∞: wait until a director
+   * accepts or rejects the worker.
    */
   readonly registerTimeoutMs?: number | undefined;
   /**
@@ -60,18 +60,18 @@ export interface WorkerOptions extends WorkerGroups {
   readonly drainOnSignal?: boolean | DrainOptions | undefined;
   /** Address for `/livez`, `/readyz`, `/metrics` and `/status` over HTTP. Default: none. */
   readonly http?: HttpOption | undefined;
-  /** Where TLS sessions are kept for resumption: `memory` (default), the path of a file, or a store of your own. */
+  /** Where TLS sessions are kept for resumption: `memory` (default), the path of a file, or a custom store. */
   readonly sessions?: string | SessionStore | undefined;
   /**
-   * Gets one entry for each administrative act, change of rules and denied call. It must not throw. Default: they are
-   * written to `logger`, as the field `audit`.
+   * Receives an entry for each administrative action, rule change and denied call. It must not throw. Default: entries
+   * are written to `logger`, in the field `audit`.
    */
   readonly audit?: ((entry: AuditEntry) => void) | undefined;
   /** Default: `standardLogger`, which writes warnings, errors and failed handlers to standard error. */
   readonly logger?: Logger | undefined;
 }
 
-/** The options of a worker after the check, with defaults filled in. */
+/** The validated options of a worker, with defaults filled in. */
 export interface CheckedOptions {
   readonly given: WorkerOptions;
   readonly settings: WorkerSettings;
@@ -134,7 +134,7 @@ export function advertisedAddress(advertise: string | undefined, bound: SocketAd
   return parseAddress(advertise);
 }
 
-/** Finds mistakes of callers without TypeScript, such as a service definition instead of its implementation. */
+/** Catches mistakes of JavaScript callers, such as passing a service definition instead of its implementation. */
 function checkServices(services: unknown): void {
   const isImplementation = (item: unknown): boolean =>
     typeof item === 'object' && item !== null && 'service' in item && 'handlers' in item;

@@ -60,26 +60,26 @@ export interface WorkerCounters {
 /**
  * A worker serves methods to clients and keeps itself registered at a director.
  *
- * `Worker.start` makes a worker and resolves when it is registered. The methods of the worker are of three kinds:
+ * `Worker.start` creates a worker and resolves when it is registered. Its methods form three groups:
  *
- * - *State*: `id`, `address`, `registered`, `stats` and `nodeStats` return what the worker knows at the moment.
+ * - *State*: `id`, `address`, `registered`, `stats` and `nodeStats` return the current local state.
  * - *Waiting*: `ready` waits for the registration, for workers that were started with a `registerTimeoutMs` of 0.
- *   `membership` waits for the gossip, and `client` for a director.
- * - *Shutdown*: `drain` finishes the calls in progress and closes the worker; `close` closes it at once.
+ *   `membership` waits for gossip, and `client` for a director.
+ * - *Shutdown*: `drain` finishes in-flight calls and closes the worker; `close` closes it immediately.
  */
 export class Worker implements AsyncDisposable {
-  /** A random text that is new for every start. Directors use it to distinguish this process from an earlier one. */
+  /** A random id, new for every start. Directors use it to distinguish this process from an earlier one. */
   readonly instance: string;
   private readonly runtime: NodeRuntime;
   private readonly channels: ChannelPool;
-  /** What the worker registers. A director replaces a wildcard host in its address by the one that it sees. */
+  /** The worker's registration record. A director replaces a wildcard host in it with the address that it observes. */
   private readonly self: WorkerRegistration;
   private readonly server: RpcServer;
   private readonly reporter: NodeReporter;
   private readonly busy: BusyReporter;
   private readonly registration: Registration;
   private readonly gossip: WorkerGossip | undefined;
-  /** Who may call the worker. Calls are refused with `STARTING` until a director has told it. */
+  /** Who may call the worker. Calls are rejected with `STARTING` until a director has sent the rules. */
   private readonly access: AccessControl;
   private readonly audit: AuditLog;
   private readonly accessFollower: AccessFollower;
@@ -164,9 +164,10 @@ export class Worker implements AsyncDisposable {
   /**
    * Starts a worker: it listens, registers at the first director that it can reach, and renews the registration.
    *
-   * @throws RpcError `FORBIDDEN` or `UNAUTHENTICATED` when a director refused it, `WORKER_ID_IN_USE` when another worker has
-   * its id, `CONNECT_FAILED` when no director accepted the registration within `registerTimeoutMs`; FlotillaError
-   * `OPTION_INVALID`, `ID_INVALID`, `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `CERT_MISSING`, `CERT_INVALID`, `SERVICE_INVALID`
+   * @throws RpcError `FORBIDDEN` or `UNAUTHENTICATED` when a director rejected it, `WORKER_ID_IN_USE` when another
+   *   worker has its id, `CONNECT_FAILED` when no director accepted the registration within `registerTimeoutMs`;
+   *   FlotillaError `OPTION_INVALID`, `ID_INVALID`, `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `CERT_MISSING`,
+   *   `CERT_INVALID`, `SERVICE_INVALID`
    */
   static async start(options: WorkerOptions): Promise<Worker> {
     const checked = checkOptions(options);
@@ -193,7 +194,7 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Makes a worker on sockets that are already open, for example simulated ones. The worker begins to register.
+   * Creates a worker on sockets that are already open, for example simulated ones. The worker begins to register.
    *
    * @internal
    */
@@ -210,12 +211,12 @@ export class Worker implements AsyncDisposable {
     return this.runtime.endpoint.address;
   }
 
-  /** Where `/readyz` and `/metrics` are answered, with the actual port; `undefined` without the option `http`. */
+  /** Where `/readyz` and `/metrics` are served, with the actual port; `undefined` without the option `http`. */
   get httpAddress(): string | undefined {
     return this.http?.address;
   }
 
-  /** Whether the cluster or the deny list of this node refuses the certificate with this SHA-256 fingerprint, in lower-case digits. */
+  /** Whether the cluster or this node denies the certificate with this SHA-256 fingerprint (lower-case hex). */
   isDenied(fingerprint: string): boolean {
     return this.runtime.endpoint.trust.denied.has(fingerprint);
   }
@@ -228,7 +229,8 @@ export class Worker implements AsyncDisposable {
   /**
    * Resolves when a director has accepted the registration.
    *
-   * @throws RpcError `CONNECT_FAILED` or `WORKER_ID_IN_USE` after `timeoutMs`; `FORBIDDEN`, `UNAUTHENTICATED` when a director refused it
+   * @throws RpcError `CONNECT_FAILED` or `WORKER_ID_IN_USE` after `timeoutMs`; `FORBIDDEN`, `UNAUTHENTICATED` when a
+   *   director rejected it
    */
   async ready(timeoutMs: number): Promise<void> {
     await this.registration.first(timeoutMs);
@@ -236,18 +238,18 @@ export class Worker implements AsyncDisposable {
 
   /**
    * Returns the worker's view of the cluster's members: their state and health, and events about changes. It resolves
-   * when the worker has got the gossip keys from another member, or with `undefined` when it is closed before.
+   * when the worker has received the gossip keys from another member, or with `undefined` if it is closed first.
    */
   async membership(): Promise<GossipNode | undefined> {
     return await this.gossip?.started();
   }
 
   /**
-   * Returns a client of the cluster with the worker's own certificate and sockets. It is closed with the worker. Handlers use
-   * `context.client` instead, whose calls end with theirs. Workers need rights to call others and to use the metadata
-   * (`flotilla access set`).
+   * Returns a cluster client that uses the worker's certificate and sockets, and is closed with the worker. Handlers
+   * use `context.client` instead, whose calls end with the handler's call. Workers need permissions to call other
+   * services and to use the metadata (`flotilla access set`).
    *
-   * @throws RpcError `CONNECT_FAILED` when no director answers within ten seconds
+   * @throws RpcError `CONNECT_FAILED` when no director answers within 10 s
    */
   async client(): Promise<ClusterClient> {
     return await this.nodeClient.ready();
@@ -258,7 +260,7 @@ export class Worker implements AsyncDisposable {
     return this.reporter.report();
   }
 
-  /** Returns what the worker measures; `formatMetrics` makes text of it. */
+  /** Returns the worker's metrics. `formatMetrics` renders them as text. */
   metrics(): readonly Metric[] {
     const { runtime } = this;
     return [
@@ -270,7 +272,7 @@ export class Worker implements AsyncDisposable {
     ];
   }
 
-  /** Names briefly why the worker cannot serve at the moment; `undefined` while it can. `/readyz` answers this. */
+  /** Returns a short reason why the worker is not ready, or `undefined` if it is. `/readyz` serves it. */
   notReady(): string | undefined {
     if (this.server.draining) return 'draining';
     if (!this.registered) return 'the worker is not registered with a director';
@@ -296,9 +298,10 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Shuts the worker down without losing calls. It hands its actors over, tells the director, refuses new calls with `DRAINING` (clients send
-   * them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters. Then it releases the locks and
-   * resigns the leaderships of `client()` and `context.client`, after aborting their `lost` signals, and closes.
+   * Shuts the worker down without losing calls. It hands its actors over, notifies the director, rejects new calls with
+   * `DRAINING` (clients send them to other workers), waits at most `timeoutMs` for in-flight calls, and deregisters.
+   * Then it releases the locks and resigns the leaderships of `client()` and `context.client`, after aborting their
+   * `lost` signals, and closes.
    *
    * @returns true when all calls had ended in time
    */
@@ -321,7 +324,7 @@ export class Worker implements AsyncDisposable {
     }
     await attachments.close();
     await this.nodeClient.drain();
-    // Members that do not hear of the leave have to detect it by probes.
+    // Members that miss the leave message have to detect the departure by probing.
     await Promise.race([leaving, pause(clock, LEAVE_TIMEOUT_MS)]);
     // Clients close their connections themselves when they have the last reply and know that the worker has left.
     if (idle) await this.server.linger(LINGER_MS, endMs);
@@ -329,7 +332,7 @@ export class Worker implements AsyncDisposable {
     return idle;
   }
 
-  /** Deregisters and closes the worker at once. Calls in progress are lost. Idempotent. */
+  /** Deregisters and closes the worker immediately. In-flight calls are lost. Idempotent. */
   close(): Promise<void> {
     this.closing ??= this.shutDown();
     return this.closing;
@@ -377,9 +380,9 @@ export class Worker implements AsyncDisposable {
   }
 
   /**
-   * Waits until a director has accepted the registration, by default however long that takes: a program that ended instead would
-   * be started again and again, which only burdens a slow control plane. A refusal ends the wait. The log says what the worker
-   * waits for, because a wrong address must not look like a program that hangs for no reason.
+   * Waits until a director accepts the registration, by default indefinitely: a process that exited instead would be
+   * restarted in a loop, which only adds load to a slow control plane. A rejection ends the wait. The cause is logged
+   * periodically, so that a wrong address does not look like a hang.
    */
   private async firstRegistration(timeoutMs: number): Promise<void> {
     const isEndless = timeoutMs === Number.POSITIVE_INFINITY;
@@ -393,7 +396,7 @@ export class Worker implements AsyncDisposable {
     }
   }
 
-  /** What this worker has heard from directors and by gossip, but not what other workers have told it. */
+  /** The director addresses learned from directors and gossip, but not those obtained by querying other workers. */
   private knownDirectors(): readonly string[] {
     return [...this.registration.directors.named().map(formatAddress), ...(this.gossip?.knownDirectors() ?? [])];
   }

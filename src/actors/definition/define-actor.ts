@@ -78,7 +78,7 @@ export interface ActorTypeOptions<M extends ActorMethods> {
   };
 }
 
-/** A `ClusterClient`, `context.client`, or the client of a browser. */
+/** A `ClusterClient`, `context.client`, or a browser client. */
 export interface ActorCaller {
   service(service: never): unknown;
 }

@@ -1,6 +1,9 @@
 import { parseFilter, type Tags } from './filter.js';
 
-/** Explains why a valid filter matches none of `workers`, if a near miss is the cause. The result is empty or starts with `; `. */
+/**
+ * Explains why a valid filter matches none of `workers`, if the cause is a likely typo. The result is empty or starts
+ * with `; `.
+ */
 export function filterAdvice(text: string, workers: readonly Tags[]): string {
   const [list, key, values] =
     /([\w./:@+*-]+)\s*=\s*([\w./:@+*-]+(?:\s*,\s*[\w./:@+*-]+(?=\s*(?:,|$)))+)/.exec(text) ?? [];
@@ -25,5 +28,5 @@ function normalised(tags: Tags): Tags {
   return Object.fromEntries(Object.entries(tags).map((pair) => pair.map((part) => part.trim().toLowerCase())));
 }
 
-/** Each failing call asks, so the search is bounded. */
+/** Bounds the search, which runs for every failing call. */
 const SAMPLE_MAX = 32;

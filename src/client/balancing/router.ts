@@ -19,7 +19,7 @@ export interface Route<L extends RoutedWorker = RoutedWorker> {
   links: readonly L[];
   /** Whether one of `links` advertises a `concurrency` for the method. */
   isLimited: boolean;
-  /** Until then, {@link Router.pickAlive} takes it that none of `links` is in good health. */
+  /** Until this time, {@link Router.pickAlive} assumes that none of `links` is healthy. */
   noneAliveUntilMs: number;
 }
 
@@ -93,8 +93,8 @@ export class Router<L extends RoutedWorker = RoutedWorker> {
   }
 
   /**
-   * Like {@link pick}, but only among the workers in good health. That there is none is remembered for a moment, because
-   * thousands of calls at silent workers may ask in one turn.
+   * Like {@link pick}, but only among healthy workers. A miss is cached briefly, because thousands of calls to
+   * unresponsive workers may look for an alternative in one event-loop iteration.
    */
   pickAlive(
     route: Route<L>,
@@ -160,7 +160,7 @@ function newRoute<L extends RoutedWorker>(method: string, filterText: string | u
   };
 }
 
-/** The most methods that are cached, and the most filters per method. A cache that is full is cleared. */
+/** Maximum number of cached methods, and of cached filters per method. A full cache is cleared. */
 const ROUTES_MAX = 1_000;
-/** Shorter than the time after which calls at silent workers ask again. */
+/** Shorter than the interval at which calls to unresponsive workers look for an alternative. */
 const NONE_ALIVE_MS = 50;

@@ -4,19 +4,17 @@ import type { Liveness } from '../../registry/index.js';
 
 /** A worker as a strategy sees it. The fields are updated when something changes, so that a pick only reads them. */
 export interface Candidate {
-  /** Calls of this client that are in progress at the worker. */
+  /** This client's in-flight calls at the worker. */
   readonly outstanding: number;
-  /**
-   * Calls of other clients that are in progress at the worker, as its replies report them; 0 when unknown or outdated.
-   */
+  /** Other clients' in-flight calls at the worker, as reported in its replies; 0 if unknown or stale. */
   readonly othersLoad: number;
   /** Smoothed duration of a call in milliseconds; 0 before the first reply. */
   readonly latencyMs: number;
-  /** The share of the load that the worker should get now: its `capacity`, less during the slow start. Never 0. */
+  /** The share of the load that the worker should get now: its `capacity`, reduced during slow start. Never 0. */
   readonly weight: number;
-  /** The share of the load that the worker should get after its slow start: its tag `weight`, 1 without that tag. */
+  /** The share of the load that the worker should get after slow start: its `weight` tag, or 1 without one. */
   readonly capacity: number;
-  /** The worker's tag `zone`. */
+  /** The worker's `zone` tag. */
   readonly zone: string | undefined;
   /** A 32-bit hash of the worker's id. */
   readonly hash: number;
@@ -64,8 +62,8 @@ export function eligible(candidate: Candidate, context: PickContext): boolean {
 }
 
 /**
- * Picks the worker with the fewest calls in progress in proportion to its weight. Calls of other clients count too, as
- * far as the worker's replies reported them. Ties are broken at random, because clients that see the same numbers would
+ * Picks the worker with the fewest in-flight calls relative to its weight. Calls of other clients count too, as
+ * reported in the worker's replies. Ties are broken at random, because clients that see the same numbers would
  * otherwise all pick the same worker.
  */
 export class LeastConnections implements Strategy {
@@ -90,19 +88,19 @@ export class LeastConnections implements Strategy {
   }
 }
 
-/** The number of calls that would be in progress at the worker with one more, per unit of its weight. */
+/** The worker's in-flight calls, including the new one, per unit of weight. */
 function loadOf(candidate: Candidate): number {
   return (candidate.outstanding + candidate.othersLoad + 1) / candidate.weight;
 }
 
 /**
- * Picks the workers in turn, in the order of the list, and skips those that cannot be used. Weights work as in deficit
- * round robin (Shreedhar and Varghese 1995): at the start of its turn a worker is credited with its weight, and each
- * call costs 1. A worker of weight 3 gets three calls in a row, one of weight 0.1 gets a call in every tenth turn.
+ * Picks workers in list order and skips unusable ones. Weights work as in deficit round robin (Shreedhar and Varghese
+ * 1995): each round credits a worker with its weight, and each call costs 1. A worker of weight 3 gets 3 consecutive
+ * calls, and a worker of weight 0.1 gets a call every 10 rounds.
  */
 export class RoundRobin implements Strategy {
   private next = 0;
-  /** Credit that workers have kept from earlier turns. A worker of weight 1 normally has no entry. */
+  /** Credit carried over from earlier rounds. A worker of weight 1 normally has no entry. */
   private readonly credits = new WeakMap<Candidate, number>();
 
   pick<C extends Candidate>(candidates: readonly C[], context: PickContext): C | undefined {
@@ -115,7 +113,7 @@ export class RoundRobin implements Strategy {
       const candidate = candidates[index] as C;
       if (!eligible(candidate, context)) continue;
       if (this.payForCall(candidate)) {
-        // A worker that has credit for another call keeps its turn.
+        // The cursor stays on a worker that has credit for another call.
         this.next = (this.credits.get(candidate) ?? 0) >= 1 ? index : index + 1;
         return candidate;
       }
@@ -126,19 +124,17 @@ export class RoundRobin implements Strategy {
       fallbackCredit = credit;
     }
     if (fallback === undefined) return undefined;
-    // All weights are so small that nobody could pay in this round. The worker with the most credit goes into debt.
+    // The weights are so small that no worker had enough credit in this round. The one with the most goes negative.
     this.credits.set(fallback, fallbackCredit - 1);
     this.next = fallbackIndex + 1;
     return fallback;
   }
 
-  /**
-   * Takes the price of a call from the candidate's credit. Returns false when the credit is too low: its turn is over.
-   */
+  /** Deducts one call from the candidate's credit. Returns false if the credit is insufficient. */
   private payForCall(candidate: Candidate): boolean {
     const before = this.credits.get(candidate);
     if (candidate.weight === 1 && before === undefined) return true;
-    // Credit for a whole call means that the turn has not ended, so no new credit is due.
+    // Credit for a whole call means that the cursor has not moved on, so no new credit is added.
     const credit = before !== undefined && before >= 1 ? before : (before ?? 0) + candidate.weight;
     const left = credit >= 1 ? credit - 1 : credit;
     if (candidate.weight === 1 && left === 0) this.credits.delete(candidate);
@@ -193,16 +189,17 @@ function costOf(candidate: Candidate): number {
   return loadOf(candidate) * Math.max(candidate.latencyMs, LATENCY_FLOOR_MS);
 }
 
-/** The lowest latency that counts. A worker without samples has latency 0, looks fast and so gets its first calls. */
+/** Lower bound on the latency. A worker without samples has latency 0, so it looks fast and gets its first calls. */
 const LATENCY_FLOOR_MS = 0.05;
 
 /**
- * Picks the same worker for the same key (`hashKey` of the call) as long as the same workers are eligible, by rendezvous
- * hashing (Thaler and Ravishankar 1998): a worker's score for a key is a hash of both, and the highest score wins. When
- * one of n workers leaves, only its own keys move (1/n of all if all have the same capacity). When a worker joins, only the keys that it wins move.
+ * Picks the same worker for the same key (`hashKey` of the call) as long as the same workers are eligible, by
+ * rendezvous hashing (Thaler and Ravishankar 1998): a worker's score for a key is a hash of both, and the highest score
+ * wins. When one of n workers leaves, only its own keys move (1/n of all if all have the same capacity). When a worker
+ * joins, only the keys that it wins move.
  *
- * A worker gets keys in proportion to its capacity (logarithmic method, Schindelhauer and Schomaker 2005). The slow
- * start is ignored, because keys would move during it.
+ * A worker gets keys in proportion to its capacity (logarithmic method, Schindelhauer and Schomaker 2005). Slow start
+ * is ignored, because keys would move during it.
  */
 export class ConsistentHash implements Strategy {
   private readonly withoutKey: Strategy;
@@ -302,10 +299,13 @@ export class ZonePreference implements Strategy {
   }
 }
 
-/** A zone with at most this many calls in progress per unit of weight is never overloaded. */
+/** A zone with at most this many in-flight calls per unit of weight is never overloaded. */
 const SPILL_LOAD_MIN = 8;
 
-/** Creates the strategy that the options name. A call with a `hashKey` is hashed under each of them. Clients must not share an instance. */
+/**
+ * Creates the strategy named in the settings. Under every strategy, a call with a `hashKey` uses consistent hashing.
+ * Clients must not share an instance.
+ */
 export function createStrategy({ strategy: name, zone, zoneSpillFactor }: BalancingSettings): Strategy {
   const strategy = new ConsistentHash(new CLASSES[name]());
   return zone === undefined ? strategy : new ZonePreference(zone, strategy, zoneSpillFactor);

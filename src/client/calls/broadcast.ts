@@ -15,7 +15,7 @@ export type WorkerResult<T = unknown> =
   | { readonly worker: NodeId; readonly ok: true; readonly value: T }
   | { readonly worker: NodeId; readonly ok: false; readonly error: RpcError };
 
-/** Makes a call once at every worker of `links`. Resolves when all calls have ended, and never rejects. */
+/** Calls every worker in `links` once. Resolves when all calls have ended, and never rejects. */
 export function broadcast(
   env: CallEnvironment,
   links: readonly WorkerLink[],
@@ -40,7 +40,7 @@ function encodedOnce(request: ClientRequest<ClusterCallOptions>): ClientRequest<
   try {
     return { ...request, input: captureMessage(request.input) };
   } catch {
-    // The call to each worker fails with the same error, which belongs in its result.
+    // Each call then fails with this error, which is reported in that worker's result.
     return request;
   }
 }

@@ -17,11 +17,11 @@ import type { QueueTicket } from './queue/queue-ticket.js';
 import { type AttemptHandler, CallRetries } from './retries.js';
 
 /**
- * One unary call of a cluster client, with all its attempts. It usually has one attempt at a time: the main attempt. An
- * extra attempt at another worker runs beside it when the call is hedged and late, or when the workers of all its
- * attempts are silent. The first result wins.
+ * One unary call of a cluster client, with all its attempts. Usually only the main attempt is in flight. An extra
+ * attempt runs concurrently at another worker when the hedging delay has passed, or when the workers of all running
+ * attempts are unresponsive (a rescue). The first result wins.
  *
- * While nothing goes wrong, a call costs this object and the promise behind `settleWith`.
+ * On the happy path, a call allocates only this object and the promise behind `settleWith`.
  */
 export class ClusterCall implements Settle, Attempt, AttemptHandler {
   linkIndex = -1;
@@ -121,7 +121,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
       this.retries().retry(error, link, true);
       return;
     }
-    this.retries().failedBesideOthers(error, link);
+    this.retries().failedWhileOthersRun(error, link);
     this.mainError = error;
   }
 
@@ -133,12 +133,12 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     this.fail(this.isRunning() && error instanceof RpcError ? error.asMaybeExecuted() : error);
   }
 
-  /** Sends the call to another worker as well, if it only waits for silent ones. */
+  /** Also sends the call to another worker if all its attempts are at unresponsive workers. */
   rescue(): void {
     if (!this.expectsAnswer()) this.sendExtra('rescues');
   }
 
-  /** Whether an attempt is running at a worker that is not silent. */
+  /** Whether an attempt is running at a responsive worker. */
   private expectsAnswer(): boolean {
     return (this.mainRuns && this.link?.isSilent === false) || this.extras.some(({ isSilent }) => !isSilent);
   }
@@ -147,7 +147,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
     return this.mainRuns || this.extras.length > 0;
   }
 
-  /** Starts an extra attempt, if the call may be executed twice and another worker is in good health. */
+  /** Starts an extra attempt, if the call may be executed twice and another worker is healthy. */
   private sendExtra(why: 'rescues' | 'hedges'): void {
     // Once all attempts have failed, `CallRetries` decides when and where the next one is sent.
     if (this.settled || this.env.closed || !this.isRunning()) return;
@@ -181,7 +181,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
   private extraFailed(error: RpcError, link: WorkerLink): void {
     const { mainError } = this;
     this.retries().extraFailed(error, link);
-    // The error may be that worker's own, such as a method that it lacks. So a worker that is only slow has the last word.
+    // The error may be specific to that worker (a missing method, for example), so wait for one that is merely slow.
     if (isFinal(error) && !this.expectsAnswer()) this.retries().retry(error, link, true);
     else if (!this.isRunning() && mainError !== undefined) {
       this.mainError = undefined;
@@ -200,7 +200,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
   private succeed(value: unknown, { channel }: WorkerLink): void {
     if (this.settled) return;
     this.settled = true;
-    // The time at which the answer was read is known. Reading the clock again would cost more than all the counting.
+    // Reuses the channel's receive timestamp. Reading the clock again would cost more than all the metrics.
     this.measured().succeeded(this.options?.priority ?? 'data', channel.heardMs - this.startedAtMs);
     this.hedge?.stop();
     this.settleWith(value);
@@ -232,7 +232,7 @@ export class ClusterCall implements Settle, Attempt, AttemptHandler {
   }
 }
 
-/** Whether no other attempt would end better. `CLOSED` only says that the link to one worker was given up. */
+/** Whether a retry cannot help. `CLOSED` only means that the link to one worker was closed. */
 function isFinal({ retryable, reason }: RpcError): boolean {
   return !retryable && reason !== 'CLOSED';
 }
@@ -265,7 +265,7 @@ class Hedge {
   }
 }
 
-/** Records that the worker of `link` has answered a call with a result. Successes pay for later retries. */
+/** Records that the worker of `link` has answered a call with a result. Successes refill the retry budget. */
 export function recordSuccess(env: CallEnvironment, link: WorkerLink): void {
   link.countAnswer();
   link.outlier.failures = 0;
@@ -273,8 +273,8 @@ export function recordSuccess(env: CallEnvironment, link: WorkerLink): void {
 }
 
 /**
- * Records that a call on `link` has failed. Errors that are the worker's fault count towards its ejection. A call that was in
- * the queue may have spent its time there, so its deadline does not count.
+ * Records that a call on `link` has failed. Errors that are the worker's fault count towards its ejection. A call that
+ * was in the queue may have spent its time there, so its timeout is not held against the worker.
  */
 export function recordFailure(env: CallEnvironment, link: WorkerLink, error: RpcError, ticket?: QueueTicket): void {
   const answered = isAnswer(error);

@@ -97,7 +97,7 @@ async function* replies(
   }
 }
 
-/** Gives the decisions of `CallRetries` as promises. */
+/** Exposes the decisions of `CallRetries` as promises. */
 class StreamRetries {
   private readonly retries: CallRetries;
   private decision: Promise<WorkerLink>;
@@ -119,7 +119,7 @@ class StreamRetries {
     this.retries.begin();
   }
 
-  /** Resolves to the link for the next attempt, and rejects when the call has failed for good. */
+  /** Resolves to the link for the next attempt, or rejects when no attempt follows. */
   nextLink(): Promise<WorkerLink> {
     return this.decision;
   }
@@ -145,7 +145,7 @@ class StreamRetries {
   }
 }
 
-/** Counts a stream as a call in progress at its worker. Only the first report of how it ended is recorded. */
+/** Counts a stream as an in-flight call at its worker. Only the first reported outcome is recorded. */
 class StreamAttempt {
   private readonly env: CallEnvironment;
   private readonly link: WorkerLink;
@@ -181,7 +181,7 @@ class StreamAttempt {
   }
 }
 
-/** Passes inputs on and remembers whether anybody has begun to read them. They cannot be read a second time. */
+/** Forwards inputs and records whether iteration has started. They cannot be read twice. */
 class TrackedInputs implements AsyncIterable<unknown> {
   wereRead = false;
   private readonly inputs: Inputs;

@@ -8,7 +8,7 @@ import type { LinkSet } from '../workers/link-set.js';
 import type { CallQueue } from './queue/call-queue.js';
 import type { WaitingCalls } from './waiting-calls.js';
 
-/** The parts and settings that all calls of one client use. */
+/** Dependencies and settings shared by all calls of one client. */
 export interface CallEnvironment {
   readonly router: Router<WorkerLink>;
   readonly links: LinkSet;
@@ -17,19 +17,19 @@ export interface CallEnvironment {
   readonly budget: RetryBudget;
   readonly clock: Clock;
   readonly random: Random;
-  /** The default timeout of a call by its `priority`; a call without one has that of `data`. */
+  /** Default call timeout by `priority`. A call without a priority uses that of `data`. */
   readonly classTimeoutsMs: Readonly<Record<TrafficClass, number>>;
-  /** The most attempts of one call, including the first. */
+  /** Maximum number of attempts per call, including the first. */
   readonly attemptsMax: number;
   readonly backoff: BackoffOptions;
   readonly counters: CallCounters;
-  /** The unary calls so far, by the name of their method. */
+  /** Statistics of unary calls, by method name. */
   readonly methods: Map<string, MethodCalls>;
   /** The workers that were last known to own the shards of an actor type, by the type's `shardOf`. */
   readonly owners: WeakMap<object, (NodeId | undefined)[]>;
-  /** Tells the director what only this client sees. */
+  /** Reports failures that only this client can observe to the director. */
   readonly reporter: ClientReporter;
-  /** New calls are refused. Those that have begun go on. */
+  /** New calls are rejected, and in-flight calls continue. */
   draining: boolean;
   closed: boolean;
 }
@@ -37,10 +37,10 @@ export interface CallEnvironment {
 export interface CallCounters {
   /** The number of attempts that followed a failed one. */
   retries: number;
-  /** How often an idempotent call was sent to one more worker, because those that had it had stopped answering. */
+  /** The number of extra attempts of idempotent calls whose workers had stopped responding. */
   rescues: number;
   /** The number of calls that were sent to a second worker because they had no answer after `hedgeAfterMs`. */
   hedges: number;
-  /** The number of calls that were not retried because the retry budget was used up. */
+  /** The number of calls that were not retried because the retry budget was exhausted. */
   retriesDenied: number;
 }

@@ -24,9 +24,9 @@ export function knownOwner(env: CallEnvironment, shardOf: object, shard = 0): Wo
 }
 
 /**
- * Finds the owner for one call to an actor. Any worker of the type answers the call or names the owner with `ACTOR_MOVED`. An
- * owner that is silent gets no call, because its outcome would be unknown. The call goes to other workers instead, until one of
- * them has taken over or the owner is back.
+ * Finds the owner for one actor call. Any worker that hosts the type either handles the call or redirects with
+ * `ACTOR_MOVED`. An unresponsive owner gets no call, because the outcome would be unknown. The call goes to other
+ * workers instead, until one of them takes over or the owner recovers.
  */
 export class OwnerSearch {
   private readonly env: CallEnvironment;
@@ -45,7 +45,7 @@ export class OwnerSearch {
     this.endMs = Number.isFinite(endMs) ? endMs : env.clock.nowMs() + env.classTimeoutsMs.data;
   }
 
-  /** Whether a worker has served the type. If so, having none is taken for a deployment instead of a wrong name. */
+  /** Whether any worker has served the type. If so, a lack of workers is treated as a deployment, not a wrong name. */
   get wasServed(): boolean {
     return this.owners.length > 0;
   }
@@ -61,26 +61,26 @@ export class OwnerSearch {
     return link;
   }
 
-  /** Whether another attempt follows. Those that cannot have reached the actor are limited only by time. */
-  mayRetry(error: RpcError, isRepeatable: boolean): boolean {
+  /** Whether to retry. Attempts that cannot have reached the actor are limited only by the deadline. */
+  mayRetry(error: RpcError, isReplaySafe: boolean): boolean {
     if (error.reason === 'ACTOR_MOVED') {
       const worker = isRecord(error.details) ? error.details.worker : undefined;
       this.owners[this.shard] = typeof worker === 'string' ? (worker as NodeId) : undefined;
     }
-    if (!isTransient(error) || (error.maybeExecuted && !isRepeatable)) return false;
+    if (!isTransient(error) || (error.maybeExecuted && !isReplaySafe)) return false;
     if (!error.maybeExecuted && error.reason !== 'OVERLOADED' && error.reason !== 'APPLICATION') return true;
     this.failures += 1;
     return this.failures < this.env.attemptsMax && this.env.budget.withdraw();
   }
 
-  /** The pause before the next attempt; `undefined` when there is no time for one. */
+  /** The delay before the next attempt; `undefined` if there is no time for one. */
   pauseMs(error: RpcError): number | undefined {
     const { clock, random } = this.env;
     const owner = this.owner();
     this.misses += 1;
     const isFound = error.reason === 'ACTOR_MOVED' && this.misses <= 2 && owner !== undefined && isReachable(owner);
     const pauseMs = isFound ? 0 : Math.max(error.retryAfterMs ?? 0, backoffMs(BACKOFF, this.misses, random.float()));
-    // The last attempt has time for its answer, so that the error of the call says what it waited for.
+    // Leaves the last attempt time for its reply, so that the call's error names what it waited for.
     return clock.nowMs() + 2 * pauseMs < this.endMs ? pauseMs : undefined;
   }
 
@@ -89,7 +89,7 @@ export class OwnerSearch {
   }
 }
 
-/** The error of a call that has had no owner until its deadline. */
+/** The error of a call that found no owner before its deadline. */
 export function noOwner(last: RpcError): RpcError {
   if (last.reason !== 'ACTOR_MOVED') return last;
   const message = `the call timed out waiting for the owner of its actor: ${last.message}`;
@@ -99,7 +99,7 @@ export function noOwner(last: RpcError): RpcError {
 /**
  * Yields the messages of a stream, and opens it again when its actor has moved.
  *
- * @param open gets the last message in a list, which is empty before the first one
+ * @param open receives an array that holds the last message, or is empty before the first
  */
 export async function* resumedStream(
   open: (last: readonly unknown[]) => AsyncIterable<unknown>,
@@ -118,7 +118,7 @@ export async function* resumedStream(
   }
 }
 
-/** A worker that was ejected for its failures counts, because no other can answer for it. */
+/** An ejected worker counts as reachable, because no other worker can serve its actors. */
 function isReachable({ isSilent, channel, record }: WorkerLink): boolean {
   return !isSilent && channel.state === 'ready' && !channel.peerDraining && record.state === 'active';
 }

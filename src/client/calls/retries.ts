@@ -8,7 +8,9 @@ import type { CallEnvironment } from './environment.js';
 import { noOwner, type OwnedMethod, OwnerSearch } from './owner-search.js';
 import { lacksSlot, QueueTicket } from './queue/queue-ticket.js';
 
-/** Carries out what {@link CallRetries} decides. Every `begin` and every `retry` leads to exactly one of the two. */
+/**
+ * Executes the decisions of {@link CallRetries}. Every `begin` and `retry` leads to exactly one of the two callbacks.
+ */
 export interface AttemptHandler {
   /** Sends the call to the worker of `link`. */
   attempt(link: WorkerLink): void;
@@ -17,9 +19,9 @@ export interface AttemptHandler {
 }
 
 /**
- * Decides whether a failed call is retried, at which worker and when. A call that succeeds at the first worker does not
- * need this object, so it is only created after a failure or when no worker could be picked at once. Calls to one fixed
- * node are repeated by `RetriedCall` in `src/rpc/channel/retried-call.ts`.
+ * Decides whether, where and when a failed call is retried. It is created lazily, after a failure or when no worker
+ * could be picked immediately. Calls to one fixed node are retried by `RetriedCall` in
+ * `src/rpc/channel/retried-call.ts`.
  */
 export class CallRetries {
   /** Exists once the call has been in the queue. */
@@ -31,9 +33,9 @@ export class CallRetries {
   private readonly startedAtMs: number;
   private readonly deadlineMs: number;
   private readonly handler: AttemptHandler;
-  /** Whether the call began before the client was drained. Such a call may go on. */
+  /** Whether the call started before the client began draining. Such a call may continue. */
   private begun = false;
-  /** Whether a worker has refused the call as 0-RTT data. Later attempts wait for the handshake. */
+  /** Whether a worker has rejected the call as 0-RTT data. Later attempts wait for the handshake. */
   private waitsForHandshake = false;
   private readonly attempts: Attempts;
   /** Until then, no worker of `failedAt` gets an extra attempt. */
@@ -42,7 +44,7 @@ export class CallRetries {
   private failedAt: WorkerLink[] | undefined = undefined;
   /** The processes of workers that were lost while they may have been running the call. */
   private lostAt: readonly string[] = [];
-  /** The errors that {@link failedBesideOthers} has recorded. One of them may come again, as that of the last attempt. */
+  /** The errors recorded by {@link failedWhileOthersRun}. One may be reported again as the last attempt's error. */
   private recorded: readonly RpcError[] = [];
   /** Exists for a call to an actor. */
   private search: OwnerSearch | undefined = undefined;
@@ -69,7 +71,7 @@ export class CallRetries {
     if ((method.definition as OwnedMethod).shardOf !== undefined) this.searchOwner();
   }
 
-  /** Picks a worker for the call, or lets it wait in the queue for a slot or a worker. */
+  /** Picks a worker for the call, or queues it for a slot or a worker. */
   begin(): void {
     const { env, options, handler } = this;
     if (env.closed || (env.draining && !this.begun)) {
@@ -119,14 +121,14 @@ export class CallRetries {
     else this.giveUp(error);
   }
 
-  private retryAtOwner(search: OwnerSearch, error: RpcError, isRepeatable: boolean): void {
-    const pauseMs = search.mayRetry(error, isRepeatable) ? search.pauseMs(error) : undefined;
+  private retryAtOwner(search: OwnerSearch, error: RpcError, isReplaySafe: boolean): void {
+    const pauseMs = search.mayRetry(error, isReplaySafe) ? search.pauseMs(error) : undefined;
     if (pauseMs === undefined) this.giveUp(noOwner(error));
     else if (pauseMs === 0) this.begin();
     else this.wait(pauseMs);
   }
 
-  /** A stream of inputs cannot be sent again after a rejection, so with `waitForReady` it gets its slot first. */
+  /** An input stream cannot be resent after a rejection, so with `waitForReady` it acquires its slot first. */
   private needsSlot(route: Route<WorkerLink>): boolean {
     const { kind, concurrency } = this.method.definition;
     if (route.isLimited || concurrency !== undefined || this.ticket?.needsSlot === true) return true;
@@ -144,7 +146,7 @@ export class CallRetries {
   }
 
   /** Whether the call waits for capacity instead of failing. */
-  private isPatient(): boolean {
+  private waitsForCapacity(): boolean {
     return this.options?.waitForReady === true || this.ticket?.needsSlot === true;
   }
 
@@ -154,7 +156,7 @@ export class CallRetries {
   }
 
   /**
-   * Decides what follows after an attempt has failed.
+   * Retries or fails the call after a failed attempt.
    *
    * @param link where the attempt was made; `undefined` when no worker could be picked
    * @param inputReusable false when the call's input cannot be sent a second time
@@ -163,7 +165,7 @@ export class CallRetries {
     const { env } = this;
     this.begun = true;
     if (failure.reason === 'EARLY_DATA_REFUSED' && link !== undefined && inputReusable && !this.waitsForHandshake) {
-      // This client took the method for idempotent and the worker does not. The call is sent again after the handshake.
+      // This client considers the method idempotent and the worker does not. Resend the call after the handshake.
       this.waitsForHandshake = true;
       this.handler.attempt(link);
       return;
@@ -173,32 +175,32 @@ export class CallRetries {
       return;
     }
     const isAtCapacity = failure.reason === 'OVERLOADED' && !failure.maybeExecuted && this.search === undefined;
-    if (isAtCapacity && link !== undefined && inputReusable && (this.isPatient() || lacksSlot(failure))) {
+    if (isAtCapacity && link !== undefined && inputReusable && (this.waitsForCapacity() || lacksSlot(failure))) {
       // Waiting uses neither an attempt nor the budget.
       this.queued().waitAgain(failure, link);
       return;
     }
     const error = env.closed || link === undefined ? failure : connectionLost(failure, link.record.id);
     if (!this.recorded.includes(failure)) this.record(error, link);
-    const isRepeatable = inputReusable && this.isIdempotent();
-    if (isRepeatable && error.reason === 'CONNECTION_LOST' && !this.mayRiskAnother([])) {
+    const isReplaySafe = inputReusable && this.isIdempotent();
+    if (isReplaySafe && error.reason === 'CONNECTION_LOST' && !this.mayRiskAnother([])) {
       const why = `${this.lostAt.length} workers were lost while they ran this call, so it is not retried`;
       this.giveUp(error.copy({ retryable: false }, `${error.message}; ${why}`));
       return;
     }
     if (this.search !== undefined && inputReusable) {
-      this.retryAtOwner(this.search, error, isRepeatable);
+      this.retryAtOwner(this.search, error, isReplaySafe);
       return;
     }
-    this.retryElsewhere(error, isRepeatable, inputReusable);
+    this.retryElsewhere(error, isReplaySafe, inputReusable);
   }
 
-  private retryElsewhere(error: RpcError, isRepeatable: boolean, inputReusable: boolean): void {
+  private retryElsewhere(error: RpcError, isReplaySafe: boolean, inputReusable: boolean): void {
     const { env } = this;
-    // Attempts that cost no worker anything are not limited for a call that waits.
-    const free = this.isPatient() ? 'unlimited' : 'free';
+    // A call that waits for capacity has no limit on attempts that put no load on a worker.
+    const free = this.waitsForCapacity() ? 'unlimited' : 'free';
     const verdict = inputReusable
-      ? this.attempts.retry(error, isRepeatable, costNothing(error) ? free : 'token')
+      ? this.attempts.retry(error, isReplaySafe, causedNoLoad(error) ? free : 'token')
       : 'no';
     if (verdict === 'overBudget') env.counters.retriesDenied += 1;
     if (verdict !== 'yes') {
@@ -210,7 +212,7 @@ export class CallRetries {
   }
 
   /** An attempt has failed while others are running, so nothing is decided yet. */
-  failedBesideOthers(failure: RpcError, link: WorkerLink): void {
+  failedWhileOthersRun(failure: RpcError, link: WorkerLink): void {
     const { clock, random } = this.env;
     const error = connectionLost(failure, link.record.id);
     this.record(error, link);
@@ -230,10 +232,11 @@ export class CallRetries {
   }
 
   /**
-   * Whether one more worker may get the call. The call itself may be what crashes or hangs its workers, so it can cost at most
-   * half of those that serve it. Two are always allowed, or no call could leave a worker that has died for another reason.
+   * Whether one more worker may get the call. The call itself may be crashing or hanging its workers, so it may take
+   * down at most half of those that serve it. Two are always allowed, or no call could fail over from a worker that
+   * died for another reason.
    *
-   * @param running the workers that have the call now
+   * @param running the workers that are running the call
    */
   private mayRiskAnother(running: readonly WorkerLink[]): boolean {
     const atRisk = new Set([...this.lostAt, ...running.map(processOf)]).size;
@@ -242,20 +245,20 @@ export class CallRetries {
 
   /** An extra attempt has failed. */
   extraFailed(error: RpcError, link: WorkerLink): void {
-    if (costNothing(error) || lacksSlot(error)) this.attempts.countExtra(-1);
-    this.failedBesideOthers(error, link);
+    if (causedNoLoad(error) || lacksSlot(error)) this.attempts.countExtra(-1);
+    this.failedWhileOthersRun(error, link);
   }
 
   /**
-   * Picks a worker that gets the call as well, because those of its attempts are silent or slow. Returns `undefined` when
-   * the call may not be executed twice or has had its attempts, no other worker is in good health, other calls wait for a
-   * slot, or the retry budget is used up.
+   * Picks a worker for an extra attempt, because the current ones are unresponsive or slow. Returns `undefined` if the
+   * call is not idempotent or has no attempts left, no other worker is healthy, other calls are waiting for a slot, or
+   * the retry budget is exhausted.
    *
-   * @param running the workers of the attempts that are running
+   * @param running the workers of the running attempts
    */
   pickExtraWorker(running: readonly WorkerLink[], why: 'rescues' | 'hedges'): WorkerLink | undefined {
     const { env, options, failedAt } = this;
-    // No other worker can answer for an actor.
+    // Only the owner can serve an actor.
     if (this.search !== undefined) return undefined;
     if (!this.isIdempotent() || !this.attempts.hasLeft || env.budget.tokens < 1) return undefined;
     // A worker that is busy with this method may be computing the answer.
@@ -285,7 +288,9 @@ export class CallRetries {
     return this.waitsForHandshake ? { ...options, idempotent: false } : options;
   }
 
-  /** Tries another worker at once. When none is left, or they are overloaded, tries all of them again after a pause. */
+  /**
+   * Tries another worker immediately. If none is left, or they are overloaded, tries them all again after a backoff.
+   */
   private attemptAgain(error: RpcError): void {
     const { env } = this;
     if (error.reason !== 'OVERLOADED' && error.reason !== 'NO_WORKER' && env.clock.nowMs() < this.deadlineMs) {
@@ -322,10 +327,10 @@ export class CallRetries {
 }
 
 /**
- * Whether the failed attempt cost no worker anything, so that the retry needs no budget: the call was not sent, or the
- * worker is draining and refused it. An overloaded worker refuses calls too, but it has to be spared.
+ * Whether the failed attempt put no load on a worker, so that the retry needs no budget: the call was not sent, or a
+ * draining worker rejected it. An overloaded worker also rejects calls, but needs the budget's protection.
  */
-export function costNothing({ reason }: RpcError): boolean {
+export function causedNoLoad({ reason }: RpcError): boolean {
   return REASONS[reason].arrived === 'no' || reason === 'DRAINING';
 }
 
@@ -333,15 +338,15 @@ function processOf({ record }: WorkerLink): string {
   return `${record.id}/${record.instance}`;
 }
 
-/** Returns `CONNECTION_LOST` for a call whose channel was closed under it although the client is open. */
+/** Returns `CONNECTION_LOST` for a call whose channel was closed while the client is still open. */
 function connectionLost(error: RpcError, worker: string): RpcError {
   if (error.reason !== 'CLOSED') return error;
   return RpcError.of('CONNECTION_LOST', `the connection to worker ${worker} was closed`, { cause: error });
 }
 
 /**
- * Returns the error of a call for which no worker could be picked. It tells a wrong name (`METHOD_UNKNOWN`) from workers that
- * are missing or do not accept calls (`NO_WORKER`), and suggests a name that workers serve.
+ * Returns the error of a call for which no worker could be picked. It distinguishes a wrong name (`METHOD_UNKNOWN`)
+ * from workers that are missing or do not accept calls (`NO_WORKER`), and suggests a name that workers serve.
  *
  * @param all every worker that the client knows
  */
@@ -367,7 +372,7 @@ export function noWorker(route: Route, all: readonly WorkerLink[]): RpcError {
   return RpcError.of(isServiceThere ? 'METHOD_UNKNOWN' : 'NO_WORKER', `no worker serves ${method}${hint}`);
 }
 
-/** The names of all methods that workers serve. Kept for the same list of workers, because failing calls may be many. */
+/** The names of all methods that workers serve. Cached per worker list, because many calls may fail. */
 function servedNames(all: readonly WorkerLink[]): ReadonlySet<string> {
   let names = namesOf.get(all);
   if (names === undefined) {

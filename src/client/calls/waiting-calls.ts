@@ -2,15 +2,15 @@ import { type AbortSource, type Clock, eitherSignal, offAbort, onAbort, RpcError
 
 export interface PauseOptions {
   readonly pauseMs: number;
-  /** The clock time at which the call's deadline passes; `Infinity` for none. */
+  /** The call's deadline on the clock; `Infinity` for none. */
   readonly deadlineMs: number;
-  /** The signal of the call and that of its context, as far as it has them. */
+  /** The signals of the call and of its context, if any. */
   readonly signals: readonly (AbortSignal | undefined)[];
 }
 
 /**
- * Calls that pause before their next attempt or are in the queue. Each wait ends exactly once: the call goes on, its deadline
- * passes, its caller cancels it, or the client is closed.
+ * Calls that back off before their next attempt or are in the queue. Each wait ends exactly once: the call continues,
+ * its deadline passes, its caller cancels it, or the client is closed.
  */
 export class WaitingCalls {
   private readonly clock: Clock;
@@ -26,21 +26,26 @@ export class WaitingCalls {
     return this.waits.size;
   }
 
-  /** Pauses a call. @param done called once: with `undefined` when the call may go on, otherwise with the error that ends it */
+  /**
+   * Delays a call.
+   *
+   * @param done called once: with `undefined` if the call may continue, otherwise with the error that ends it
+   */
   wait({ pauseMs, deadlineMs, signals }: PauseOptions, done: (error: RpcError | undefined) => void): void {
     const stop = this.hold(deadlineMs, eitherSignal(signals[0], signals[1]), pauseTimeout, (error) => {
       timer?.cancel();
       done(error);
     });
-    const goOn = (): void => {
+    const proceed = (): void => {
       stop?.();
       done(undefined);
     };
-    const timer = stop === undefined ? undefined : this.clock.setTimer(pauseMs, goOn);
+    const timer = stop === undefined ? undefined : this.clock.setTimer(pauseMs, proceed);
   }
 
   /**
-   * Watches a call until the returned function is called. Returns `undefined` when the call has failed immediately.
+   * Watches a call's deadline and signal until the returned function is called. Returns `undefined` when the call has
+   * failed immediately.
    *
    * @param timeoutError creates the error for the deadline
    */

@@ -5,34 +5,34 @@ import { methodRef } from '../../rpc/index.js';
 import type { WorkerLink } from './link.js';
 
 /**
- * Detects a worker that has stopped answering although its connection is open. When calls are in progress and none is
- * answered for a while, the worker is pinged on the control lane. If it does not answer the ping it is `suspected`: new
- * calls prefer other workers, and idempotent calls in progress are sent to another worker as well. If it stays silent
- * it has `failed`, unless packets still arrive from it (CPU starvation) or the directors report it as busy.
- * This class also forgets the load that a worker reported when that report is outdated.
+ * Detects a worker that has stopped responding although its connection is open. When calls are in flight and none is
+ * answered for a while, the worker is pinged on the control lane. If the ping times out, it is `suspected`: new calls
+ * prefer other workers, and in-flight idempotent calls are also sent to another worker. If it stays silent it has
+ * `failed`, unless packets still arrive from it (CPU starvation) or the directors report it as busy. This class also
+ * expires the load that a worker has reported.
  */
 export class WorkerHealth implements Settle {
   private readonly link: WorkerLink;
   private answersSeen = 0;
   private checkedAtMs: number;
   private readonly silenceMs: number;
-  /** How long no answer has come although one was due, not counting pauses of this process. */
+  /** How long replies have been outstanding without any arriving, excluding pauses of this process. */
   private unansweredMs = 0;
-  /** How much of that time has passed since the last packet of the worker. */
+  /** How much of that time has passed since the worker's last packet. */
   private silentMs = 0;
   private heardMs = Number.NEGATIVE_INFINITY;
-  /** How old the load is that the worker reported with its last answer. */
+  /** Age of the load that the worker reported in its last reply. */
   private loadAgeMs = 0;
   private isPinging = false;
 
-  /** @param silenceMs time without packets after which a worker that owes answers has failed */
+  /** @param silenceMs time without packets after which a worker with outstanding calls has failed */
   constructor(link: WorkerLink, nowMs: number, silenceMs: number) {
     this.link = link;
     this.silenceMs = silenceMs;
     this.checkedAtMs = nowMs;
   }
 
-  /** Has to be called about every 100 ms. */
+  /** Must be called about every 100 ms. */
   check(nowMs: number): Liveness {
     const { link } = this;
     // A long step means that this process was paused. Answers that arrived meanwhile have not been read yet.
@@ -45,7 +45,7 @@ export class WorkerHealth implements Settle {
     }
     this.loadAgeMs += stepMs;
     if (this.loadAgeMs > LOAD_VALID_MS) link.othersLoad = 0;
-    // No answer is due without a connection, which the channel restores by itself, or without calls in progress.
+    // No reply is expected without in-flight calls, or without a connection, which the channel restores automatically.
     if (link.channel.state !== 'ready' || (link.outstanding === 0 && !link.suspected)) {
       this.markAlive();
       return 'alive';
@@ -65,7 +65,7 @@ export class WorkerHealth implements Settle {
     this.markAlive();
   }
 
-  /** The ping has failed. An error that the worker sent is a sign of life too. */
+  /** The ping has failed. An error sent by the worker also proves that it is alive. */
   reject(error: RpcError): void {
     this.isPinging = false;
     if (isAnswer(error)) this.markAlive();
@@ -85,7 +85,7 @@ export class WorkerHealth implements Settle {
   }
 }
 
-/** Asks a worker for a sign of life, for which it has half a second. */
+/** Pings a worker with a timeout of 500 ms. */
 export function pingWorker({ channel }: WorkerLink, settle: Settle): void {
   channel.begin(PING, {}, PING_OPTIONS, settle);
 }
@@ -102,5 +102,5 @@ const PING_OPTIONS = { timeoutMs: 500, priority: 'control' } as const;
 const PING_AFTER_MS = 300;
 /** A reported load is ignored when it is older than this. */
 const LOAD_VALID_MS = 1_000;
-/** The most time that one check may add to the silence. */
+/** Maximum time that one check may add to the silence. */
 const STEP_MAX_MS = 200;

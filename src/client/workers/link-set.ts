@@ -12,15 +12,15 @@ export interface LinkSetDependencies {
   readonly outliers: OutlierDetector;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A new worker is connected to at once while there are at most this many workers, otherwise with its first call. */
+  /** Up to this many workers, connections are opened eagerly; beyond that, on the first call. */
   readonly warmMax: number;
   /** The option `rpc.silenceMs`. */
   readonly silenceMs: number;
-  /** How long the share of the calls that a new worker gets grows. */
+  /** Duration of a new worker's slow start. */
   readonly slowStartMs: number;
   /** Called when a worker was added or removed, or its registry record has changed. */
   readonly onLinks: () => void;
-  /** Called when a worker gets no calls for a while, because several in a row have failed there. */
+  /** Called when a worker is temporarily ejected after consecutive failures. */
   readonly onEjected?: ((worker: NodeId) => void) | undefined;
   /** Called when a worker's usability has risen. */
   readonly onUsable: () => void;
@@ -76,7 +76,7 @@ export class LinkSet {
     return [...this.linksById.values()];
   }
 
-  /** The number of calls in progress, including those at workers that were removed. */
+  /** The number of in-flight calls, including those at workers that were removed. */
   outstanding(): number {
     let sum = 0;
     for (const link of this.linksById.values()) sum += link.outstanding;
@@ -153,10 +153,10 @@ export class LinkSet {
   }
 
   /**
-   * Gives the worker no new calls, and closes its link when those in progress have ended.
+   * Sends the worker no new calls, and closes its link when the in-flight calls have ended.
    *
-   * @param closeNow whether to close the link at once, because no answer can come any more; calls in progress fail, and
-   * are retried at other workers where that is allowed
+   * @param closeNow whether to close the link immediately, because no reply can arrive; in-flight calls fail, and are
+   *   retried at other workers where allowed
    */
   private retire(id: NodeId, closeNow: boolean): void {
     const link = this.linksById.get(id);
@@ -170,8 +170,9 @@ export class LinkSet {
   }
 
   /**
-   * Another process has registered under the id of this link's worker. Calls that wait for the former one fail now. If the new one
-   * is at the same address, some may have reached it before this client heard of it. Then it answers, and they go on.
+   * Another process has registered under the id of this link's worker, so calls waiting for the old process fail now.
+   * If the new process has the same address, some calls may have reached it before this client was notified. In that
+   * case it answers the ping, and they continue.
    */
   private handOver(link: WorkerLink, successor: WorkerRecord): void {
     if (!sameAddress(successor.address, link.record.address) || link.channel.state !== 'ready') {
@@ -207,7 +208,7 @@ export class LinkSet {
     this.setTimer();
   }
 
-  /** Calls that found no other worker when theirs fell silent, or no retry budget, may have better luck now. */
+  /** Retries the rescue of calls that found no other worker, or no retry budget, when theirs became unresponsive. */
   private rescueCalls(): void {
     for (const link of [...this.linksById.values(), ...this.retired]) link.rescueCalls();
   }
@@ -224,7 +225,7 @@ export class LinkSet {
     }
   }
 
-  /** The connections of a busy worker have to last until it can answer. */
+  /** Keeps the connections of a busy worker open until it can respond. */
   private followBusy(link: WorkerLink): void {
     const { table, clock, silenceMs } = this.deps;
     link.busyWith = table.busyWith(link.record);
@@ -244,12 +245,12 @@ export class LinkSet {
 
   private checkRetired(link: WorkerLink, nowMs: number): void {
     this.followBusy(link);
-    // The lease of a worker that lacks processor time may expire, but its answers still come.
+    // The lease of a CPU-starved worker may expire while its replies still arrive.
     const liveness = this.health.get(link)?.check(nowMs);
     if (link.outstanding === 0 || liveness === 'failed') this.drop(link);
   }
 
-  /** Fails the calls in progress at a worker that does not answer, and opens a new channel to it. */
+  /** Fails the in-flight calls of an unresponsive worker, and opens a new channel to it. */
   private reconnect(link: WorkerLink): void {
     const { record } = link;
     this.retire(record.id, true);

@@ -3,11 +3,11 @@ import type { NodeChannel } from '../../rpc/index.js';
 import { type Candidate, hash32, USABILITY, type Usability } from '../balancing/strategy.js';
 import { newOutlierRecord, type OutlierRecord } from './outlier-detection.js';
 
-/** An attempt of a unary call that is in progress at a worker. */
+/** An in-flight attempt of a unary call. */
 export interface Attempt {
   /** The index of the attempt in the list of its worker's link. Only the link uses it. */
   linkIndex: number;
-  /** Called again and again while the worker is silent. */
+  /** Called periodically while the worker is unresponsive. */
   rescue(): void;
 }
 
@@ -32,7 +32,7 @@ export class WorkerLink implements Candidate {
    * The number of calls that the worker has answered, with a result or an error. It grows while the worker is alive.
    */
   answers = 0;
-  /** The worker has left or was replaced: it gets no new calls and finishes those in progress. */
+  /** The worker has left or was replaced: it gets no new calls and finishes its in-flight ones. */
   retired = false;
   /** The worker has not answered this client's ping. */
   suspected = false;
@@ -42,7 +42,7 @@ export class WorkerLink implements Candidate {
   busyWith: readonly string[] | undefined = undefined;
   /** When the worker appeared, for its slow start; `-Infinity` if it was there before this client connected. */
   readonly knownSinceMs: number;
-  /** The unary calls in progress, in no particular order. */
+  /** The in-flight unary calls, in no particular order. */
   private readonly unaryCalls: Attempt[] = [];
   private readonly onUsable: () => void;
 
@@ -63,12 +63,12 @@ export class WorkerLink implements Candidate {
     return this.channel.latencyEwmaMs;
   }
 
-  /** Whether the worker leaves this client's pings unanswered, or has failed for the cluster. */
+  /** Whether the worker does not answer this client's pings, or the cluster considers it failed. */
   get isSilent(): boolean {
     return this.suspected || this.liveness === 'failed';
   }
 
-  /** The same instance has registered with other tags, methods or another state. */
+  /** The same instance has re-registered with different tags, methods or state. */
   update(record: WorkerRecord): void {
     this.record = record;
     this.zone = zoneOf(record);
@@ -114,7 +114,7 @@ export class WorkerLink implements Candidate {
     last.linkIndex = call.linkIndex;
   }
 
-  /** Sets whether the worker leaves this client's pings unanswered. Its calls are rescued when it begins to. */
+  /** Sets whether the worker leaves this client's pings unanswered. Its calls are rescued when this becomes true. */
   setSuspected(suspected: boolean): void {
     if (this.suspected === suspected) return;
     this.suspected = suspected;
@@ -133,7 +133,7 @@ export class WorkerLink implements Candidate {
     this.rescueCalls();
   }
 
-  /** Lets the calls of a silent worker look for another one. */
+  /** Lets the calls of an unresponsive worker look for another one. */
   rescueCalls(): void {
     if (!this.isSilent) return;
     for (const call of [...this.unaryCalls]) call.rescue();

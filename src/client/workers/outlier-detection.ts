@@ -1,9 +1,9 @@
 export interface OutlierOptions {
-  /** The number of failures in a row that ejects a worker; 0 turns ejection off. */
+  /** The number of consecutive failures that ejects a worker; 0 disables ejection. */
   readonly consecutiveFailures: number;
-  /** The length of the first ejection. Each further one is twice as long. */
+  /** Duration of the first ejection. Each further one is twice as long. */
   readonly ejectionBaseMs: number;
-  /** The longest ejection. */
+  /** Maximum duration of an ejection. */
   readonly ejectionMaxMs: number;
   /** The share of the workers that may be ejected at the same time. */
   readonly ejectedShareMax: number;
@@ -15,9 +15,9 @@ export interface OutlierRecord {
   failures: number;
   /** The number of recent ejections; each doubles the next one. It falls by 1 for every `ejectionMaxMs` without one. */
   ejections: number;
-  /** When the worker is admitted again; 0 while it is not ejected. */
+  /** When the worker is readmitted; 0 while it is not ejected. */
   ejectedUntilMs: number;
-  /** When the worker was last admitted again, or when `ejections` last fell. */
+  /** When the worker was last readmitted, or when `ejections` last fell. */
   healthySinceMs: number;
 }
 
@@ -56,7 +56,9 @@ export class OutlierDetector {
     return true;
   }
 
-  /** Readmits `worker` at the end of its ejection and returns true then. Lowers `ejections` while it stays healthy. */
+  /**
+   * Readmits `worker` if its ejection has ended, and returns whether it did. Lowers `ejections` while it stays healthy.
+   */
   readmitWhenDue(worker: OutlierRecord, nowMs: number): boolean {
     if (worker.ejectedUntilMs !== 0) {
       if (nowMs < worker.ejectedUntilMs) return false;

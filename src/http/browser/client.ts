@@ -5,7 +5,7 @@ import { type ErrorJson, errorFromJson, GatewayError } from './gateway-error.js'
 import { parseMessage, stringifyMessage } from './json-form.js';
 
 export interface BrowserCallOptions {
-  /** Cancels the call, also at the handler. */
+  /** Cancels the call, including its handler. */
   readonly signal?: AbortSignal | undefined;
   /** Timeout of the whole call in milliseconds. Default: that of the gateway's `ClusterClient`; none for server streams. */
   readonly timeoutMs?: number | undefined;

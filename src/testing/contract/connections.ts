@@ -5,7 +5,7 @@ import { type ContractHarness, type Dialled, opened } from './harness.js';
 import { write } from './recording-handlers.js';
 
 /** Tests of how connections open, authenticate their peers and close. */
-export function connectionFacts(current: () => ContractHarness): void {
+export function connectionTests(current: () => ContractHarness): void {
   it('calls onOpen once on each side, in state open, with the peer’s identity known', async () => {
     const harness = current();
     const { serverIdentity, clientIdentity } = harness.pair;

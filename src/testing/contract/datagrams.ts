@@ -5,7 +5,7 @@ import { type ContractHarness, echo, opened } from './harness.js';
 import { write } from './recording-handlers.js';
 
 /** Tests of datagrams that another protocol sends over the port of the endpoint. */
-export function datagramFacts(current: () => ContractHarness): void {
+export function datagramTests(current: () => ContractHarness): void {
   it('carries datagrams that are not QUIC, with the address of their sender, alongside connections', async () => {
     const harness = current();
     const { client, server } = harness.pair;

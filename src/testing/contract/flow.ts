@@ -4,8 +4,8 @@ import { SILENT_STREAM_HANDLER } from '../../transport/index.js';
 import { type ContractHarness, defined, type OpenedStream, opened } from './harness.js';
 import { write } from './recording-handlers.js';
 
-/** Tests of back pressure and of the priorities of traffic classes. */
-export function flowFacts(current: () => ContractHarness): void {
+/** Tests of backpressure and of the priorities of traffic classes. */
+export function flowTests(current: () => ContractHarness): void {
   it('carries 8 MiB intact from a writer that waits for onDrained whenever it is above high water', async () => {
     const harness = current();
     const { connection, server } = await harness.open();

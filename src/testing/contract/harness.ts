@@ -21,13 +21,13 @@ export interface TransportPair {
    * Number of streams of each kind that the server grants. It must be 8 to 200, so that tests reach the limit quickly.
    */
   readonly streamsMax: number;
-  /** Number of bytes that may be unread on one stream, including those on their way; at most 8 MiB. */
+  /** Maximum number of unread bytes on one stream, including those in flight; at most 8 MiB. */
   readonly streamWindowBytes: number;
-  /** How much a receiver may hold beyond the window before its handler gets it, in bytes. Default 0. */
+  /** Bytes that a receiver may buffer beyond the window before delivering them to its handler. Default 0. */
   readonly aheadBytesMax?: number;
   /** An address at which no endpoint listens. Attempts to connect there must fail within a few seconds. */
   readonly closedAddress: SocketAddress;
-  /** Lets a little time pass. The suite calls it repeatedly while it waits. Default: 1 ms of real time. */
+  /** Advances time a little. The suite calls it repeatedly while it waits. Default: 1 ms of real time. */
   readonly pass?: () => Promise<void>;
   /** Closes both endpoints and releases their resources. Called once after each test. */
   close(): Promise<void>;
@@ -101,7 +101,7 @@ export class ContractHarness {
 
   /** Waits long enough that an event that must not happen would have happened. */
   async linger(): Promise<void> {
-    for (let turn = 0; turn < LINGER_TURNS; turn += 1) await this.pass();
+    for (let step = 0; step < LINGER_STEPS; step += 1) await this.pass();
   }
 
   /** Waits until a number stops changing. */
@@ -154,4 +154,4 @@ export function echo(stream: RecordingStream): void {
 }
 
 const WAIT_MS_MAX = 15_000;
-const LINGER_TURNS = 30;
+const LINGER_STEPS = 30;

@@ -17,7 +17,7 @@ export class RecordingStream implements StreamHandler {
   readonly resets: number[] = [];
   readonly stops: number[] = [];
   drains = 0;
-  /** Descriptions of calls that the contract of the transport forbids. */
+  /** Descriptions of calls that violate the transport contract. */
   readonly violations: string[] = [];
   stream: Stream | undefined;
   /** Called with received data after it has been recorded. */

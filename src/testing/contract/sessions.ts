@@ -5,7 +5,7 @@ import { type ContractHarness, defined, echo, opened } from './harness.js';
 import { type RecordingStream, write } from './recording-handlers.js';
 
 /** Tests of session resumption, and of 0-RTT data if the transport has it. */
-export function sessionFacts(current: () => ContractHarness, hasEarlyData: boolean): void {
+export function sessionTests(current: () => ContractHarness, hasEarlyData: boolean): void {
   it('makes a full handshake for the first connection', async () => {
     const harness = current();
     const { connection, serverConnection } = await harness.open();
@@ -19,7 +19,7 @@ export function sessionFacts(current: () => ContractHarness, hasEarlyData: boole
     const harness = current();
     const key = new Uint8Array(48).fill(9);
     harness.pair.server.setTicketKey(key);
-    await firstVisit(harness);
+    await obtainSession(harness);
     harness.pair.server.setTicketKey(Uint8Array.from(key));
     const { connection } = harness.dial();
     await harness.until('it is open', () => connection.state === 'open');
@@ -29,7 +29,7 @@ export function sessionFacts(current: () => ContractHarness, hasEarlyData: boole
 
   it('resumes the second connection: it sends data before the server answers, then opens with both peers known', async () => {
     const harness = current();
-    await firstVisit(harness);
+    await obtainSession(harness);
     const earlyAtArrival: boolean[] = [];
     harness.serve = (stream, connection) => {
       earlyAtArrival.push(connection.earlyData);
@@ -61,7 +61,7 @@ export function sessionFacts(current: () => ContractHarness, hasEarlyData: boole
 
   it('resumes without early data when the target does not request it', async () => {
     const harness = current();
-    await firstVisit(harness);
+    await obtainSession(harness);
     const { connection, handler } = harness.dial({ earlyData: false });
     await harness.until('it is open', () => connection.state === 'open');
     assert.deepEqual(
@@ -73,7 +73,7 @@ export function sessionFacts(current: () => ContractHarness, hasEarlyData: boole
 
   it('delivers early data once, after a full handshake, when the server has changed its ticket key', async () => {
     const harness = current();
-    await firstVisit(harness);
+    await obtainSession(harness);
     harness.pair.server.setTicketKey(new Uint8Array(48).fill(7));
     harness.serve = echo;
     let early: RecordingStream | undefined;
@@ -91,7 +91,7 @@ export function sessionFacts(current: () => ContractHarness, hasEarlyData: boole
 }
 
 /** Opens a connection, waits until the client has received a session for resumption, and closes it. */
-async function firstVisit(harness: ContractHarness): Promise<void> {
+async function obtainSession(harness: ContractHarness): Promise<void> {
   harness.serve = echo;
   const { connection, handler, server } = await harness.open();
   const stream = ask(connection, 'hello');

@@ -4,7 +4,7 @@ import { type ContractHarness, defined, echo, type OpenedStream, opened } from '
 import { openRecorded, RecordingStream, write } from './recording-handlers.js';
 
 /** Tests of the order of bytes on streams, their ends, codes and limits. */
-export function streamFacts(current: () => ContractHarness): void {
+export function streamTests(current: () => ContractHarness): void {
   it('echoes over as many streams as the peer grants, each with its own bytes and one fin', async () => {
     const harness = current();
     harness.serve = echo;

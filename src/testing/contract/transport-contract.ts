@@ -1,9 +1,9 @@
-import { connectionFacts } from './connections.js';
-import { datagramFacts } from './datagrams.js';
-import { flowFacts } from './flow.js';
+import { connectionTests } from './connections.js';
+import { datagramTests } from './datagrams.js';
+import { flowTests } from './flow.js';
 import { ContractHarness, type MakePair } from './harness.js';
-import { sessionFacts } from './sessions.js';
-import { streamFacts } from './streams.js';
+import { sessionTests } from './sessions.js';
+import { streamTests } from './streams.js';
 
 /**
  * Defines a suite of tests that every implementation of `Endpoint` must pass. Call it at the top level of a test file.
@@ -26,15 +26,15 @@ export function transportContract(name: string, makePair: MakePair, lacks: Trans
     afterEach(() => harness.close());
 
     const current = (): ContractHarness => harness;
-    describe('connections', () => connectionFacts(current));
-    describe('streams', () => streamFacts(current));
-    describe('flow control and classes', () => flowFacts(current));
-    describe('sessions', () => sessionFacts(current, lacks.earlyData !== true));
-    if (lacks.datagrams !== true) describe('datagrams of another protocol', () => datagramFacts(current));
+    describe('connections', () => connectionTests(current));
+    describe('streams', () => streamTests(current));
+    describe('flow control and classes', () => flowTests(current));
+    describe('sessions', () => sessionTests(current, lacks.earlyData !== true));
+    if (lacks.datagrams !== true) describe('datagrams of another protocol', () => datagramTests(current));
   });
 }
 
-/** What a transport does not have, so that the suite does not test it. */
+/** Features that a transport lacks, which the suite then does not test. */
 export interface TransportLacks {
   /** 0-RTT data. */
   readonly earlyData?: boolean;

@@ -6,19 +6,19 @@ export interface SimulatedClockOptions {
   /** Initial value of `wallMs`. Default 2026-01-01T00:00:00Z, so that tests with certificates have a fixed date. */
   readonly wallStartMs?: number;
   /**
-   * Whether the code under test waits for nothing but promises and this clock: neither for `setImmediate` nor for real
-   * I/O. The clock then needs few turns of the event loop, which makes large simulations faster. Default: false.
+   * Whether the code under test waits only for promises and this clock, not for `setImmediate` or real I/O. The clock
+   * then needs few event-loop iterations, which makes large simulations faster. Default: false.
    */
   readonly isClosedWorld?: boolean;
 }
 
 /**
- * A clock whose time advances only when a test asks for it. Time jumps from one timer to the next, so a simulated hour
- * takes only as long as the code that its timers run. Timers fire in the order of their deadlines; timers with the same
- * deadline fire in the order in which they were set.
+ * A virtual clock that advances only when a test advances it. Time jumps from one timer to the next, so a simulated
+ * hour takes only as long as the code that its timers run. Timers fire in deadline order; timers with the same deadline
+ * fire in the order in which they were set.
  *
  * The asynchronous methods let all pending promises settle before and after each timer, so the code under test may use
- * `await`. Do not use real I/O together with this clock, because it would end at no defined simulated time.
+ * `await`. Do not use real I/O with this clock, because it would complete at an arbitrary simulated time.
  */
 export class SimulatedClock implements Clock {
   private readonly timers = new DeadlineHeap<() => void>();
@@ -76,7 +76,7 @@ export class SimulatedClock implements Clock {
     return true;
   }
 
-  /** Time passes while nothing runs, as in a process that was paused: the timers that are due then fire late. */
+  /** Advances time without running anything, as in a paused process. Timers that become due fire late. */
   standStill(ms: number): void {
     this.atMs += ms;
   }
@@ -92,10 +92,10 @@ export class SimulatedClock implements Clock {
    */
   runUntil(predicate: () => boolean, maxMs: number): Promise<boolean> {
     const endMs = this.atMs + maxMs;
-    let firedAtOnce = 0;
+    let firedThisInstant = 0;
     return new Promise((resolve, reject) => {
-      // Plain callbacks, because a promise for each of the many timers would take more time than some timers do.
-      const turn = (): void => {
+      // Uses plain callbacks, because a promise per timer would cost more than some timers do.
+      const iterate = (): void => {
         try {
           if (predicate()) {
             resolve(true);
@@ -105,38 +105,39 @@ export class SimulatedClock implements Clock {
           } else {
             const beforeMs = this.atMs;
             this.step();
-            firedAtOnce = this.atMs === beforeMs ? firedAtOnce + 1 : 0;
+            firedThisInstant = this.atMs === beforeMs ? firedThisInstant + 1 : 0;
             assert(
-              firedAtOnce < TIMERS_PER_INSTANT_MAX,
+              firedThisInstant < TIMERS_PER_INSTANT_MAX,
               'timers that do not schedule each other forever without a delay',
             );
-            this.settle(turn);
+            this.settle(iterate);
           }
         } catch (error) {
           reject(error);
         }
       };
-      this.settle(turn);
+      this.settle(iterate);
     });
   }
 }
 
 /**
- * Returns a function that calls back when all pending promises have settled. Both `setImmediate` and a `process.nextTick` that
- * comes from a microtask call back when the queue of microtasks is empty, and the second is much faster.
+ * Returns a function that calls back when all pending promises have settled. Both `setImmediate` and a
+ * `process.nextTick` scheduled from a microtask call back when the microtask queue is empty, and the second is much
+ * faster.
  */
 function settleClosedWorld(): (then: () => void) => void {
   let settled = 0;
   return (then) => {
     settled += 1;
-    if (settled % SETTLED_PER_TURN === 0) setImmediate(then);
+    if (settled % SETTLES_PER_YIELD === 0) setImmediate(then);
     else void SETTLED.then(() => process.nextTick(then));
   };
 }
 
 const SETTLED = Promise.resolve();
-/** So many times does the clock let promises settle before the event loop does its other work. */
-const SETTLED_PER_TURN = 100;
+/** The clock yields to the event loop after letting promises settle this many times. */
+const SETTLES_PER_YIELD = 100;
 
-/** No useful simulation fires so many timers at one time. An endless loop reaches this number within seconds. */
+/** No useful simulation fires this many timers at one instant. An infinite loop reaches the number within seconds. */
 const TIMERS_PER_INSTANT_MAX = 1_000_000;

@@ -7,7 +7,7 @@ import type { Random } from '../../base/index.js';
 export class SimulatedDiskFile {
   /** The content that readers see. */
   current: Buffer = Buffer.alloc(0);
-  /** The content that is on the disk for certain. */
+  /** The content that is guaranteed to be on disk. */
   private durable: Buffer = Buffer.alloc(0);
   /** Changes that are not in `durable` yet, oldest first. */
   private pending: Change[] = [];
@@ -31,7 +31,7 @@ export class SimulatedDiskFile {
     return change;
   }
 
-  /** The changes that a sync that begins now will make durable. */
+  /** The changes that an fsync starting now would make durable. */
   changes(): readonly Change[] {
     return [...this.pending];
   }
@@ -50,7 +50,7 @@ export class SimulatedDiskFile {
   }
 
   /**
-   * Simulates a failed sync of the given changes. Readers still see them, but later syncs do not write them, because
+   * Simulates a failed fsync of the given changes. Readers still see them, but later fsyncs do not write them, because
    * the kernel has marked their pages as clean (Rebello et al., USENIX ATC 2020).
    */
   forget(changes: readonly Change[]): void {
@@ -72,14 +72,14 @@ export class SimulatedDiskFile {
     this.current = Buffer.from(this.durable);
   }
 
-  /** Inverts a bit on the disk, which readers see at once. */
+  /** Flips a bit on disk. Readers see it immediately. */
   flipBit(offset: number, bit: number): void {
     for (const content of [this.current, this.durable]) {
       if (offset < content.length) content[offset] = (content[offset] as number) ^ (1 << bit);
     }
   }
 
-  /** Replaces bytes on the disk, which readers see at once. The file must have no changes that are not synced. */
+  /** Replaces bytes on disk. Readers see them immediately. The file must have no unsynced changes. */
   overwrite(bytes: Uint8Array, offset: number): void {
     for (const content of [this.current, this.durable]) content.set(bytes, offset);
   }

@@ -6,23 +6,21 @@ export interface SimulatedDiskOptions {
   readonly clock: Clock;
   /** Decides which changes survive a crash, and which do so only in part. */
   readonly random: Random;
-  /**
-   * Returns the duration of one operation in milliseconds. Operations are carried out one after the other. Default 0.
-   */
+  /** Returns the duration of one operation in milliseconds. Operations run sequentially. Default 0. */
   readonly latencyMs?: () => number;
-  /** Total size that all files may have. Default: unlimited. */
+  /** Maximum total size of all files. Default: unlimited. */
   readonly capacityBytes?: number;
 }
 
 /**
- * A disk for simulations, which guarantees no more than the interface `FileSystem` promises. After a crash, each write
- * that was not synced is either there, lost, or there in some of its sectors. File names are as they were at some time
- * since the last sync of their directory.
+ * A disk for simulations, which guarantees no more than the interface `FileSystem` promises. After a crash, each
+ * unsynced write is kept, lost, or torn at sector boundaries. File names are as they were at some time since the last
+ * fsync of their directory.
  *
- * All files are in memory. With a `SimulatedClock`, operations end at simulated times.
+ * All files are in memory. With a `SimulatedClock`, operations complete at simulated times.
  */
 export class SimulatedDisk {
-  /** While this is true, writes and syncs fail with EIO. The next crash loses the data of a failed sync. */
+  /** While this is true, writes and fsyncs fail with EIO. The next crash loses the data of a failed fsync. */
   isFailing = false;
   /** While this is true, overwriting needs as much space as appending, as on copy-on-write file systems. */
   isCopyOnWrite = false;
@@ -34,7 +32,7 @@ export class SimulatedDisk {
   private busyUntilMs = 0;
   /**
    * Number of crashes and kills so far. Files that were opened before the last one belong to a dead process: their
-   * operations do nothing and never end.
+   * operations do nothing and never complete.
    */
   life = 0;
 
@@ -56,9 +54,7 @@ export class SimulatedDisk {
     return bytes;
   }
 
-  /**
-   * While this is true, operations do not end. When it becomes false again, they end in the order in which they began.
-   */
+  /** While this is true, operations do not complete. When it becomes false, they complete in their original order. */
   get isStalled(): boolean {
     return this.stalled;
   }
@@ -68,7 +64,7 @@ export class SimulatedDisk {
     if (!value) for (const run of this.held.splice(0)) run();
   }
 
-  /** Simulates a power failure. Operations in progress never end. */
+  /** Simulates a power failure. Pending operations never complete. */
   crash(): void {
     this.life += 1;
     this.held.length = 0;
@@ -76,17 +72,14 @@ export class SimulatedDisk {
     for (const directory of this.directories.values()) directory.crash(this.options.random);
   }
 
-  /**
-   * Simulates the end of the process while the machine goes on. Written data stays in the kernel's memory, synced or
-   * not.
-   */
+  /** Simulates a killed process on a machine that keeps running. Unsynced writes stay in the page cache. */
   kill(): void {
     this.life += 1;
     this.held.length = 0;
     this.busyUntilMs = 0;
   }
 
-  /** Inverts one bit of a file. */
+  /** Flips one bit of a file. */
   corrupt(directory: string, name: string, offset: number, bit = 0): void {
     const file = this.names(directory).current.get(name);
     assert(file !== undefined && offset < file.sizeBytes, 'an existing byte to corrupt');
@@ -100,16 +93,14 @@ export class SimulatedDisk {
     this.names(directory).place(name, file);
   }
 
-  /**
-   * Replaces existing bytes of a file, as a write does whose result was never reported. No process may use the file.
-   */
+  /** Replaces existing bytes of a file, like a write whose result was never reported. No process may use the file. */
   overwrite(directory: string, name: string, offset: number, bytes: Uint8Array): void {
     const file = this.names(directory).current.get(name);
     assert(file !== undefined && offset + bytes.length <= file.sizeBytes, 'existing bytes to overwrite');
     file.overwrite(bytes, offset);
   }
 
-  /** Calls `run` when an operation has taken its time, unless a crash or kill has ended the process `life` by then. */
+  /** Calls `run` after an operation's latency, unless a crash or kill has ended the process `life` by then. */
   schedule(life: number, run: () => void): void {
     if (life !== this.life) return;
     const { clock } = this.options;
@@ -132,7 +123,7 @@ export class SimulatedDisk {
   }
 }
 
-/** The names of a directory: the current ones, those that survive a crash, and the changes between them. */
+/** The entries of a directory: the current ones, those that survive a crash, and the changes between them. */
 class Directory {
   readonly current = new Map<string, SimulatedDiskFile>();
   private durable = new Map<string, SimulatedDiskFile>();
@@ -293,7 +284,9 @@ class SimulatedHandle implements DiskFile {
     return after(this.disk, this.life, () => undefined);
   }
 
-  /** Makes a write visible to readers at once. A crash before a sync may keep all of it, some sectors, or nothing. */
+  /**
+   * Makes a write visible to readers immediately. A crash before an fsync may keep all of it, some sectors, or nothing.
+   */
   private begin(bytes: Uint8Array, position: number): Change | Error {
     if (this.life !== this.disk.life) return diskFault('EIO', 'the process is dead');
     if (this.disk.isFailing) return diskFault('EIO', 'the write failed');

@@ -33,7 +33,7 @@ export class EventTrace {
     return this.count <= this.keptMax ? [...this.kept] : [...this.kept.slice(oldest), ...this.kept.slice(0, oldest)];
   }
 
-  /** Updates two hashes in the manner of FNV-1a, with different offsets and multipliers. */
+  /** Updates two FNV-1a-style hashes with different offsets and multipliers. */
   private mix(unit: number): void {
     this.low = Math.imul(this.low ^ unit, 0x01000193);
     this.high = Math.imul(this.high ^ unit, 0x85ebca6b) ^ (this.low >>> 15);

@@ -5,8 +5,8 @@ import { ClassScheduler } from '../../transport/index.js';
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../transport/memory/index.js';
 
 /**
- * A `MemoryNetwork` with everything it needs: the system clock, a generator with a fixed seed, no latency or loss, and
- * the send scheduler, limits and timeouts that a node has by default. Give a `SimulatedClock` to run in virtual time.
+ * Creates a `MemoryNetwork` with defaults: the system clock, a generator with a fixed seed, no latency or loss, and the
+ * send scheduler, limits and timeouts that a node has by default. Pass a `SimulatedClock` to run in virtual time.
  */
 export function createMemoryNetwork(options: Partial<MemoryNetworkOptions> = {}): MemoryNetwork {
   const settings = parseOptions();
@@ -29,8 +29,8 @@ export function createMemoryNetwork(options: Partial<MemoryNetworkOptions> = {})
 }
 
 /**
- * Makes an identity without a certificate, for the endpoints of a `MemoryNetwork`. The fingerprint depends only on role
- * and id.
+ * Creates an identity without a certificate, for the endpoints of a `MemoryNetwork`. The fingerprint depends only on
+ * role and id.
  *
  * @throws FlotillaError `ID_INVALID`
  */

@@ -95,7 +95,7 @@ export class SimulatedNetwork<T = Uint8Array> {
     this.deliverAt(leftMs + duplicateMs, from, to, copyOf(payload));
   }
 
-  /** Drops all messages from one host to another, including those on their way. The other direction is not affected. */
+  /** Drops all messages from one host to another, including those in flight. The other direction is not affected. */
   cut(from: string, to: string): void {
     this.cuts.add(`${from}>${to}`);
   }
@@ -232,7 +232,7 @@ export function longTailLatency(medianMs: number, sigma: number): Latency {
   return (random) => medianMs * Math.exp(sigma * standardNormal(random));
 }
 
-/** A normally distributed number, by the method of Box and Muller (1958). */
+/** Returns a normally distributed number, using the Box-Muller transform. */
 function standardNormal(random: Random): number {
   const radius = Math.sqrt(-2 * Math.log(1 - random.float()));
   return radius * Math.cos(2 * Math.PI * random.float());

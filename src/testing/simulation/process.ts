@@ -3,29 +3,29 @@ import type { SimulatedClock } from './clock.js';
 
 export interface SimulatedProcessOptions {
   readonly clock: SimulatedClock;
-  /** How fast the clock of this machine runs: 1.01 gains ten milliseconds in a second. Default 1. */
+  /** The rate of this machine's clock: 1.01 gains 10 ms per second. Default 1. */
   readonly clockRate?: number;
 }
 
 /**
- * A process of a simulation: the clock of its machine, and the time at which its code runs. It can be paused, starved of
- * processor time, and killed. Give it to the parts of one node as their clock, and to its endpoint and disk, so that
- * everything that happens to the node waits for the process to run.
+ * A simulated process: its machine's clock, and the scheduling of its code. It can be paused, starved of CPU, and
+ * killed. Pass it as the clock to all components of one node, and to its endpoint and disk, so that every event of the
+ * node waits for the process to run.
  *
- * After a pause the timers that are due run before the packets that have arrived, as in the event loop of Node.js. Code
- * that gives somebody up because of a late timer, although news of him waits in the socket, fails in such a simulation.
+ * After a pause, due timers run before received packets are read, as in the Node.js event loop. This exposes code that
+ * times a peer out on a late timer while that peer's packets are waiting in the socket.
  */
 export class SimulatedProcess implements Clock {
   private readonly clock: SimulatedClock;
   private clockRate: number;
   private clockAheadMs = 0;
   private wallAheadMs = 0;
-  /** Increased when the process is killed. What was planned before belongs to a dead process and never runs. */
+  /** Incremented when the process is killed. Callbacks scheduled earlier belong to a dead process and never run. */
   private life = 0;
   private paused = false;
   private readonly dueTimers: Run[] = [];
   private readonly arrived: Run[] = [];
-  /** What is behind after a pause, in the order in which it runs. */
+  /** The callbacks delayed by a pause, in execution order. */
   private readonly backlog: Run[] = [];
   private isCatchingUp = false;
   private share: Timer | undefined;
@@ -68,23 +68,23 @@ export class SimulatedProcess implements Clock {
     return this.timers;
   }
 
-  /** Calls `fire` in the next turn of this process. */
+  /** Calls `fire` in this process's next event-loop iteration. */
   defer(fire: () => void): void {
     this.clock.defer(() => this.enqueue(this.dueTimers, { fire, life: this.life }));
   }
 
-  /** Calls `fire` as soon as the process reads from its sockets and files: at once, unless it stands still. */
+  /** Calls `fire` when the process next polls its sockets and files: immediately, unless it is paused. */
   receive(fire: () => void): void {
     this.enqueue(this.arrived, { fire, life: this.life });
   }
 
-  /** The clock of the machine runs faster or slower from now on. */
+  /** Changes the rate of the machine's clock from now on. */
   setClockRate(rate: number): void {
     this.clockAheadMs += this.clock.nowMs() * (this.clockRate - rate);
     this.clockRate = rate;
   }
 
-  /** The time of day jumps. The monotonic clock does not. */
+  /** Steps the wall clock. The monotonic clock is unaffected. */
   jumpWallClock(ms: number): void {
     this.wallAheadMs += ms;
   }
@@ -93,7 +93,7 @@ export class SimulatedProcess implements Clock {
     return this.paused;
   }
 
-  /** The process stands still, as after SIGSTOP or while its virtual machine moves. */
+  /** Pauses the process, like SIGSTOP or a virtual machine migration. */
   pause(): void {
     this.paused = true;
   }
@@ -106,8 +106,7 @@ export class SimulatedProcess implements Clock {
   }
 
   /**
-   * Gives the process only a part of the processor: `share` of each `periodMs`, as the limits of containers do. With 1 it
-   * gets all of it again.
+   * Throttles the process to `share` of each `periodMs`, like a container's CPU limit. A share of 1 removes the limit.
    */
   starve(share: number, periodMs = 100): void {
     assert(share > 0 && share <= 1, 'a CPU share above 0 and at most 1');
@@ -126,7 +125,7 @@ export class SimulatedProcess implements Clock {
     rest();
   }
 
-  /** The process ends as by SIGKILL. Another one may use this object afterwards. */
+  /** Kills the process, like SIGKILL. A new process may reuse this object. */
   kill(): void {
     this.life += 1;
     this.timers = 0;
@@ -151,7 +150,7 @@ export class SimulatedProcess implements Clock {
     else run.fire?.();
   }
 
-  /** Runs the backlog, each part in a turn of its own, so that promises settle in between. */
+  /** Runs the backlog, one callback per event-loop iteration, so that promises settle in between. */
   private catchUp(): void {
     if (this.isCatchingUp || this.paused || this.backlog.length === 0) return;
     this.isCatchingUp = true;

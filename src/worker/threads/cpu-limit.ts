@@ -4,9 +4,9 @@ import { posix } from 'node:path';
 
 /**
  * The number of cores that the process can keep busy: those that it may run on, or the CPU limit of its container or
- * service, rounded up. `availableParallelism` of Node.js 20 ignores that limit.
+ * service, rounded up. In Node.js 20, `availableParallelism` ignores that limit.
  *
- * @param read returns the text of a file, or an empty text if it is missing
+ * @param read returns the text of a file, or an empty string if it is missing
  */
 export function usableCores(cores = availableParallelism(), read: (path: string) => string = readOrEmpty): number {
   const limits = read('/proc/self/cgroup')
@@ -16,19 +16,19 @@ export function usableCores(cores = availableParallelism(), read: (path: string)
       if (controllers === undefined || group === undefined) return [];
       if (controllers === '') return ancestors(group).map((path) => ratio(read(`${ROOT}${path}/cpu.max`)));
       if (!controllers.split(',').includes('cpu')) return [];
-      // Version 1 of cgroups has the quota and the period in two files.
+      // cgroup v1 keeps the quota and the period in separate files.
       const file = (path: string, name: string) => read(`${ROOT}/cpu${path}/cpu.cfs_${name}_us`).trim();
       return ancestors(group).map((path) => ratio(`${file(path, 'quota')} ${file(path, 'period')}`));
     });
   return Math.ceil(Math.min(cores, ...limits));
 }
 
-/** A group and those above it, whose limits apply too. The root is the empty text. */
+/** A cgroup and its ancestors, whose limits also apply. The root is the empty string. */
 function ancestors(group: string): string[] {
   return group === '/' ? [''] : [group, ...ancestors(posix.dirname(group))];
 }
 
-/** Reads `QUOTA PERIOD`. A quota of `max` or -1 is no limit. */
+/** Parses `QUOTA PERIOD`. A quota of `max` or -1 means no limit. */
 function ratio(text: string): number {
   const [quota = 0, period = 0] = text.split(' ').map(Number);
   return quota > 0 && period > 0 ? quota / period : Number.POSITIVE_INFINITY;

@@ -16,7 +16,7 @@ export interface ThreadOptions {
    * which in a container is its CPU limit, rounded up.
    */
   readonly threads?: number | undefined;
-  /** Time that a handler has to end after its call was cancelled. Then its thread is replaced. Default 2 s. */
+  /** Time for a handler to return after its call is cancelled, before its thread is replaced. Default 2 s. */
   readonly graceMs?: Duration | undefined;
 }
 
@@ -63,7 +63,7 @@ export function isThreaded(implementation: Implementation): implementation is Th
   return 'inThreads' in implementation;
 }
 
-/** Returns the implementations that a module exports. They may have any names, and may be in lists. */
+/** Returns the implementations that a module exports. They may have any names, and may be in arrays. */
 export function exportedImplementations(exports: Readonly<Record<string, unknown>>): Implementation[] {
   // A module may export one implementation under two names.
   return [...new Set(Object.values(exports).flat().filter(isImplementation))];

@@ -50,11 +50,11 @@ export interface Peer {
   poll(): void;
 }
 
-/** The values that one end of a link has lent to the other, and its proxies for those of the other end. */
+/** The values that one end of a link exposes by reference, and its proxies for those of the other end. */
 export class References {
   private readonly peer: Peer;
   private readonly lent = new Map<number, object>();
-  /** Objects that are never copied, also when a method returns them, as `Map.set` does. */
+  /** Objects that are never copied, even when a method returns them, as `Map.set` does. */
   private readonly shared = new WeakSet<object>();
   private readonly proxies = new WeakMap<object, number>();
   /** Keeps `lent` at the other end small during a long stream. */
@@ -83,7 +83,7 @@ export class References {
     if (Symbol.asyncIterator in value) {
       return { kind: 'stream', id: this.lend((value as AsyncIterable<unknown>)[Symbol.asyncIterator]()) };
     }
-    // An instance in a message of the handler: the main thread gets what a caller would get.
+    // A class instance in a handler's message: the main thread receives what a remote caller would.
     return { kind: 'wire', bytes: toWire(value, 'a value in the message') };
   };
 
@@ -114,7 +114,7 @@ export class References {
     }
   };
 
-  /** Carries out what the other end does with a proxy. */
+  /** Performs an operation that the other end has requested through a proxy. */
   use({ target, member, args }: Use): unknown {
     const value: unknown = member === undefined ? target : Reflect.get(target as object, SYMBOLS.get(member) ?? member);
     if (args === undefined) return value;
@@ -127,13 +127,16 @@ export class References {
     this.mirrors.get(id)?.abort(reason);
   }
 
-  /** The other end has no proxy with this id any more. What is still held is kept for {@link close}. */
+  /** The other end's proxy with this id was garbage-collected. Held leases and locks are kept for {@link close}. */
   drop(id: number): void {
     const value = this.lent.get(id);
     if (!(isLeased(value) && value.isHeld)) this.lent.delete(id);
   }
 
-  /** Aborts the other end's `lost` signals of what {@link close} will release: the handler may have left code running. */
+  /**
+   * Aborts the other end's `lost` signals for everything that {@link close} will release, because the handler may have
+   * left code running.
+   */
   announceLosses(): void {
     for (const value of this.lent.values()) {
       const signal = isLeased(value) && value.isHeld ? this.lentSignals.get(value.lost) : undefined;
@@ -231,7 +234,7 @@ function pollWhenRead(signal: AbortSignal, peer: Peer): void {
 
 function membersOf(object: object): Member[] {
   const members = new Map<string, Member>();
-  // The last prototype is that of all objects.
+  // Stops before `Object.prototype`.
   for (
     let at = object;
     at === object || Object.getPrototypeOf(at) !== null;
@@ -262,7 +265,7 @@ function returnThis(this: unknown): unknown {
 }
 
 const ITERATOR = ['next', 'return'].map((name): Member => ({ name, isMethod: true, enumerable: false }));
-/** The symbols that can name a member, by their text. */
+/** The symbols that can name a member, by their string form. */
 const SYMBOLS: ReadonlyMap<string, symbol> = new Map(
   [Symbol.iterator, Symbol.asyncIterator, Symbol.asyncDispose].map((symbol) => [String(symbol), symbol]),
 );

@@ -14,7 +14,7 @@ import { Shared } from './references.js';
 
 type Inputs = AsyncIterable<unknown> | Iterable<unknown>;
 
-/** What the main thread sends of a context. */
+/** The parts of a context that the main thread sends. */
 export interface ContextParts {
   /** Arrives as a proxy. */
   readonly context: unknown;
@@ -60,7 +60,7 @@ export function threadContext({ context: proxy, copied, remainingMs, values }: C
   });
 }
 
-/** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are made here. */
+/** Schemas and synchronous generators cannot be passed to the main thread, so typed clients are created here. */
 function threadClient(client: ContextClient): ContextClient {
   // The methods of a proxy are bound to it.
   const { unary, serverStream, clientStream, bidiStream } = client;
@@ -75,7 +75,7 @@ function threadClient(client: ContextClient): ContextClient {
   return override(client, { ...caller, service: (service: Service) => serviceClient(service, caller) });
 }
 
-/** The functions of an actor's method stay behind too, so its calls find their owner as calls by name do. */
+/** The functions of an actor method cannot be passed either, so its calls find their owner like calls by name. */
 function withoutSchemas({ name, definition: given }: MethodRef): MethodRef {
   const { input: _input, output: _output, shardOf: _shardOf, resume: _resume, ...definition }: OwnedMethod = given;
   return { name, definition };

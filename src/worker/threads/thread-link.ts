@@ -24,11 +24,12 @@ interface Waiter {
 }
 
 /**
- * Connects the main thread with the thread that runs one call. Data is sent, and other values are used where they are.
+ * Connects the main thread with the thread that runs one call. Plain data is copied, and other values are accessed
+ * through proxies.
  *
- * The handler's thread waits synchronously for each use of an object in the main thread, so that getters and synchronous
- * methods work; a method's promise is returned without waiting for it. The main thread never waits: functions of the
- * handler's thread return promises there.
+ * The handler's thread waits synchronously for each use of an object in the main thread, so that getters and
+ * synchronous methods work; a method's promise is returned without waiting for it. The main thread never waits:
+ * functions of the handler's thread return promises there.
  */
 export class ThreadLink implements Peer {
   /** The value that the other side has passed to {@link offer}. */
@@ -199,7 +200,7 @@ export class ThreadLink implements Peer {
     try {
       port.postMessage(message, [...transfer]);
     } catch {
-      // The memory of WebAssembly and of some addons can only be copied.
+      // WebAssembly memory and some addon memory cannot be transferred, only copied.
       port.postMessage(message);
     }
     if (!this.isMain) return;

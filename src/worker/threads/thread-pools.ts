@@ -30,7 +30,7 @@ interface Pool {
 export class ThreadPools {
   private readonly runtime: PoolRuntime;
   private readonly started: Piscina[] = [];
-  /** By their settings as JSON. */
+  /** Keyed by the pool's settings as JSON. */
   private readonly pools = new Map<string, Pool>();
   private isClosed = false;
 
@@ -61,7 +61,9 @@ export class ThreadPools {
     return served;
   }
 
-  /** Terminates the threads. One that is inside a native function ends when that returns, which is not awaited. */
+  /**
+   * Terminates the threads. One that is inside a native function exits when the function returns, which is not awaited.
+   */
   async close(): Promise<void> {
     this.isClosed = true;
     if (this.started.length === 0) return;
@@ -71,17 +73,17 @@ export class ThreadPools {
 
   private async startPool({ module, graceMs, threads = usableCores() }: ThreadSettings): Promise<Pool> {
     const { clock, logger } = this.runtime;
-    // Not `import()`: bundlers would follow that into the optional addon of piscina, also for programs without threads.
+    // Not `import()`: bundlers would follow that into piscina's optional addon, even for programs without threads.
     const { Piscina } = createRequire(import.meta.url)('piscina') as typeof import('piscina');
     const readyIds = new Set<number>();
     const piscina = new Piscina({
-      // Also from the CommonJS copy of the library: threads use the loader of Node.js, which takes the ES modules.
+      // The CommonJS build uses this file too: threads use the Node.js loader, which loads the ES modules.
       filename: new URL('./handler-thread.js', import.meta.url).href,
       name: 'run',
       minThreads: threads,
       maxThreads: threads,
       stricterFIFO: true,
-      // piscina stops replacing threads once one has ended during its start, so those get no task that may be aborted.
+      // piscina stops replacing threads once one has exited during startup, so starting threads get no abortable task.
       loadBalancer: (_, all) => all.find(({ id, currentUsage }) => currentUsage === 0 && readyIds.has(id)) ?? null,
       recordTiming: false,
       // With atomics, the timers and sockets of an idle thread would be paused.

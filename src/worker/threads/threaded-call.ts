@@ -9,7 +9,7 @@ export interface CallHost {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly graceMs: number;
-  /** Passes the channel to a thread. Rejects when that crashes, or is terminated by `kill`. */
+  /** Passes the channel to a thread. Rejects when the thread crashes, or is terminated by `kill`. */
   run(link: LinkEnd, begun: Int32Array, kill: AbortSignal): Promise<unknown>;
   /** Aborts the `kill` signal of a task. Returns false if the task had no thread yet. */
   terminate(kill: AbortController): boolean;
@@ -46,7 +46,7 @@ export class ThreadedCall {
   /** Frees the thread. Call it when the handler has ended. */
   end(): void {
     this.link.close();
-    // Code that the handler has left running may keep the thread from noticing.
+    // Code that the handler has left running may block the thread from noticing.
     this.startGrace(NOTICE_MS);
   }
 

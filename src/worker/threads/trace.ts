@@ -1,4 +1,4 @@
-/** Carries the active trace of OpenTelemetry from one thread to another. */
+/** Carries the active OpenTelemetry trace from one thread to another. */
 import { createRequire } from 'node:module';
 
 export type TraceCarrier = Readonly<Record<string, string>>;

@@ -1,6 +1,6 @@
 /**
- * Prepares values for `postMessage`, and restores them in the other thread. Structured cloning alone would turn a `Buffer`
- * into a `Uint8Array`, copy all the memory of which it is a view, and drop prototypes.
+ * Prepares values for `postMessage`, and restores them in the other thread. Structured cloning alone would turn a
+ * `Buffer` into a `Uint8Array`, copy its whole underlying `ArrayBuffer`, and drop prototypes.
  */
 import { types } from 'node:util';
 import { FlotillaError, LIMITS, RpcError } from '../../base/index.js';
@@ -139,7 +139,7 @@ export function packError(error: Error, depth = 0): PackedError {
     try {
       fields.set(key, toWire(value, key));
     } catch {
-      // Errors of libraries refer to sockets and requests. The rest of the error is still worth having.
+      // Library errors may reference sockets and requests. Skip those fields and keep the rest.
     }
   }
   return {
@@ -159,7 +159,7 @@ export function unpackError({ type, message, fields, cause }: PackedError): Erro
 
 /** Smaller buffers are copied: that is cheap, and a handler can keep them. */
 const TRANSFER_BYTES_MIN = 1024 * 1024;
-/** A message is wrapped in a list of arguments or the result of an iterator. */
+/** A message is wrapped in an argument list or an iterator result. */
 const DEPTH_MAX = LIMITS.messageDepthMax + 4;
 const ERROR_CLASSES = [RpcError, FlotillaError, TypeError, RangeError, SyntaxError] as const;
 const CAUSES_MAX = 4;

@@ -37,7 +37,7 @@ export class CallQueue implements SlotStreamListener {
     return this.streams.get(link)?.isSupported ?? true;
   }
 
-  /** @param isNew false for a call that has waited before, which the bound does not apply to */
+  /** @param isNew false for a requeued call, which is exempt from the queue limit */
   add(call: QueuedCall, isNew: boolean): void {
     const { callsMax, reporter } = this.deps;
     const { name } = call.method;

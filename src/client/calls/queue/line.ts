@@ -10,13 +10,13 @@ export interface QueuedCall {
   readonly method: MethodRef;
   readonly options: ClusterCallOptions | undefined;
   readonly filter: string | undefined;
-  /** These two order the calls of a priority. A call that waits again keeps its position. */
+  /** These two order the calls within a priority. A requeued call keeps its position. */
   readonly startedAtMs: number;
   readonly sequence: number;
   readonly deadlineMs: number;
   /** Whether the call must have a slot even if no worker advertises a limit. Otherwise it only waits for a worker. */
   readonly needsSlot: boolean;
-  /** Workers at which the call has failed. It goes there only when there is no other. */
+  /** Workers at which the call has failed. They are used only as a last resort. */
   readonly avoided: readonly WorkerLink[] | undefined;
   /** Exactly one of these two is called. `slot` is `undefined` for a worker that grants none. */
   send(link: WorkerLink, slot: Slot | undefined): void;
@@ -26,7 +26,7 @@ export interface QueuedCall {
 /** A slot that a worker has granted. */
 export interface Slot {
   readonly id: number;
-  /** Must be called once, when the attempt has ended. After a failure the worker may still hold the slot in reserve. */
+  /** Must be called once, when the attempt has ended. After a failure the worker may still have the slot reserved. */
   release(hasFailed: boolean): void;
 }
 
@@ -53,17 +53,17 @@ export class Entry {
   }
 }
 
-/** The waiting calls of a method that the same workers may serve, in order. */
+/** An ordered queue of a method's waiting calls that are eligible for the same workers. */
 export class Line {
   readonly key: string;
   readonly filter: Filter;
-  /** The worker of the calls' `hashKey`. */
+  /** The worker that the calls' `hashKey` maps to. */
   readonly pinned: WorkerLink | undefined;
   readonly avoided: readonly WorkerLink[];
   size = 0;
-  /** For how many of its calls each worker is asked; `Infinity` for all. */
+  /** The number of slots requested from each worker; `Infinity` for one per call. */
   readonly asked = new Map<WorkerLink, number>();
-  /** Whether every worker is asked for all calls. */
+  /** Whether slots for all calls are requested from every worker. */
   isBacklog = false;
   /** A doubly linked list for each priority, because any call can be cancelled. */
   private readonly lists: Record<TrafficClass, { first?: Entry | undefined; last?: Entry | undefined }> = {
@@ -92,7 +92,7 @@ export class Line {
   add(entry: Entry): void {
     const list = this.lists[entry.priority];
     let next: Entry | undefined;
-    // A call that waits again belongs near the front.
+    // A requeued call belongs near the front.
     if (list.last !== undefined && entry.precedes(list.last)) {
       next = list.first;
       while (next?.precedes(entry)) next = next.next;

@@ -15,9 +15,9 @@ export interface MethodQueueDependencies {
 }
 
 /**
- * The waiting calls of one method. A new call asks only the worker that the balancing strategy picks, so an idle pool is balanced
- * as usual. Each worker that is full leads to two more being asked, and after a moment all are. Whichever grants a slot first gets
- * the first call that it may serve.
+ * The waiting calls of one method. A new call requests a slot only from the worker that the balancing strategy picks,
+ * so an idle pool is balanced as usual. For each worker at capacity, two more are asked, and after a short delay all
+ * are. The first worker to grant a slot gets the first call that it may serve.
  */
 export class MethodQueue {
   /** The number of waiting calls. */
@@ -29,13 +29,13 @@ export class MethodQueue {
   private readonly lines = new Map<string, Line>();
   /** Whether a waiting call needs a slot. Then all do, so that none overtakes it. */
   private needsSlots = false;
-  /** The workers whose request is sent at the end of this task, with the slots to return to each. */
+  /** The workers whose request is sent in the next microtask, with the slots to return to each. */
   private outdated = new Map<WorkerLink, number[]>();
-  /** Whether the first call of a line has changed since all workers were told. */
+  /** Whether the head of a line has changed since the last update to all workers. */
   private hasAdvanced = false;
   private timer: Timer | undefined;
   private timerDueMs = 0;
-  /** Whether the timer was {@link STALE_MS} late the last time. */
+  /** Whether the timer last fired more than {@link STALE_MS} late. */
   private wasBlocked = false;
 
   constructor(method: string, deps: MethodQueueDependencies) {
@@ -76,7 +76,7 @@ export class MethodQueue {
   wake(): void {
     if (this.size === 0) return;
     const lines = [...this.lines.values()];
-    // The line of such a call depends on the workers.
+    // The line of a keyed or retried call depends on the set of workers.
     const isRegrouped = lines.some(({ key, avoided }) => key.startsWith(KEYED) || avoided.length > 0);
     if (isRegrouped) this.regroup(lines);
     for (const line of this.lines.values()) this.askAll(line);
@@ -109,8 +109,8 @@ export class MethodQueue {
   }
 
   /**
-   * A grant that has waited for this process's event loop may have expired. Other calls would wait again after the rejection, but a
-   * stream of inputs cannot be sent twice, so it asks for a new slot.
+   * A grant may have expired while this process's event loop was blocked. Other calls are simply requeued after the
+   * rejection, but an input stream cannot be sent twice, so it requests a new slot.
    */
   private isTooLateFor({ call }: Entry): boolean {
     const { kind } = call.method.definition;
@@ -170,7 +170,7 @@ export class MethodQueue {
     line.remove(entry);
     this.size -= 1;
     this.hasAdvanced = true;
-    // Workers must not go on serving this client at a priority that it has no call of.
+    // Workers must stop serving this client at a priority for which it has no more calls.
     if (line.first?.priority !== entry.priority) this.update(line);
     if (line.size === 0) this.lines.delete(line.key);
     if (this.size > 0) return;
@@ -208,7 +208,7 @@ export class MethodQueue {
     for (const link of line.asked.keys()) this.outdate(link);
   }
 
-  /** Schedules a new request to a worker, and returns the list of slots that it gives back. */
+  /** Schedules a new request to a worker, and returns the list of slots to return with it. */
   private outdate(link: WorkerLink): number[] {
     if (this.outdated.size === 0) void Promise.resolve().then(this.sendRequests);
     let unused = this.outdated.get(link);
@@ -249,7 +249,7 @@ export class MethodQueue {
     return (this.needsSlots || this.route(undefined).isLimited) && this.deps.streamTo(link).isSupported;
   }
 
-  /** Sends calls to the workers that grant no slots, as the balancing strategy spreads them. */
+  /** Sends calls to the workers that grant no slots, distributed by the balancing strategy. */
   private sendWithoutSlots(): void {
     for (const line of [...this.lines.values()]) this.sendLine(line);
   }
@@ -276,7 +276,7 @@ export class MethodQueue {
     return this.deps.clock.setTimer(intervalMs, () => this.onTimer(intervalMs));
   }
 
-  /** Asks all workers for calls that have waited for a while, and tells them the age of the call that is first now. */
+  /** Requests slots from all workers for calls that have waited an interval, and sends the age of the new head call. */
   private onTimer(intervalMs: number): void {
     const lines = [...this.lines.values()];
     const nowMs = this.deps.clock.nowMs();
@@ -307,7 +307,7 @@ export class MethodQueue {
 
 const ALL = Number.POSITIVE_INFINITY;
 const NONE: readonly WorkerLink[] = [];
-/** Begins the key of a line whose calls have a `hashKey`. No id of a worker contains it. */
+/** Key prefix of a line whose calls have a `hashKey`. Worker ids cannot contain it. */
 const KEYED = '#';
 const UPDATE_MS = 20;
 /** Shorter than the 2 s for which a worker reserves a slot. */

@@ -11,7 +11,7 @@ export interface TicketHolder {
   giveUp(error: RpcError): void;
 }
 
-/** One call's dealings with the queue, over all its attempts: its position, and the slot of its current attempt. */
+/** The queue state of one call across all its attempts: its position, and the slot of its current attempt. */
 export class QueueTicket implements QueuedCall {
   readonly method: MethodRef;
   readonly options: ClusterCallOptions | undefined;
@@ -41,7 +41,7 @@ export class QueueTicket implements QueuedCall {
     this.holder = holder;
   }
 
-  /** Lets the call wait for a slot, or with `needsSlot` false for a usable worker. */
+  /** Queues the call for a slot or, if `needsSlot` is false, for a usable worker. */
   wait(needsSlot: boolean, avoided: readonly WorkerLink[] | undefined): void {
     const { isNew } = this;
     this.isNew = false;
@@ -51,8 +51,8 @@ export class QueueTicket implements QueuedCall {
   }
 
   /**
-   * Lets the call wait again after the worker of `link` has rejected it as overloaded. It pauses first if a slot will not help: the
-   * worker grants none, or has reached a limit that its grant did not cover, such as its memory.
+   * Requeues the call after the worker of `link` has rejected it as overloaded. Backs off first if a slot will not
+   * help: the worker grants none, or has reached a limit that grants do not cover, such as memory.
    */
   waitAgain(rejection: RpcError, link: WorkerLink): void {
     const { env, avoided } = this;

@@ -11,11 +11,11 @@ import type { WorkerLink } from '../../workers/link.js';
 
 export interface SlotStreamListener {
   onGrant(link: WorkerLink, grant: SlotGrant): void;
-  /** A worker has forgotten all requests. */
+  /** A worker has discarded all slot requests. */
   onReset(): void;
 }
 
-/** A client's exchange of slots with one worker, for all methods. The stream is open while it is needed. */
+/** The stream over which a client requests slots from one worker, for all methods. It is open only while needed. */
 export class SlotStream {
   /** False when the worker has turned out not to grant slots, because it runs an earlier release. */
   isSupported = true;
