@@ -760,6 +760,25 @@ class ClassScheduler_2 implements SendScheduler {
     turnLimited: boolean;
 }
 
+declare namespace client {
+    export {
+        FlotillaError,
+        RpcError,
+        ClusterClient,
+        ClusterClientOptions,
+        bidiStream,
+        ClusterCallOptions,
+        clientStream,
+        defineService,
+        InputOf,
+        OutputOf,
+        ServiceClient,
+        serverStream,
+        unary
+    }
+}
+export { client }
+
 interface ClientGroups extends Omit<WorkerGroups, 'lease' | 'gossip'> {
     // @deprecated (undocumented)
     gossip?: Options['gossip'];
@@ -5097,8 +5116,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'UNAVAILABLE';
-        readonly meaning: 'the director is not the leader at the moment';
-        readonly remedy: 'nothing: the client finds the leader by itself';
+        readonly meaning: 'the director is not the leader';
+        readonly remedy: 'the client finds the leader automatically';
     };
     readonly NO_LEADER: {
         readonly maybeExecuted: false;
@@ -5107,8 +5126,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'UNAVAILABLE';
-        readonly meaning: 'no leader was found in time, because one is being elected or too few directors can be reached; nothing was executed';
-        readonly remedy: 'retry; if it lasts, check with `flotilla status` how many directors run';
+        readonly meaning: 'no leader was found in time: an election is running or there is no quorum';
+        readonly remedy: 'retry; if it persists, check `flotilla status`';
     };
     readonly PROPOSAL_LOST: {
         readonly maybeExecuted: false;
@@ -5117,8 +5136,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'ABORTED';
-        readonly meaning: 'the leader changed before the command was committed, and it was not executed';
-        readonly remedy: 'retry the command; the next leader accepts it';
+        readonly meaning: 'the leader changed before the command was committed; it was not executed';
+        readonly remedy: 'retry the command';
     };
     readonly PROPOSAL_UNKNOWN: {
         readonly code: 'UNAVAILABLE';
@@ -5127,8 +5146,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the leader was lost before it answered: the command may have been executed, or may be executed later';
-        readonly remedy: 'retry it in the same session, or read what it would have changed';
+        readonly meaning: 'the leader was lost before it replied; the command may have been executed, or may still be';
+        readonly remedy: 'retry in the same session, or read the state to check';
     };
     readonly PROPOSALS_FULL: {
         readonly maybeExecuted: false;
@@ -5137,8 +5156,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'RESOURCE_EXHAUSTED';
-        readonly meaning: 'the commands that wait to be committed have reached raft.uncommittedBytesMax';
-        readonly remedy: 'send fewer commands at a time; check whether a follower or a disk is slow';
+        readonly meaning: 'uncommitted commands have reached raft.uncommittedBytesMax';
+        readonly remedy: 'reduce the write concurrency; look for a slow follower or disk';
     };
     readonly MEMBERSHIP_BUSY: {
         readonly maybeExecuted: false;
@@ -5147,8 +5166,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'FAILED_PRECONDITION';
-        readonly meaning: 'another membership change or a transfer of leadership is in progress, or the leader has only just been elected';
-        readonly remedy: 'retry when that has ended';
+        readonly meaning: 'another membership change or a leadership transfer is running, or the leader was just elected';
+        readonly remedy: 'retry shortly';
     };
     readonly MEMBERSHIP_INVALID: {
         readonly maybeExecuted: false;
@@ -5157,8 +5176,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'INVALID_ARGUMENT';
-        readonly meaning: 'the membership change is not possible: a member is unknown, named twice or has the wrong role, or no voter would be left';
-        readonly remedy: 'check the members with `flotilla status` and correct the command';
+        readonly meaning: 'a member is unknown, listed twice or has the wrong role, or no voter would remain';
+        readonly remedy: 'check the members with `flotilla status`';
     };
     readonly MEMBER_NOT_CAUGHT_UP: {
         readonly maybeExecuted: false;
@@ -5167,8 +5186,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'FAILED_PRECONDITION';
-        readonly meaning: 'the learner does not have enough of the log to become a voter';
-        readonly remedy: 'wait until `flotilla status` shows that it has caught up, then promote it';
+        readonly meaning: 'the learner is too far behind to become a voter';
+        readonly remedy: 'promote it when `flotilla status` shows that it has caught up';
     };
     readonly MEMBER_UNKNOWN: {
         readonly code: 'NOT_FOUND';
@@ -5177,7 +5196,7 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the director is not a member of the group, or not any more';
+        readonly meaning: 'the director is not a member of the group';
         readonly remedy: 'add it with `flotilla member add`';
     };
     readonly MEMBER_CLAIMED: {
@@ -5187,8 +5206,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'FAILED_PRECONDITION';
-        readonly meaning: 'the membership belongs to another data directory, with which the director was started before';
-        readonly remedy: 'remove it with `flotilla member remove`, add it again, and start it with --join';
+        readonly meaning: 'the member was previously started with another data directory';
+        readonly remedy: 'run `flotilla member remove`, add it again, and start it with `--join`';
     };
     readonly CLUSTER_MISMATCH: {
         readonly maybeExecuted: false;
@@ -5198,7 +5217,7 @@ const RPC_REASONS: {
         readonly passing: 'no';
         readonly code: 'FAILED_PRECONDITION';
         readonly meaning: 'the director belongs to another cluster';
-        readonly remedy: 'check --peers and --join, or the data directory';
+        readonly remedy: 'check `--peers`, `--join` and the data directory';
     };
     readonly GROUP_UNKNOWN: {
         readonly code: 'NOT_FOUND';
@@ -5207,8 +5226,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'unknown';
-        readonly meaning: 'the director runs no group of that id';
-        readonly remedy: 'register the group at all directors (option groups)';
+        readonly meaning: 'the director runs no group with that id';
+        readonly remedy: 'add it to the `groups` option of all directors';
     };
     readonly GROUP_WAITING: {
         readonly maybeExecuted: false;
@@ -5217,8 +5236,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'UNAVAILABLE';
-        readonly meaning: 'the group was added to an existing cluster and does not run at this director yet';
-        readonly remedy: 'add the group to the options of the directors that the message names (option groups), and restart them';
+        readonly meaning: 'the group was added to an existing cluster and has not started on this director';
+        readonly remedy: 'add it to `groups` on the directors named in the message, and restart them';
     };
     readonly LEASE_UNKNOWN: {
         readonly maybeExecuted: false;
@@ -5227,8 +5246,8 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'NOT_FOUND';
-        readonly meaning: 'the registration’s lease has expired or was never granted here';
-        readonly remedy: 'nothing: the worker registers again by itself';
+        readonly meaning: 'the registration lease has expired or is unknown';
+        readonly remedy: 'the worker registers again automatically';
     };
     readonly WORKER_ID_IN_USE: {
         readonly code: 'ALREADY_EXISTS';
@@ -5237,8 +5256,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'unknown';
-        readonly meaning: 'another worker with the same id runs at another address, so this one is not registered';
-        readonly remedy: 'stop the worker that the message names, or start this one with another id (option id)';
+        readonly meaning: 'a worker with the same id is running at another address';
+        readonly remedy: 'stop that worker, or choose another `id`';
     };
     readonly KV_INVALID: {
         readonly maybeExecuted: false;
@@ -5247,7 +5266,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'INVALID_ARGUMENT';
-        readonly meaning: 'a metadata command is malformed: an empty key, a key written twice in one transaction, a bad number';
+        readonly meaning: 'the command is malformed, such as an empty key or a key written twice in one transaction';
         readonly remedy: 'correct the command';
     };
     readonly KV_TOO_LARGE: {
@@ -5257,8 +5276,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'OUT_OF_RANGE';
-        readonly meaning: 'a key, value, transaction or range of the metadata store is larger than its limit';
-        readonly remedy: 'split it, or store large values elsewhere and only their address here';
+        readonly meaning: 'a key, value, transaction or range exceeds its limit';
+        readonly remedy: 'split it, or store large values elsewhere and keep a reference';
     };
     readonly KV_RESERVED: {
         readonly maybeExecuted: false;
@@ -5267,7 +5286,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'PERMISSION_DENIED';
-        readonly meaning: 'the key belongs to the cluster’s own records (it begins with U+0000)';
+        readonly meaning: 'keys that begin with U+0000 are reserved for the cluster';
         readonly remedy: 'choose another key';
     };
     readonly KV_FULL: {
@@ -5277,8 +5296,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'unknown';
-        readonly meaning: 'the metadata has used up its memory at the leader, or has reached its limit of bytes or leases, or a limit for keys with this prefix';
-        readonly remedy: 'delete keys, or raise `metadata.memoryBytesMax` of all directors or the limit for the prefix';
+        readonly meaning: 'the store has reached its memory, size or lease limit, or the limit for the key prefix';
+        readonly remedy: 'delete keys, or raise `metadata.memoryBytesMax` on all directors or the prefix limit';
     };
     readonly KV_COMPACTED: {
         readonly maybeExecuted: false;
@@ -5287,7 +5306,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'OUT_OF_RANGE';
-        readonly meaning: 'the requested revision has been removed from the history';
+        readonly meaning: 'the requested revision has been compacted';
         readonly remedy: 'read the current state and watch from its revision';
     };
     readonly KV_WATCH_LIMIT: {
@@ -5297,8 +5316,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'RESOURCE_EXHAUSTED';
-        readonly meaning: 'for five seconds the directors had no room for a new watch of this client';
-        readonly remedy: 'close watches, watch one prefix instead of many keys, or raise the option that the message names';
+        readonly meaning: 'the directors had no capacity for another watch of this client for 5 s';
+        readonly remedy: 'close watches, watch a prefix instead of many keys, or raise the option named in the message';
     };
     readonly KV_REVISION_FUTURE: {
         readonly maybeExecuted: false;
@@ -5307,7 +5326,7 @@ const RPC_REASONS: {
         readonly retryable: true;
         readonly passing: 'yes';
         readonly code: 'OUT_OF_RANGE';
-        readonly meaning: 'this director has not reached the requested revision yet';
+        readonly meaning: 'the director has not reached the requested revision yet';
         readonly remedy: 'retry later, or read without a revision';
     };
     readonly KV_LEASE_UNKNOWN: {
@@ -5317,8 +5336,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'NOT_FOUND';
-        readonly meaning: 'the lease has expired, was revoked or was never granted';
-        readonly remedy: 'grant a lease and put the keys again';
+        readonly meaning: 'the lease has expired, was revoked or never existed';
+        readonly remedy: 'grant a new lease and put the keys again';
     };
     readonly KV_LEASE_EXISTS: {
         readonly maybeExecuted: false;
@@ -5327,8 +5346,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'ALREADY_EXISTS';
-        readonly meaning: 'a lease was to be created with an id that is in use';
-        readonly remedy: 'choose another id, or let the store choose one';
+        readonly meaning: 'the requested lease id is in use';
+        readonly remedy: 'choose another id, or let the store assign one';
     };
     readonly KV_KEY_UNKNOWN: {
         readonly maybeExecuted: false;
@@ -5337,8 +5356,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'NOT_FOUND';
-        readonly meaning: 'the value or the lease of a key was to be kept, but the key does not exist';
-        readonly remedy: 'put the key with a value and a lease';
+        readonly meaning: 'a put asked to keep the value or lease of a key that does not exist';
+        readonly remedy: 'put the key with an explicit value and lease';
     };
     readonly KV_NOT_CAPABLE: {
         readonly maybeExecuted: false;
@@ -5347,7 +5366,7 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'FAILED_PRECONDITION';
-        readonly meaning: 'a director of the cluster has an older version, which does not know the command';
+        readonly meaning: 'a director runs an older version that does not support the command';
         readonly remedy: 'upgrade all directors';
     };
     readonly KV_SESSION_EXPIRED: {
@@ -5357,8 +5376,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the client’s session has expired, so it is no longer known whether an unanswered command was executed';
-        readonly remedy: 'read what it would have changed, then open a new session';
+        readonly meaning: 'the client session has expired, so the outcome of a pending command is unknown';
+        readonly remedy: 'read the state to check, then open a new session';
     };
     readonly KV_REPLY_FORGOTTEN: {
         readonly code: 'FAILED_PRECONDITION';
@@ -5367,8 +5386,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the command was executed before, but its reply is no longer stored';
-        readonly remedy: 'read what it has changed; acknowledge replies sooner';
+        readonly meaning: 'the command was already executed, but its stored reply has been evicted';
+        readonly remedy: 'read the state to check; acknowledge replies sooner';
     };
     readonly LOCK_LOST: {
         readonly code: 'ABORTED';
@@ -5377,8 +5396,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'unknown';
-        readonly meaning: 'the lease behind a lock or an election ended while it was held';
-        readonly remedy: 'stop the work that it protects, then acquire it again';
+        readonly meaning: 'the lease of a held lock or election has ended';
+        readonly remedy: 'stop the protected work, then acquire it again';
     };
     readonly DISK_FULL: {
         readonly code: 'RESOURCE_EXHAUSTED';
@@ -5387,8 +5406,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the disks of a majority of the directors have no space for further log entries; reads and deletes still work';
-        readonly remedy: 'free space at the directors that the message names, or delete keys; writes are then accepted again';
+        readonly meaning: 'a majority of the directors are out of disk space; reads and deletes still work';
+        readonly remedy: 'free space on the directors named in the message, or delete keys';
     };
     readonly APPLICATION: {
         readonly code: 'UNKNOWN';
@@ -5397,8 +5416,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'unknown';
-        readonly meaning: 'the handler threw an error of its own';
-        readonly remedy: 'read the message and details; the handler also chooses the code';
+        readonly meaning: 'the handler threw an application error';
+        readonly remedy: 'see the message and details; the handler chooses the code';
     };
     readonly HANDLER_FAILED: {
         readonly code: 'INTERNAL';
@@ -5408,7 +5427,7 @@ const RPC_REASONS: {
         readonly againstPeer: true;
         readonly passing: 'unknown';
         readonly meaning: 'the handler threw an error that is not an RpcError';
-        readonly remedy: 'read the server’s log; the text of the error is not sent to callers';
+        readonly remedy: 'see the server log; the error text is not sent to callers';
     };
     readonly CANCELLED_BY_CALLER: {
         readonly code: 'CANCELLED';
@@ -5418,7 +5437,7 @@ const RPC_REASONS: {
         readonly againstPeer: false;
         readonly passing: 'unknown';
         readonly meaning: 'the caller aborted the signal, stopped reading the stream or closed the client';
-        readonly remedy: 'nothing: the caller wanted it';
+        readonly remedy: 'no action needed';
     };
     readonly DEADLINE: {
         readonly code: 'DEADLINE_EXCEEDED';
@@ -5427,8 +5446,8 @@ const RPC_REASONS: {
         readonly arrived: 'unknown';
         readonly againstPeer: true;
         readonly passing: 'unknown';
-        readonly meaning: 'the call’s time ran out before an answer came';
-        readonly remedy: 'raise timeoutMs, or find out why the worker is slow';
+        readonly meaning: 'the call timed out';
+        readonly remedy: 'raise `timeoutMs`, or find out why the worker is slow';
     };
     readonly METHOD_UNKNOWN: {
         readonly code: 'UNIMPLEMENTED';
@@ -5437,8 +5456,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the node, or every worker of the service, has no method of that name';
-        readonly remedy: 'check the name, which the message may suggest, and that the workers have the newest version';
+        readonly meaning: 'no node that could serve the call has a method of that name';
+        readonly remedy: 'check the name and the deployed version';
     };
     readonly MESSAGE_TOO_LARGE: {
         readonly code: 'OUT_OF_RANGE';
@@ -5447,8 +5466,8 @@ const RPC_REASONS: {
         readonly arrived: 'unknown';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'a message is longer than messageBytesMax, or has too many values';
-        readonly remedy: 'send it in parts over a stream, or raise rpc.messageBytesMax on both sides';
+        readonly meaning: 'a message exceeds messageBytesMax or has too many values';
+        readonly remedy: 'stream it in parts, or raise `rpc.messageBytesMax` on both sides';
     };
     readonly MESSAGE_UNDECODABLE: {
         readonly code: 'INVALID_ARGUMENT';
@@ -5457,8 +5476,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the bytes are not a message of the agreed encoding';
-        readonly remedy: 'check the encoding against the wire protocol page';
+        readonly meaning: 'the message cannot be decoded';
+        readonly remedy: 'check the encoding against the wire protocol';
     };
     readonly INPUT_INVALID: {
         readonly code: 'INVALID_ARGUMENT';
@@ -5467,7 +5486,7 @@ const RPC_REASONS: {
         readonly arrived: 'unknown';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the input or an option of the call is invalid; details.issues lists what the method’s schema rejects';
+        readonly meaning: 'the input or a call option is invalid; details.issues lists schema violations';
         readonly remedy: 'correct the input';
     };
     readonly OUTPUT_INVALID: {
@@ -5478,7 +5497,7 @@ const RPC_REASONS: {
         readonly againstPeer: true;
         readonly passing: 'unknown';
         readonly meaning: 'the handler’s output does not match the method’s schema';
-        readonly remedy: 'correct the handler';
+        readonly remedy: 'fix the handler';
     };
     readonly KIND_MISMATCH: {
         readonly code: 'FAILED_PRECONDITION';
@@ -5487,7 +5506,7 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'the method was called as another kind than it is, such as unary instead of streaming';
+        readonly meaning: 'the method was called as the wrong kind, such as unary instead of streaming';
         readonly remedy: 'use the same service definition on both sides';
     };
     readonly OVERLOADED: {
@@ -5497,8 +5516,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the node has reached its limit of calls in progress';
-        readonly remedy: 'wait for retryAfterMs, add workers or raise rpc.concurrentCallsMax';
+        readonly meaning: 'the node has reached its concurrency limit';
+        readonly remedy: 'wait for `retryAfterMs`, add workers or raise `rpc.concurrentCallsMax`';
     };
     readonly CALLS_EXHAUSTED: {
         readonly code: 'RESOURCE_EXHAUSTED';
@@ -5507,7 +5526,7 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the connection has no free call id, because too many calls are in progress';
+        readonly meaning: 'in-flight calls use all call ids of the connection';
         readonly remedy: 'lower the concurrency or use more clients';
     };
     readonly DRAINING: {
@@ -5517,8 +5536,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the node finishes its calls before it closes, and accepts no new ones';
-        readonly remedy: 'nothing: the client tries another worker';
+        readonly meaning: 'the node is shutting down and accepts no new calls';
+        readonly remedy: 'the client tries another worker automatically';
     };
     readonly STARTING: {
         readonly code: 'UNAVAILABLE';
@@ -5527,8 +5546,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the worker has started, but no director has told it yet who may call it';
-        readonly remedy: 'nothing: the client tries another worker, or this one again';
+        readonly meaning: 'the worker has not received the access rules from a director yet';
+        readonly remedy: 'the client retries automatically';
     };
     readonly CONNECT_FAILED: {
         readonly code: 'UNAVAILABLE';
@@ -5537,8 +5556,8 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: true;
         readonly passing: 'yes';
-        readonly meaning: 'no connection to the node could be made; the call was not sent';
-        readonly remedy: 'check that the node runs and that its address and certificates are right';
+        readonly meaning: 'the connection to the node failed; the call was not sent';
+        readonly remedy: 'check that the node is running, and its address and certificates';
     };
     readonly CONNECTION_LOST: {
         readonly code: 'UNAVAILABLE';
@@ -5547,8 +5566,8 @@ const RPC_REASONS: {
         readonly arrived: 'unknown';
         readonly againstPeer: true;
         readonly passing: 'yes';
-        readonly meaning: 'the connection ended while the call was in progress, so it may have been executed';
-        readonly remedy: 'retry it only if the method is idempotent';
+        readonly meaning: 'the connection was lost during the call, which may have been executed';
+        readonly remedy: 'retry only idempotent methods';
     };
     readonly NOT_CONNECTED: {
         readonly code: 'UNAVAILABLE';
@@ -5557,8 +5576,8 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: true;
         readonly passing: 'yes';
-        readonly meaning: 'the node cannot be reached at the moment, and the call does not wait for it';
-        readonly remedy: 'set waitForReady, or try later';
+        readonly meaning: 'the node is unreachable, and the call does not wait for it';
+        readonly remedy: 'set `waitForReady`, or retry later';
     };
     readonly NO_WORKER: {
         readonly code: 'UNAVAILABLE';
@@ -5567,8 +5586,8 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: false;
         readonly passing: 'unknown';
-        readonly meaning: 'no worker serves the method, matches the filter and accepts calls';
-        readonly remedy: 'check the filter, and the workers with `flotilla members`';
+        readonly meaning: 'no available worker serves the method and matches the filter';
+        readonly remedy: 'check the filter and `flotilla members`';
     };
     readonly EARLY_DATA_REFUSED: {
         readonly code: 'FAILED_PRECONDITION';
@@ -5577,8 +5596,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'a call of a method that is not idempotent came as 0-RTT data, which can be replayed';
-        readonly remedy: 'nothing: the client sends it again after the handshake';
+        readonly meaning: 'a non-idempotent call arrived as 0-RTT data, which can be replayed';
+        readonly remedy: 'the client resends it after the handshake';
     };
     readonly STREAM_LIMIT: {
         readonly code: 'RESOURCE_EXHAUSTED';
@@ -5587,8 +5606,8 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the peer allows no further stream at the moment';
-        readonly remedy: 'close streams, or raise transport.streamsMax or the streamsMax of the class on the server';
+        readonly meaning: 'the peer’s stream limit is reached';
+        readonly remedy: 'close streams, or raise `streamsMax` (of `transport` or the class) on the server';
     };
     readonly PEER_VIOLATION: {
         readonly code: 'INTERNAL';
@@ -5607,8 +5626,8 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: true;
         readonly passing: 'no';
-        readonly meaning: 'the peer’s certificate is missing, expired, denied or not the one it claims';
-        readonly remedy: 'renew the certificate or take it off the deny list';
+        readonly meaning: 'the peer’s certificate is missing, expired, denied or does not match its claimed identity';
+        readonly remedy: 'renew the certificate or remove it from the deny list';
     };
     readonly QUEUE_FULL: {
         readonly code: 'RESOURCE_EXHAUSTED';
@@ -5617,8 +5636,8 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the client already has rpc.queuedCallsMax calls of the method waiting for a slot';
-        readonly remedy: 'add workers, submit calls more slowly, or raise rpc.queuedCallsMax';
+        readonly meaning: 'rpc.queuedCallsMax calls of the method are already waiting for a slot';
+        readonly remedy: 'add workers, slow down or raise the option';
     };
     readonly FORBIDDEN: {
         readonly maybeExecuted: false;
@@ -5627,8 +5646,8 @@ const RPC_REASONS: {
         readonly retryable: false;
         readonly passing: 'no';
         readonly code: 'PERMISSION_DENIED';
-        readonly meaning: 'the peer’s certificate does not have the right to do this; `details.right` names the right';
-        readonly remedy: 'use another certificate, or add the permission with `flotilla access grant`';
+        readonly meaning: 'the certificate lacks a permission, which `details.right` names';
+        readonly remedy: 'use another certificate, or run `flotilla access grant`';
     };
     readonly CLOSED: {
         readonly code: 'CANCELLED';
@@ -5638,7 +5657,7 @@ const RPC_REASONS: {
         readonly againstPeer: false;
         readonly passing: 'unknown';
         readonly meaning: 'the client, worker or director was closed';
-        readonly remedy: 'do not use it after close()';
+        readonly remedy: 'do not use it after `close()`';
     };
     readonly ACTOR_MOVED: {
         readonly code: 'UNAVAILABLE';
@@ -5647,8 +5666,8 @@ const RPC_REASONS: {
         readonly arrived: 'atNode';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'the worker does not own the actor; `details.worker` names the owner, if there is one';
-        readonly remedy: 'nothing: the client calls the owner, or waits for one';
+        readonly meaning: 'the worker does not own the actor; `details.worker` names the owner, if any';
+        readonly remedy: 'the client calls the owner, or waits for one';
     };
     readonly ACTOR_LOST: {
         readonly code: 'UNAVAILABLE';
@@ -5658,7 +5677,7 @@ const RPC_REASONS: {
         readonly againstPeer: false;
         readonly passing: 'yes';
         readonly meaning: 'the actor was deactivated during the call, which may have saved its change';
-        readonly remedy: 'open a stream again; retry a call only if it is idempotent';
+        readonly remedy: 'reopen streams; retry only idempotent calls';
     };
     readonly ACTOR_CYCLE: {
         readonly code: 'FAILED_PRECONDITION';
@@ -5667,8 +5686,8 @@ const RPC_REASONS: {
         readonly arrived: 'atHandler';
         readonly againstPeer: false;
         readonly passing: 'no';
-        readonly meaning: 'an actor called itself, directly or through others, so the call would wait forever';
-        readonly remedy: 'pass the data along with the call instead of calling back';
+        readonly meaning: 'an actor called itself, directly or indirectly, which would deadlock';
+        readonly remedy: 'pass the data with the call instead of calling back';
     };
 };
 
