@@ -2,17 +2,17 @@ import { type NodeId, type NodeRole, type PeerIdentity, RpcError, type SocketAdd
 
 /** Decides what the peers of a server may do. */
 export interface AccessPolicy {
-  /** Rises when a peer may have got or lost a right, so that remembered answers can be dropped. */
+  /** Incremented when a peer may have gained or lost a permission, which invalidates cached decisions. */
   readonly version: number;
   /** `undefined` while the rules are not known yet. */
   may(peer: PeerIdentity, right: string): boolean | undefined;
-  /** Calls `listener` after each rise of `version`. Returns a function that stops that. */
+  /** Calls `listener` after each change of `version`. Returns a function that removes it. */
   onChange?(listener: () => void): () => void;
   /** Called for each call that was answered with `FORBIDDEN`. It must not throw. */
   onForbidden?(call: ForbiddenCall): void;
 }
 
-/** A call that was refused for want of a right. */
+/** A call that was rejected for lack of a permission. */
 export interface ForbiddenCall {
   readonly peer: PeerIdentity;
   readonly remote: SocketAddress;
@@ -23,15 +23,20 @@ export interface ForbiddenCall {
 /** The node that makes a call, as handlers see it. */
 export interface CallPeer extends PeerIdentity {
   /**
-   * Whether the rules of the cluster give the peer a right, such as `administer` or `write:config/a`. Any other text is a
-   * right of your own, which `flotilla access set` can give. A server without a cluster has no rules, and gives all rights.
+   * Whether the cluster's rules grant the peer a permission, such as `administer` or `write:config/a`. Any other string
+   * is a custom permission, which `flotilla access set` can grant. A server without a cluster has no rules, and grants
+   * all permissions.
    */
   may(right: string): boolean;
-  /** Like {@link may}, but throws. @throws RpcError `FORBIDDEN`; `details.right` names the missing right */
+  /**
+   * Like {@link may}, but throws.
+   *
+   * @throws RpcError `FORBIDDEN`; `details.right` names the missing permission
+   */
   demand(right: string): void;
 }
 
-/** The peer of one connection. It remembers which rights it has, so that a call costs one lookup. */
+/** The peer of one connection. It caches its permissions, so that a call costs one lookup. */
 export class CallingPeer implements CallPeer {
   readonly id: NodeId;
   readonly role: NodeRole;
@@ -69,15 +74,18 @@ export class CallingPeer implements CallPeer {
   }
 }
 
-/** The error for a peer that lacks a permission. It names the command that adds it. */
+/** The error for a peer that lacks a permission. It names the command that grants it. */
 export function forbidden({ role, id }: Pick<PeerIdentity, 'role' | 'id'>, right: string): RpcError {
-  // A method of the metadata is checked before its keys are known. The caller knows them: see `withNeededRights`.
+  // A metadata method is checked before its keys are known. The caller knows them: see `withNeededRights`.
   const wanted = ['read', 'write', 'watch'].includes(right) ? `${right}:KEY` : right;
   const message = `${role} ${id} has no right ${JSON.stringify(right)}; ${grantHint(role, id, [wanted])}`;
   return RpcError.of('FORBIDDEN', message, { details: { right } });
 }
 
-/** Makes a `FORBIDDEN` error name all permissions that an operation needs, so that one command helps. Returns others unchanged. */
+/**
+ * Makes a `FORBIDDEN` error name all permissions that an operation needs, so that one command grants them. Returns
+ * other errors unchanged.
+ */
 export function withNeededRights<Thrown>(error: Thrown, rights: () => readonly string[]): Thrown | RpcError {
   if (!(error instanceof RpcError) || error.reason !== 'FORBIDDEN') return error;
   const [start, role = '', id = ''] =
@@ -97,7 +105,7 @@ function grantHint(role: string, id: string, rights: readonly string[]): string 
 /** The policy of a server that belongs to no cluster. */
 export const ALL_RIGHTS: AccessPolicy = { version: 0, may: () => true };
 
-/** Beyond this number of different questions the answers are forgotten, so that a peer cannot fill the memory. */
+/** The cache is cleared at this size, so that a peer cannot exhaust memory. */
 const KNOWN_MAX = 1_000;
-/** A right can name a key of 4 KiB, and a certificate can have a thousand connections. */
+/** A permission can name a key of 4 KiB, and a certificate can have 1,000 connections. */
 const KNOWN_LENGTH_MAX = 64;

@@ -14,17 +14,17 @@ import {
 
 /**
  * The options of a call. They are read when the call is made. An invalid value or a misspelt name fails the call with
- * `INPUT_INVALID`. Text from configuration, such as `'5s'` or `'true'`, is understood.
+ * `INPUT_INVALID`. Strings from configuration, such as `'5s'` or `'true'`, are accepted.
  */
 export interface CallOptions {
-  /** Cancels the call, also at the handler. */
+  /** Cancels the call, including its handler. */
   readonly signal?: AbortSignal | undefined;
   /** Timeout of the whole call with its retries, in milliseconds. Default: the client's `timeoutMs` (30,000). */
   readonly timeoutMs?: number | undefined;
   readonly headers?: Headers | undefined;
   /**
-   * The traffic class. By default it is `data`, and `bulk` for long messages and for streams that have carried much. Streaming
-   * calls without a priority use the bulk connection. Set `data` for a stream of small messages that must not wait for
+   * The traffic class. By default it is `data`, and `bulk` for large messages and high-volume streams. Streaming calls
+   * without a priority use the bulk connection. Set `data` for a stream of small messages that must not wait for
    * transfers.
    */
   readonly priority?: TrafficClass | undefined;
@@ -33,8 +33,8 @@ export interface CallOptions {
   /** Waits for a connection until the deadline, instead of failing with `NOT_CONNECTED`. Default false. */
   readonly waitForReady?: boolean | undefined;
   /**
-   * Whether the messages to the server are compressed; a number compresses those with more bytes. Default: according to the group
-   * `compression` of the options.
+   * Whether messages to the server are compressed; a number is the size in bytes above which they are. Default: as set
+   * in the `compression` option group.
    */
   readonly compress?: boolean | number | undefined;
   /** The context of the handler that makes this call. The call ends at its deadline, and is cancelled when it ends. */
@@ -51,13 +51,13 @@ export interface CallOptions {
 
 /** The connection of a call. */
 export interface Carrier {
-  /** When a packet of the peer last arrived on it. */
+  /** When the last packet from the peer arrived on it. */
   readonly heardMs: number;
   /** The address of the server. */
   readonly remote?: SocketAddress | undefined;
   /** `tcp` for TLS over TCP. Default: `quic`. */
   readonly protocol?: 'quic' | 'tcp' | undefined;
-  /** The second UDP port of the server, if it has named one and the connection uses QUIC. */
+  /** The second UDP port of the server, if it has advertised one and the connection uses QUIC. */
   readonly bulkPort?: number | undefined;
   /** The size of the datagrams to the server, if the transport has datagrams. */
   readonly datagramSize?: DatagramSize | undefined;
@@ -69,9 +69,9 @@ export interface ClusterCallOptions extends CallOptions {
   readonly filter?: string | undefined;
   /**
    * Sends an idempotent unary call to a second worker if it has no answer after this time, in milliseconds. The first
-   * answer counts, and the other attempt is cancelled. This uses the retry budget. By default no second attempt is
-   * made. A value near the 95th percentile of the latency adds about 5 % of load and shortens the slowest calls. A
-   * smaller value adds more load.
+   * reply wins, and the other attempt is cancelled. This uses the retry budget. By default no second attempt is made. A
+   * value near the 95th percentile of the latency adds about 5 % of load and cuts tail latency. A smaller value adds
+   * more load.
    */
   readonly hedgeAfterMs?: number | undefined;
   /** The key of the `consistentHash` strategy. */
@@ -106,23 +106,23 @@ export interface Caller<Options extends CallOptions = CallOptions> {
   ): AsyncIterable<unknown>;
 }
 
-/** The part of `RpcChannel` that other rooms use. Tests have other implementations. */
+/** The part of `RpcChannel` that other modules use. Tests have other implementations. */
 export interface NodeChannel extends Caller {
   readonly state: NodeChannelState;
   /** The number of this channel's calls that have not ended. */
   readonly inFlight: number;
-  /** The number of calls in progress at the peer, from all its clients, according to its last reply. */
+  /** The number of in-flight calls at the peer, from all its clients, according to its last reply. */
   readonly peerLoad: number;
   /** Whether the peer accepts no new calls. */
   readonly peerDraining: boolean;
   readonly latencyEwmaMs: number;
-  /** When a packet of the peer last arrived on the connection; `-Infinity` without a connection. */
+  /** When the last packet from the peer arrived on the connection; `-Infinity` without a connection. */
   readonly heardMs: number;
   /** The smoothed round-trip time of the connection in milliseconds; 0 when it is not known. */
   rttMs(): number;
   /** The latency of unary calls by traffic class. */
   readonly latency: ClassLatency;
-  /** Whether a session ticket shortened the handshake of the connection. */
+  /** Whether the connection was resumed with a session ticket. */
   readonly resumed: boolean;
   /** Whether the connection offered 0-RTT data. */
   readonly earlyData: boolean;
@@ -131,29 +131,29 @@ export interface NodeChannel extends Caller {
   onState(listener: (state: NodeChannelState) => void): () => void;
   /** Calls `listener` when a new connection has replaced one that still works. Returns a function that removes it. */
   onReplaced(listener: () => void): () => void;
-  /** Connects, unless the channel is connecting or connected. Does not wait for the pause after a failure to end. */
+  /** Connects, unless the channel is connecting or connected. Skips any reconnect backoff. */
   connect(): void;
-  /** Call this when the peer owes an answer since `sinceMs`; see `RpcChannel`. */
+  /** Call this when a reply from the peer has been outstanding since `sinceMs`; see `RpcChannel`. */
   onSilence(sinceMs: number): void;
-  /** Suspends the idle timeout of the connections until this time of the clock, because the peer is alive but cannot send. */
+  /** Suspends the idle timeout of the connections until this clock time, because the peer is alive but cannot send. */
   keepOpen?(untilMs: number): void;
-  /** Replaces the connection at once, because the process at its other end is known to be gone. */
+  /** Replaces the connection immediately, because the process at its other end is known to be gone. */
   reconnect(): void;
   /** Closes the channel after its last call, at most `timeoutMs` later. Resolves to whether all calls had ended. */
   drain(options?: { readonly timeoutMs?: number | undefined }): Promise<boolean>;
-  /** Closes the channel. Calls in progress fail with `CLOSED`. */
+  /** Closes the channel. In-flight calls fail with `CLOSED`. */
   close(): Promise<void>;
 }
 
 export type NodeChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'closed';
 
-/** Makes a channel, which connects when it is first used. */
+/** Creates a channel, which connects when it is first used. */
 export type OpenChannel = (target: ChannelTarget) => NodeChannel;
 
 export interface ChannelTarget {
   readonly address: SocketAddress;
   readonly role: NodeRole;
-  /** The node that has to answer; `undefined` accepts any node of the role. */
+  /** The expected node id; `undefined` accepts any node of the role. */
   readonly id: NodeId | undefined;
 }
 
@@ -173,7 +173,7 @@ type Inputs<Message> = AsyncIterable<Message> | Iterable<Message>;
 
 export type ServiceClient<M extends Methods, Options> = { readonly [Name in keyof M]: ClientMethod<M[Name], Options> };
 
-/** Makes the typed client of a service. Its methods are plain functions that pass their calls to `caller`. */
+/** Creates the typed client of a service. Its methods are plain functions that pass their calls to `caller`. */
 export function serviceClient<M extends Methods, Options extends CallOptions>(
   service: Service<M>,
   caller: Caller<Options>,

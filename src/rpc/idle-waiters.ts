@@ -1,6 +1,6 @@
 import type { Clock } from '../base/index.js';
 
-/** Lets functions wait until no call is in progress. A wait with a timeout keeps the process alive. */
+/** Lets functions wait until no call is in flight. A wait with a timeout keeps the process alive. */
 export class IdleWaiters {
   private readonly waiters = new Set<() => void>();
 

@@ -27,9 +27,9 @@ export type ClientInterceptor<Options extends CallOptions = CallOptions> = (
 ) => ClientInvoke<Options>;
 
 /**
- * Wraps the handlers of users' services at a server: `(next, method) => (input, context) => next(input, context)`. `next`
- * returns what the handler returned. It may be asynchronous for all kinds of methods. Interceptors are applied to each
- * method once, when the server starts, so a server without interceptors has no cost per call.
+ * Wraps the handlers of application services at a server: `(next, method) => (input, context) => next(input, context)`.
+ * `next` returns what the handler returned. It may be asynchronous for all kinds of methods. Interceptors are applied
+ * to each method once, when the server starts, so a server without interceptors has no cost per call.
  */
 export interface ServerInterceptor {
   (next: UntypedHandler, method: MethodRef): UntypedHandler;
@@ -68,10 +68,12 @@ export function hasStreamResult(kind: MethodKind): boolean {
   return kind === 'serverStream' || kind === 'bidiStream';
 }
 
-/** Makes a stream of the promise that an asynchronous interceptor returns. Any other result is returned unchanged. */
+/**
+ * Converts the promise that an asynchronous interceptor returns to a stream. Any other result is returned unchanged.
+ */
 function streamOf<Result>(result: Result): Result | AsyncGenerator<unknown, void, undefined> {
   if (!(result instanceof Promise)) return result;
-  // Who reads the stream gets the error. Nobody has to read it.
+  // The stream's reader gets the error, but the stream may never be read.
   result.catch(() => undefined);
   return delegate(result as Promise<AsyncIterable<unknown>>);
 }

@@ -2,8 +2,8 @@ import { RpcError } from '../base/index.js';
 import type { Implementation, Service, UntypedHandler } from './service.js';
 
 /**
- * Implements a service whose handlers are created after the server has started. Until then its calls are refused with
- * `NO_LEADER`, and callers repeat them.
+ * Implements a service whose handlers are created after the server has started. Until then its calls are rejected with
+ * `NO_LEADER`, and callers retry them.
  */
 export function lateImplementation(
   service: Service,

@@ -33,7 +33,7 @@ export class ClassLatency {
   }
 }
 
-/** How long the calls of a method took that had the same class and outcome. */
+/** The latencies of a method's calls with the same class and outcome. */
 export interface MethodLatency {
   readonly method: string;
   readonly trafficClass: TrafficClass;
@@ -42,7 +42,7 @@ export interface MethodLatency {
   readonly latency: LatencyHistogram;
 }
 
-/** Counts the calls of one method by class and outcome. Recording a success costs no memory and no look-up. */
+/** Counts the calls of one method by class and outcome. Recording a success needs no allocation and no map lookup. */
 export class MethodCalls {
   readonly method: string;
   private readonly successes: Partial<Record<TrafficClass, LatencyHistogram>> = {};
@@ -82,9 +82,9 @@ export class MethodCalls {
 }
 
 /**
- * Times the calls of one method whose handler returns no promise. Reading the clock costs as much as such a handler, so
- * only the first thousand calls of each second are all measured. After them every seventeenth is measured, and the calls between
- * are taken to last as long as the last measured one.
+ * Times the calls of one method whose handler is synchronous. Reading the clock costs as much as such a handler, so
+ * only the first 1,000 calls of each second are all measured. After that every 17th is, and the calls in between are
+ * recorded with the last measured duration.
  */
 export class HandlerTimer {
   private secondEndsMs = Number.NEGATIVE_INFINITY;
@@ -104,5 +104,5 @@ export class HandlerTimer {
 }
 
 const ALL_MEASURED_MAX = 1_000;
-/** A prime, so that of calls that alternate, or come in batches of a power of two, each kind is measured. */
+/** A prime, so that sampling covers every kind of call when calls alternate or come in power-of-two batches. */
 const CALLS_PER_SAMPLE = 17;

@@ -18,10 +18,10 @@ export class PendingAnswer<Out> implements Settle<Out>, PromiseLike<Out> {
     this.settle('failed', error);
   }
 
-  /** Passes the outcome to `listener`, at once if the answer is settled already. There can be only one listener. */
+  /** Passes the outcome to `listener`, immediately if the answer is settled already. There can be only one listener. */
   listen(listener: Settle<Out>): void {
     this.listener = listener;
-    if (this.state !== 'pending') this.tell(listener);
+    if (this.state !== 'pending') this.notify(listener);
   }
 
   // biome-ignore lint/suspicious/noThenProperty: the class is made to be awaited
@@ -36,10 +36,10 @@ export class PendingAnswer<Out> implements Settle<Out>, PromiseLike<Out> {
     if (this.state !== 'pending') return;
     this.state = state;
     this.result = result;
-    if (this.listener !== undefined) this.tell(this.listener);
+    if (this.listener !== undefined) this.notify(this.listener);
   }
 
-  private tell(listener: Settle<Out>): void {
+  private notify(listener: Settle<Out>): void {
     if (this.state === 'answered') listener.resolve(this.result as Out);
     else listener.reject(this.result as RpcError);
   }

@@ -2,8 +2,8 @@ export { type BackoffOptions, backoffMs } from '../base/index.js';
 
 export interface RetryBudgetOptions {
   /**
-   * The number of tokens at the start, which is also the greatest number. It limits the retries after many failures at
-   * once. If it is smaller than the number of calls in progress at a worker, some of them fail when the worker dies.
+   * The initial and maximum number of tokens, which limits a burst of retries. If it is smaller than the number of
+   * in-flight calls at a worker, some of them fail when the worker dies.
    */
   readonly tokensMax: number;
   /**
@@ -27,7 +27,7 @@ export class RetryBudget {
     this.available = this.tokensMax;
   }
 
-  /** The number of tokens that are left. It may have a fraction. */
+  /** The number of tokens that are left. It may be fractional. */
   get tokens(): number {
     return this.available;
   }

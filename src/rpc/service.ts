@@ -21,12 +21,12 @@ export interface MethodOptions<In, Out, RawIn = unknown, RawOut = unknown> {
   /**
    * Maximum number of calls of this method that one worker runs concurrently, a positive integer. Further calls of a
    * `ClusterClient` wait in the caller until their deadline, and go to the first worker with a free slot. The value in
-   * the worker's definition counts. Default: no limit for the method.
+   * the worker's definition applies. Default: no limit for the method.
    */
   readonly concurrency?: number;
   /**
    * Whether the messages of a streaming method are compressed according to the settings of both sides. With false, only
-   * a call that asks for it is compressed. Use that for messages that are compressed already, or that must not be
+   * a call that requests it is compressed. Use that for messages that are compressed already, or that must not be
    * delayed. Default true.
    */
   readonly compressible?: boolean;
@@ -48,7 +48,7 @@ export interface MethodDefinition<
   RawOut = unknown,
 > extends MethodOptions<In, Out, RawIn, RawOut> {
   readonly kind: Kind;
-  /** Set for methods of Flotilla's own services that carry data of users. The limits of users' calls count them. */
+  /** Set for Flotilla's own methods that carry application data. Their calls count against the application limits. */
   readonly forUsers?: boolean;
   /** Methods of a worker with the same group share their slots. @internal */
   readonly slotGroup?: string;
@@ -139,8 +139,8 @@ export function methodName(service: string, method: string): string {
 }
 
 /**
- * What a schema from `Raw` to `Parsed` accepts: `Raw`, and parsed values that are valid input again. `Parsed` stands in where `Raw` is
- * not known, as for a method without a schema.
+ * What a schema from `Raw` to `Parsed` accepts: `Raw`, and parsed values that are valid input again. `Parsed` is the
+ * fallback where `Raw` is not known, as for a method without a schema.
  */
 export type Accepted<Raw, Parsed> = unknown extends Raw
   ? Parsed
@@ -169,10 +169,13 @@ export type Headers = Readonly<Record<string, string>>;
 export interface CallContext {
   /** `service.method`. */
   readonly method: string;
-  /** Who calls, according to the certificate. `peer.may('...')` asks for a right. */
+  /** The caller, as identified by its certificate. `peer.may('...')` checks a permission. */
   readonly peer: CallPeer;
   readonly remote: SocketAddress;
-  /** `tcp` if the call came over TLS over TCP, where the port in `remote` is only what the caller claims. Missing in threads. */
+  /**
+   * `tcp` if the call arrived by TLS over TCP, where the port in `remote` is only what the caller claims. Missing in
+   * threads.
+   */
   readonly protocol?: 'quic' | 'tcp' | undefined;
   /** The headers that the caller sent. */
   readonly headers: Headers;
@@ -180,9 +183,7 @@ export interface CallContext {
   setHeader(name: string, value: string): void;
   /** The remaining time in milliseconds, at least 0; `undefined` when the call has no deadline. */
   remainingMs(): number | undefined;
-  /**
-   * The time of the clock at which the call ends, or `undefined`. Calls that are made with this context end then too.
-   */
+  /** The clock time at which the call ends, or `undefined`. Calls that are made with this context end then too. */
   readonly deadline: number | undefined;
   /**
    * Aborted with an `RpcError` when the caller cancels the call (`CANCELLED_BY_CALLER`), the deadline passes
@@ -191,17 +192,16 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** Values that interceptors pass to handlers. */
   readonly values: Map<unknown, unknown>;
-  /** Bytes of replies and messages that the caller's connection has not taken yet. */
+  /** Bytes of replies and messages that are queued for the caller's connection. */
   readonly unsentBytes: number;
   /** Whether the request came as 0-RTT data and may be a replay. This only happens to idempotent methods. */
   readonly earlyData: boolean;
   /**
-   * For a stream that may have nothing to say for long: lets the caller's connection receive something at least every
-   * `intervalMs` until the call ends, so that the caller can tell a quiet node from a dead one. All calls of a connection
-   * share these heartbeats.
+   * For a stream that may be idle for a long time: sends something on the caller's connection at least every
+   * `intervalMs` until the call ends, so that the caller can distinguish an idle node from a dead one. All calls of a
+   * connection share these heartbeats.
    *
-   * Returns false when the caller does not understand them, because its version is older. Then the stream has to send
-   * messages of its own.
+   * Returns false if the caller's version does not support them. The stream must then send its own keep-alive messages.
    */
   heartbeat(intervalMs: number): boolean;
 }

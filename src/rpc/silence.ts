@@ -2,16 +2,16 @@ import type { Clock, Timer } from '../base/index.js';
 import type { Carrier, NodeChannel } from './caller.js';
 
 /**
- * How long a client waits for a sign of life from a node that promises one in every `heartbeatMs`, in milliseconds.
+ * How long a client waits, in milliseconds, for a node that sends a heartbeat every `heartbeatMs`.
  *
- * With short intervals four may be missed, because a busy node or a lost packet easily costs one. With intervals of a second
- * and more, two and a half are enough, and show sooner that a node is dead.
+ * With short intervals 4 may be missed, because a busy node or a lost packet easily costs one. With intervals of 1 s or
+ * more, 2.5 are enough, and detect a dead node sooner.
  */
 export function silenceLimitMs(heartbeatMs: number): number {
   return Math.max(2.5 * heartbeatMs, Math.min(4 * heartbeatMs, 2_000));
 }
 
-/** The connection that carries one streaming call: the channel's present one, until the call has its own. */
+/** The connection that carries one streaming call: the channel's current one, until the call has its own. */
 export class CallCarrier implements Carrier {
   private connection: Carrier;
 
@@ -23,33 +23,33 @@ export class CallCarrier implements Carrier {
     return this.connection.heardMs;
   }
 
-  /** The option of the call. */
+  /** Pass this as the call's `onCarrier` option. */
   readonly onCarrier = (connection: Carrier): void => {
     this.connection = connection;
   };
 }
 
 /**
- * Call this before a call that a node answers soon, and cancel it when the call has ended. The other side of a connection may be gone
- * without a word: its process was restarted, or it has given the connection up. Then not even an acknowledgement arrives, and the
- * channel makes a new connection instead of waiting for the end of the call, and another one when nobody answers that. A lost
- * connection is more likely when it was idle.
+ * Call this before a call that should be answered quickly, and cancel it when the call has ended. The peer may have
+ * vanished without closing the connection, because its process was restarted or it has dropped the connection. Then not
+ * even an acknowledgement arrives, and the channel reconnects, more than once if necessary, instead of waiting for the
+ * call's deadline. This is more likely after the connection was idle.
  */
 export function watchAnswer(channel: NodeChannel, clock: Clock): Pick<Timer, 'cancel'> {
   const startMs = clock.nowMs();
-  const look = (): void => {
+  const check = (): void => {
     const nowMs = clock.nowMs();
-    // The round trip is looked up only now, because that costs more than most calls.
+    // The RTT is read only now, because that costs more than most calls.
     if (nowMs - startMs >= 3 * channel.rttMs()) channel.onSilence(Math.max(startMs, nowMs - BUSY_MS));
-    timer = clock.setTimer(BUSY_MS, look, { unref: true });
+    timer = clock.setTimer(BUSY_MS, check, { unref: true });
   };
-  let timer = clock.setTimer(startMs - channel.heardMs < IDLE_MS ? BUSY_MS : DOUBT_MS, look, { unref: true });
+  let timer = clock.setTimer(startMs - channel.heardMs < IDLE_MS ? BUSY_MS : IDLE_ACK_MS, check, { unref: true });
   return { cancel: () => timer.cancel() };
 }
 
-/** After this time without a packet, a connection may have lost its other side. */
+/** After this time without a packet, a connection may be half-open. */
 const IDLE_MS = 1_000;
-/** An acknowledgement on an idle connection that takes longer is worth another handshake. */
-const DOUBT_MS = 250;
-/** A node that was heard a moment ago may be busy, but sends something within this time. */
+/** If an acknowledgement on an idle connection takes longer than this, a new handshake is worthwhile. */
+const IDLE_ACK_MS = 250;
+/** A node that sent a packet recently may be busy, but sends another within this time. */
 const BUSY_MS = 1_000;

@@ -37,9 +37,9 @@ export type SlotRequest = v.InferOutput<typeof requestSchema>;
 export type SlotGrant = v.InferOutput<typeof grantSchema>;
 
 /**
- * Binds waiting calls to workers late, as in Sparrow (Ousterhout et al. 2013). A client tells the workers how many calls it has
- * waiting, a worker reserves each slot that becomes free for one client, and only then is a call sent. Workers before 0.3.0 do
- * not have this service.
+ * Binds waiting calls to workers late, as in Sparrow (Ousterhout et al. 2013). A client reports to the workers how many
+ * calls it has waiting, a worker reserves each slot that becomes free for one client, and only then is a call sent.
+ * Workers before 0.3.0 do not have this service.
  */
 export const SlotService = defineService('flotilla.slots', {
   exchange: bidiStream<SlotRequest, SlotGrant>({

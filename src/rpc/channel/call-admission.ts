@@ -27,7 +27,7 @@ export class CallAdmission {
     return this.waiters.size;
   }
 
-  /** Called when no connection can carry a call. The call waits for one, or fails at once. */
+  /** Called when no connection can carry a call. The call waits for one, or fails immediately. */
   waitOrFail(
     method: MethodRef,
     options: CallOptions | undefined,
@@ -36,12 +36,20 @@ export class CallAdmission {
     fail: (error: RpcError) => void,
   ): void {
     this.connections.start();
-    const patient = options?.waitForReady ?? false;
+    const waitsForReady = options?.waitForReady ?? false;
     if (this.connections.state === 'closed') fail(this.closedError());
-    else if (this.connections.state === 'unavailable' && !patient) fail(this.notConnected());
+    else if (this.connections.state === 'unavailable' && !waitsForReady) fail(this.notConnected());
     else {
       const idempotent = isIdempotent(method, options);
-      this.wait({ idempotent, patient, deadlineMs, lateReason: 'DEADLINE', signal: watchSignals(options), go, fail });
+      this.wait({
+        idempotent,
+        waitsForReady,
+        deadlineMs,
+        lateReason: 'DEADLINE',
+        signal: watchSignals(options),
+        go,
+        fail,
+      });
     }
   }
 
@@ -72,10 +80,10 @@ export class CallAdmission {
     }
   }
 
-  /** Fails the waiting calls, or only those that are not patient. */
-  failAll(error: RpcError, onlyImpatient = false): void {
+  /** Fails the waiting calls, or only those without `waitForReady`. */
+  failAll(error: RpcError, onlyFailFast = false): void {
     for (const call of [...this.waiters.keys()]) {
-      if (!onlyImpatient || !call.patient) this.fail(call, error);
+      if (!onlyFailFast || !call.waitsForReady) this.fail(call, error);
     }
   }
 
@@ -91,8 +99,8 @@ export class CallAdmission {
     return Math.min(ownMs, options?.context?.deadline ?? Number.POSITIVE_INFINITY);
   }
 
-  /** The error of a call that is aborted or late before it is sent; `undefined` for other calls. */
-  refusal(options: CallOptions, deadlineMs: number): RpcError | undefined {
+  /** Returns the error of a call that is aborted or timed out before it is sent; otherwise `undefined`. */
+  rejection(options: CallOptions, deadlineMs: number): RpcError | undefined {
     const signal = options.signal?.aborted === true ? options.signal : options.context?.signal;
     if (signal?.aborted === true) return abortError(signal, false);
     if (deadlineMs <= this.options.clock.nowMs()) {
@@ -101,7 +109,9 @@ export class CallAdmission {
     return undefined;
   }
 
-  /** The reason is `UNAUTHENTICATED` when the peer refuses this node's certificate, because waiting does not help then. */
+  /**
+   * The reason is `UNAUTHENTICATED` when the peer rejects this node's certificate, because waiting does not help then.
+   */
   private notConnected(when: WaitingCall['lateReason'] = 'NOT_CONNECTED'): RpcError {
     const last = this.connections.lastFailure;
     const reason = last?.reason === 'UNAUTHENTICATED' ? last.reason : when;
@@ -130,7 +140,7 @@ interface WaitingCall {
   /** It may be sent as 0-RTT data. */
   readonly idempotent: boolean;
   /** It also waits after a failed attempt to connect (`waitForReady`), until its deadline. */
-  readonly patient: boolean;
+  readonly waitsForReady: boolean;
   readonly deadlineMs: number;
   /** The reason of the error at the deadline. */
   readonly lateReason: 'NOT_CONNECTED' | 'DEADLINE';
@@ -139,12 +149,12 @@ interface WaitingCall {
   fail(error: RpcError): void;
 }
 
-/** Whether a call may be sent on a connection in its present state. */
+/** Whether a call may be sent on a connection in its current state. */
 export function usable(connection: ClientConnection, method: MethodRef, options: CallOptions | undefined): boolean {
   return connection.state === 'open' || (connection.state === 'early' && isIdempotent(method, options));
 }
 
-/** Whether a call may be repeated. An option of the call takes precedence over its method. */
+/** Whether a call is safe to retry. The call's option takes precedence over the method's definition. */
 export function isIdempotent(method: MethodRef, options: CallOptions | undefined): boolean {
   return options?.idempotent ?? method.definition.idempotent ?? false;
 }

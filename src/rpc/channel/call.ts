@@ -43,7 +43,7 @@ export class ClientCall implements PendingCall {
     return this.lane?.trafficClass ?? 'data';
   }
 
-  /** Records where the request is among the bytes of its lane. Called just before it is queued. */
+  /** Records the request's position in its lane's byte stream. Called just before it is queued. */
   sentOn(lane: ClientLane, sizeBytes: number): void {
     this.lane = lane;
     this.laneOffset = lane.position();
@@ -65,7 +65,10 @@ export class ClientCall implements PendingCall {
     return this.lane !== undefined && this.lane.handedOver() < this.laneEnd ? this.lane : undefined;
   }
 
-  /** Settles the call with the body of its REPLY frame, after the load. A reply that cannot be read fails the call. */
+  /**
+   * Settles the call with the body of its REPLY frame, following the load field. A reply that cannot be read fails the
+   * call.
+   */
   onReply(flags: number, bytes: Buffer, start: number, end: number, messageBytesMax: number): void {
     let value: unknown;
     try {
@@ -97,7 +100,7 @@ export class ClientCall implements PendingCall {
   }
 }
 
-/** Receives the result of `readHeaders`. All calls share it, because it is read at once. */
+/** Receives the result of `readHeaders`. All calls share it, because it is consumed immediately. */
 const replyHead: { headers: Headers | undefined; payloadStart: number } = { headers: undefined, payloadStart: 0 };
 
 /** The signal that ends a call. It combines the caller's signal and that of the context in which the call is made. */
@@ -115,24 +118,24 @@ export function abortError(signal: AbortSource, maybeExecuted: boolean): RpcErro
 }
 
 export interface Expiring {
-  /** A time of the clock; `Infinity` when there is no deadline. */
+  /** A clock time; `Infinity` when there is no deadline. */
   readonly deadlineMs: number;
 }
 
-/** The number of calls in progress in all tables that share it. */
+/** The number of in-flight calls in all tables that share it. */
 export interface CallCount {
   count: number;
 }
 
 /**
- * The calls in progress on one connection, by call id.
+ * The in-flight calls on one connection, by call id.
  *
  * An id is `generation << 16 | slot`, where the slot is an index that is reused. The peer answers every request exactly
- * once. So when a call is abandoned, because it was cancelled or is late, its slot stays reserved until the answer
+ * once. So when a call is abandoned, because it was cancelled or timed out, its slot stays reserved until the answer
  * arrives. Otherwise the answer could reach a later call with the same id.
  *
  * Deadlines are not sorted. `earliestMs` is a lower bound, which only `expire` raises. Most calls end long before their
- * deadline, so looking through the few that are left from time to time costs less than sorting all of them.
+ * deadline, so occasionally scanning the remaining few costs less than sorting all of them.
  */
 export class CallTable<C extends Expiring> {
   /** No call has an earlier deadline. `Infinity` when no call has one. */
@@ -149,7 +152,7 @@ export class CallTable<C extends Expiring> {
     this.shared = shared;
   }
 
-  /** The number of calls in progress. */
+  /** The number of in-flight calls. */
   get size(): number {
     return this.count;
   }
@@ -164,7 +167,7 @@ export class CallTable<C extends Expiring> {
       this.generations.push(0);
       this.abandoned.push(0);
     }
-    // No generation is 0, because the id 0 belongs to frames without a call.
+    // Generations start at 1, because id 0 marks frames without a call.
     const generation = ((this.generations[slot] as number) % 0xffff) + 1;
     this.generations[slot] = generation;
     this.slots[slot] = call;

@@ -1,6 +1,6 @@
 /**
- * A call sends its input and options as they are when it is made, however long it waits and however often it is retried. Each
- * entry to a call captures them with the functions of this file.
+ * A call sends its input and options as they were when it was made, however long it waits and however often it is
+ * retried. Every entry point captures them with the functions of this file.
  */
 import { LIMITS, RpcError } from '../../base/index.js';
 import type { CallOptions } from '../caller.js';
@@ -12,8 +12,8 @@ import { isBytes, isDate } from '../wire/sendable.js';
 import { CALL_OPTIONS } from './call-options.js';
 
 /**
- * Returns the entry to calls that pass `interceptors`. `start` gets checked options and an encoded input. If either is invalid, the
- * call fails without reaching it.
+ * Returns the entry point for calls that go through `interceptors`. `start` receives validated options and an encoded
+ * input. If either is invalid, the call fails without reaching it.
  */
 export function capturingChain<Options extends CallOptions>(
   interceptors: readonly ClientInterceptor<Options>[],
@@ -48,7 +48,7 @@ function preparing<Options extends CallOptions>(
 export function captureInput(kind: MethodKind, input: unknown): unknown {
   if (!hasStreamInput(kind)) return captureMessage(input);
   if (!isCollection(input)) return input;
-  // A list may have the same large chunk many times.
+  // An array may contain the same large chunk many times.
   const captured = new Map<unknown, unknown>();
   return Array.from(input, (message) => {
     if (typeof message !== 'object') return message;

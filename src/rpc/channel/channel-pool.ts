@@ -2,11 +2,12 @@ import { type Clock, formatAddress, type Timer } from '../../base/index.js';
 import type { CallOptions, ChannelTarget, MethodRef, NodeChannel, OpenChannel } from '../caller.js';
 import { watchAnswer } from '../silence.js';
 
-/** The right to use a channel of a {@link ChannelPool}. */
+/** A reference-counted handle to a channel of a {@link ChannelPool}. */
 export interface ChannelLease {
   readonly channel: NodeChannel;
   /**
-   * Call this after the last call was started. The channel stays open for other users and for some seconds. Idempotent.
+   * Call this after the last call was started. The channel stays open for other users and for a few seconds afterwards.
+   * Idempotent.
    */
   release(): void;
 }
@@ -21,8 +22,8 @@ export interface ChannelLease {
  * lease.release();
  * ```
  *
- * A channel connects again by itself, after pauses that all its users share. So a node that refuses connections is not
- * dialed more often when it has more users. A user that gets no answer calls `onSilence` of the channel, which
+ * A channel reconnects automatically, with a backoff that all its users share, so a node that refuses connections is
+ * not dialed more often when it has more users. A user that gets no answer calls the channel's `onSilence`, which
  * replaces a dead connection for all users. When a node has moved to another address, its users acquire a new channel
  * and release the old one, which is closed after its last call.
  */
@@ -75,8 +76,8 @@ export class ChannelPool {
   }
 
   /**
-   * Makes one unary call to a node that may not run yet or may have been restarted. The call waits for a connection, unless
-   * `waitForReady` is false. If the node stays silent, the channel makes a new connection.
+   * Makes one unary call to a node that may not be running yet or may have been restarted. The call waits for a
+   * connection, unless `waitForReady` is false. If the node stays silent, the channel reconnects.
    */
   async ask(target: ChannelTarget, method: MethodRef, input: unknown, options: CallOptions): Promise<unknown> {
     return await this.use(target, async (channel) => {
@@ -90,7 +91,7 @@ export class ChannelPool {
     });
   }
 
-  /** Closes all channels, also those in use. Calls in progress fail with `CLOSED`. Idempotent. */
+  /** Closes all channels, including those in use. In-flight calls fail with `CLOSED`. Idempotent. */
   async close(): Promise<void> {
     this.isClosed = true;
     const shared = [...this.channels.values()];

@@ -8,10 +8,10 @@ import type { ChannelOptions } from './options.js';
 
 /**
  * - `idle`: there is no connection, and the channel does not connect until a call is made.
- * - `connecting`: the channel connects, and calls wait for the outcome.
+ * - `connecting`: the channel is connecting, and calls wait for the outcome.
  * - `ready`: calls can be sent.
- * - `unavailable`: the last attempt to connect failed. Another one follows after a pause. Until it succeeds, calls fail
- *   with `NOT_CONNECTED`, unless they set `waitForReady`.
+ * - `unavailable`: the last attempt to connect failed. Another one follows after a backoff. Until it succeeds, calls
+ *   fail with `NOT_CONNECTED`, unless they set `waitForReady`.
  * - `closed`: the channel was closed, which is final.
  */
 export type ChannelState = 'idle' | 'connecting' | 'ready' | 'unavailable' | 'closed';
@@ -20,16 +20,16 @@ export interface ChannelCounters {
   /** Connections that were established. */
   connects: number;
   connectFailures: number;
-  /** Established connections whose handshake a session ticket shortened, and those that offered 0-RTT data. */
+  /** Established connections that were resumed with a session ticket, and those that offered 0-RTT data. */
   resumed: number;
   earlyData: number;
   /** Connections that were replaced because of their age or the number of their streams. */
   rotations: number;
-  /** Calls that were repeated after a failure. */
+  /** Calls that were retried after a failure. */
   retries: number;
 }
 
-/** What a {@link ConnectionManager} tells its channel. */
+/** The events that a {@link ConnectionManager} reports to its channel. */
 export interface ConnectionListener {
   /** The state has changed, or the peer has begun to drain. */
   onChange(state: ChannelState): void;
@@ -47,8 +47,8 @@ export interface ConnectionListener {
 }
 
 /**
- * Provides a connection to one node. When it breaks, the manager connects again, after pauses that grow and have a
- * random part. When it gets old, a new one replaces it, and the old one is closed after its last call.
+ * Maintains a connection to one node. When it breaks, the manager reconnects with exponential backoff and jitter. When
+ * it reaches its maximum age, a new one replaces it, and the old one is closed after its last call.
  */
 export class ConnectionManager implements ConnectionOwner {
   readonly counters: ChannelCounters = {
@@ -69,22 +69,22 @@ export class ConnectionManager implements ConnectionOwner {
   private readonly listener: ConnectionListener;
   /** Replaced connections that still carry calls. */
   private readonly retiring = new Set<ClientConnection>();
-  /** The connection whose handshake is in progress. */
+  /** The connection that is performing its handshake. */
   private dialing: ClientConnection | undefined;
   private bulk: ClientConnection | undefined;
   /** The bulk port could not be reached, so bulk streams use the main connection. */
   private bulkFailed = false;
   /** The bulk connection on which nothing has arrived in time. Calls do not wait for its handshake. */
   private lateBulk: ClientConnection | undefined;
-  /** The IP address and the id of the peer that last answered a hello. A name may stand for several nodes. */
+  /** The IP address and the id of the peer that last answered a hello. A name may resolve to several nodes. */
   private reached: { readonly host: string; readonly id: HelloAck['id'] } | undefined;
   /** For the methods with a recent large reply: how many further calls use the bulk connection. */
   private readonly bulkCallsLeft = new Map<string, number>();
-  /** The number of failed attempts in a row. */
+  /** The number of consecutive failed attempts. */
   private attempt = 0;
   private timer: Timer | undefined;
   /** The connection that was `current` until the peer fell silent. */
-  private doubted: DoubtedConnection | undefined;
+  private suspect: SuspectConnection | undefined;
 
   constructor(options: ChannelOptions, listener: ConnectionListener) {
     this.options = options;
@@ -92,19 +92,19 @@ export class ConnectionManager implements ConnectionOwner {
     this.onAnswer = listener.onAnswer;
   }
 
-  /** The number of calls in progress on all connections. */
-  get callsInProgress(): number {
+  /** The number of in-flight calls on all connections. */
+  get inFlight(): number {
     let count = 0;
     for (const connection of this.connections()) count += connection.calls.size;
     return count;
   }
 
-  /** Connects if the manager is idle. After a failure, the next attempt follows when the pause is over. */
+  /** Connects if the manager is idle. After a failure, the next attempt follows after the backoff. */
   start(): void {
     if (this.state === 'idle') this.startNow();
   }
 
-  /** Connects without waiting for the end of a pause. Calls wait for the outcome, also if an attempt was in progress. */
+  /** Connects, skipping any backoff. Calls wait for the outcome, even if an attempt was already running. */
   startNow(): void {
     if (this.state !== 'idle' && this.state !== 'unavailable') return;
     this.timer?.cancel();
@@ -113,30 +113,30 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   /**
-   * Nothing has arrived from the peer since `sinceMs`, although it owes an answer. Makes a new connection for further
-   * calls. Those in progress go on if the peer is heard again on the old one, and fail otherwise: when the new connection
-   * shows that the peer was restarted, or after `silenceMs`.
+   * Nothing has arrived from the peer since `sinceMs`, although a reply is outstanding. Opens a new connection for
+   * further calls. In-flight calls continue if packets arrive on the old one again. Otherwise they fail when the new
+   * connection shows that the peer was restarted, or after `silenceMs`.
    */
   onSilence(sinceMs: number): void {
     const { current, dialing, options } = this;
     const latest = current ?? dialing;
     if (latest === undefined || latest.heardMs > sinceMs) return;
     if (latest !== current || current.ack === undefined) {
-      // The peer has never answered here. After a cut of the network, a new handshake is sooner complete than an old one.
+      // The peer has never responded here. After a partition, a new handshake completes sooner than an old one.
       if (this.isOverdue(latest)) this.dropHandshake(latest);
-      if (this.doubted !== undefined && this.state === 'idle') this.startNow(); // Its calls wait for a new connection.
+      if (this.suspect !== undefined && this.state === 'idle') this.startNow(); // Its calls wait for a new connection.
       return;
     }
     const { clock, silenceMs } = options;
-    this.endDoubt(this.doubted);
+    this.closeSuspect(this.suspect);
     this.current = undefined;
-    this.doubted = new DoubtedConnection(current, sinceMs, clock, silenceMs, (doubted) => this.endDoubt(doubted));
+    this.suspect = new SuspectConnection(current, sinceMs, clock, silenceMs, (suspect) => this.closeSuspect(suspect));
     this.timer?.cancel();
     this.setState('connecting');
     if (dialing === undefined) this.dial();
   }
 
-  /** Suspends the idle timeout of all connections until this time of the clock. */
+  /** Suspends the idle timeout of all connections until this clock time. */
   keepOpen(untilMs: number): void {
     for (const { connection } of this.connections()) connection?.keepOpen?.(untilMs);
   }
@@ -148,8 +148,9 @@ export class ConnectionManager implements ConnectionOwner {
 
   /**
    * The connection for bulk streams. It is a separate one if the peer has a bulk port and this node has a bulk
-   * endpoint, and otherwise `main`. `main` also stands in while the bulk port is silent. The result is `undefined`
-   * until the hello of the peer names the port, and during the handshake there. In that case, wait for `onBulkSettled`.
+   * endpoint, and otherwise `main`. `main` is also the fallback while the bulk port is silent. The result is
+   * `undefined` until the peer's hello names the port, and during the handshake there. In that case, wait for
+   * `onBulkSettled`.
    */
   bulkConnection(main: ClientConnection): ClientConnection | undefined {
     const { bulkEndpoint, target } = this.options;
@@ -169,8 +170,8 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   /**
-   * A reply was too large for a lane. The next calls of its method use the bulk connection, so that their replies do not delay
-   * small calls. That holds for several calls, because large and small replies may alternate.
+   * A reply was too large for a lane. The next calls of its method use the bulk connection, so that their replies do
+   * not delay small calls. This applies to several calls, because large and small replies may alternate.
    */
   onLargeReply(method: string): void {
     if (this.current === undefined || this.bulkConnection(this.current) === this.current) return;
@@ -198,8 +199,8 @@ export class ConnectionManager implements ConnectionOwner {
   close(visit: (connection: ClientConnection) => void): void {
     this.timer?.cancel();
     const connections = [...this.connections()];
-    this.doubted?.stop();
-    this.doubted = undefined;
+    this.suspect?.stop();
+    this.suspect = undefined;
     this.setState('closed');
     this.current = undefined;
     this.dialing = undefined;
@@ -219,9 +220,9 @@ export class ConnectionManager implements ConnectionOwner {
       return;
     }
     if (early) this.counters.earlyData++;
-    // 0-RTT data can be sent before anything has arrived, so it does not show whether the peer is silent.
-    if (early && this.doubted !== undefined) return;
-    // A working connection is only replaced after the hello, because the peer may still refuse the new one.
+    // 0-RTT data can be sent before anything has arrived, so it does not show whether the peer is alive.
+    if (early && this.suspect !== undefined) return;
+    // A working connection is only replaced after the hello, because the peer may still reject the new one.
     if (connection === this.dialing && this.current === undefined) this.promote(connection);
     if (connection === this.current) this.use(connection);
   }
@@ -232,7 +233,7 @@ export class ConnectionManager implements ConnectionOwner {
       this.use(connection);
     }
     if (connection !== this.current) return;
-    // Resetting this at the handshake would remove the pauses for a peer that refuses the hello.
+    // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
     this.onReached(unmapped((connection.remote ?? this.options.target.address).host), ack.id);
     this.setDraining(ack.draining);
@@ -258,12 +259,13 @@ export class ConnectionManager implements ConnectionOwner {
   onClosed(connection: ClientConnection, reason: CloseReason): void {
     this.retiring.delete(connection);
     if (this.state === 'closed') return;
-    if (connection === this.doubted?.connection) {
-      this.doubted.stop();
-      this.doubted = undefined;
+    if (connection === this.suspect?.connection) {
+      this.suspect.stop();
+      this.suspect = undefined;
     } else if (connection === this.bulk) {
       this.bulk = undefined;
-      // Without a hello, the bulk port cannot be reached or refuses us. Bulk traffic then uses the main connection.
+      // Without a hello, the bulk port is unreachable or has rejected this node. Bulk traffic then uses the main
+      // connection.
       this.bulkFailed = connection.ack === undefined;
       if (this.bulkFailed && reason.by === 'timeout' && this.current !== undefined) {
         this.options.logger.warn({ peer: connection.name, error: reason.message }, BULK_PORT_SILENT);
@@ -273,7 +275,7 @@ export class ConnectionManager implements ConnectionOwner {
       this.dialing = undefined;
       this.counters.connectFailures++;
       if (this.current !== undefined) this.schedule(() => this.dial());
-      else if (!this.trustAgain()) this.unavailable(reason);
+      else if (!this.restoreSuspect()) this.unavailable(reason);
     } else if (connection === this.current) {
       this.current = undefined;
       this.bulkFailed = false;
@@ -289,7 +291,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (this.current !== undefined) yield this.current;
     if (this.dialing !== undefined) yield this.dialing;
     if (this.bulk !== undefined) yield this.bulk;
-    if (this.doubted !== undefined) yield this.doubted.connection;
+    if (this.suspect !== undefined) yield this.suspect.connection;
     yield* this.retiring;
   }
 
@@ -323,7 +325,7 @@ export class ConnectionManager implements ConnectionOwner {
     this.listener.onBulkSettled();
   }
 
-  /** The bulk connection must not stay with one node when the main connection has gone to another. */
+  /** The bulk connection must not stay with one node when the main connection has moved to another. */
   private onReached(host: string, id: HelloAck['id']): void {
     const { bulk, reached } = this;
     this.reached = { host, id };
@@ -343,23 +345,23 @@ export class ConnectionManager implements ConnectionOwner {
     this.listener.onUsable(early);
   }
 
-  /** Closes a silent connection: after its last call if the peer has been heard on it again, and otherwise at once. */
-  private endDoubt(doubted: DoubtedConnection | undefined): void {
-    if (doubted === undefined || this.doubted !== doubted) return;
-    this.doubted = undefined;
-    doubted.stop();
-    if (doubted.isHeard) this.retire(doubted.connection);
-    else this.drop(doubted.connection);
+  /** Closes a suspect connection: after its last call if packets have arrived on it again, otherwise immediately. */
+  private closeSuspect(suspect: SuspectConnection | undefined): void {
+    if (suspect === undefined || this.suspect !== suspect) return;
+    this.suspect = undefined;
+    suspect.stop();
+    if (suspect.hasReceived) this.retire(suspect.connection);
+    else this.drop(suspect.connection);
   }
 
-  /** Returns to a silent connection on which the peer has been heard again, because no new one could be made. */
-  private trustAgain(): boolean {
-    const { doubted } = this;
-    if (doubted?.isHeard !== true) return false;
-    doubted.stop();
-    this.doubted = undefined;
-    this.current = doubted.connection;
-    this.use(doubted.connection);
+  /** Falls back to a suspect connection that has received packets again, because no new one could be opened. */
+  private restoreSuspect(): boolean {
+    const { suspect } = this;
+    if (suspect?.hasReceived !== true) return false;
+    suspect.stop();
+    this.suspect = undefined;
+    this.current = suspect.connection;
+    this.use(suspect.connection);
     return true;
   }
 
@@ -370,19 +372,19 @@ export class ConnectionManager implements ConnectionOwner {
 
   /** Uses a connection for new calls. The one that it replaces is closed after its last call. */
   private promote(connection: ClientConnection): void {
-    const old = this.current ?? this.doubted?.connection;
+    const old = this.current ?? this.suspect?.connection;
     this.dialing = undefined;
     this.current = connection;
     this.counters.connects++;
     this.setDraining(false);
-    if (this.doubted !== undefined) this.doubted.decideSoon();
+    if (this.suspect !== undefined) this.suspect.decideSoon();
     else if (old !== undefined) this.retire(old);
-    // The random part keeps connections that were made together from being replaced together.
+    // Jitter keeps connections that were opened together from being replaced together.
     this.schedule(() => this.rotate(), this.options.connectionAgeMsMax * (1 - 0.1 * this.options.random.float()));
     if (old !== undefined) this.listener.onReplaced();
   }
 
-  /** The handshake does not reach its timeout, which would name the cause, so the cause is taken now. */
+  /** The handshake is dropped before its timeout, which would report the cause, so the cause is recorded now. */
   private dropHandshake(handshake: ClientConnection): void {
     const message = handshake.connection?.whyNotOpen?.(Math.round(this.options.clock.nowMs() - handshake.readMs));
     if (message !== undefined) {
@@ -406,8 +408,8 @@ export class ConnectionManager implements ConnectionOwner {
   }
 
   /**
-   * Whether a handshake takes so long that another one may help. It gets more time with every one that was given up before.
-   * Otherwise a peer that is too busy for quick handshakes would get ever more of them, and finish none.
+   * Whether a handshake is taking so long that a new one may help. The limit doubles with each abandoned handshake.
+   * Otherwise a peer that is too busy for quick handshakes would get more and more of them, and finish none.
    */
   private isOverdue(handshake: ClientConnection): boolean {
     const { clock, reconnect } = this.options;
@@ -449,9 +451,12 @@ export class ConnectionManager implements ConnectionOwner {
   }
 }
 
-/** A handshake that takes longer may be given up. With an idle peer it takes a few round trips. */
+/** A handshake that takes longer may be abandoned. With an idle peer it takes a few round trips. */
 const HANDSHAKE_MS = 1_000;
-/** Calls wait two round trips for the first answer of the bulk port, and at least this long, because the peer has to sign it. */
+/**
+ * Calls wait two round trips for the bulk port's first response, and at least this long, because the peer has to sign
+ * it.
+ */
 const BULK_WAIT_MS_MIN = 50;
 const BULK_WAIT_STEPS = 5;
 const BULK_PORT_SILENT =
@@ -461,28 +466,28 @@ const CALLS_AFTER_LARGE_REPLY = 16;
 const DIVERTED_CALLS_MAX = 64;
 
 /**
- * A connection on which an answer is overdue and no packet arrives. The peer may lack processor time, or another process
- * may have taken its place. Calls in progress go on waiting, while a new connection is made for others.
+ * A connection on which a reply is overdue and no packets arrive. The peer may be starved of CPU, or another process
+ * may have replaced it. In-flight calls keep waiting, while a new connection is opened for other calls.
  */
-class DoubtedConnection {
+class SuspectConnection {
   readonly connection: ClientConnection;
   private readonly sinceMs: number;
   private readonly clock: Clock;
-  private readonly decide: (doubted: DoubtedConnection) => void;
-  private patience: IdleTimer;
+  private readonly decide: (suspect: SuspectConnection) => void;
+  private silenceTimer: IdleTimer;
   private soon: Timer | undefined;
 
   /**
-   * @param sinceMs the time of the clock since which nothing has arrived
-   * @param silenceMs the longest silence
-   * @param decide called when the silence has lasted too long, or a moment after {@link decideSoon}
+   * @param sinceMs the clock time since which nothing has arrived
+   * @param silenceMs maximum duration of the silence
+   * @param decide called when the silence has lasted too long, or shortly after {@link decideSoon}
    */
   constructor(
     connection: ClientConnection,
     sinceMs: number,
     clock: Clock,
     silenceMs: number,
-    decide: (doubted: DoubtedConnection) => void,
+    decide: (suspect: SuspectConnection) => void,
   ) {
     this.connection = connection;
     this.sinceMs = sinceMs;
@@ -490,30 +495,30 @@ class DoubtedConnection {
     this.decide = decide;
     const watch = (): IdleTimer =>
       new IdleTimer(clock, Math.max(0, connection.heardMs + silenceMs - clock.nowMs()), () => {
-        if (connection.heardMs + silenceMs > clock.nowMs()) this.patience = watch();
+        if (connection.heardMs + silenceMs > clock.nowMs()) this.silenceTimer = watch();
         else decide(this);
       });
-    this.patience = watch();
+    this.silenceTimer = watch();
   }
 
   /** Whether a packet has arrived again. */
-  get isHeard(): boolean {
+  get hasReceived(): boolean {
     return this.connection.heardMs > this.sinceMs;
   }
 
   /**
-   * The peer has answered on a new connection. If its process is still the same, it has read what was sent on this one too,
-   * and is heard here within a moment.
+   * The peer has responded on a new connection. If it is the same process, it has also read what was sent on this one,
+   * and will respond here shortly.
    */
   decideSoon(): void {
-    this.soon ??= this.clock.setTimer(MOMENT_MS, () => this.decide(this), { unref: true });
+    this.soon ??= this.clock.setTimer(DECIDE_DELAY_MS, () => this.decide(this), { unref: true });
   }
 
   stop(): void {
-    this.patience.stop();
+    this.silenceTimer.stop();
     this.soon?.cancel();
   }
 }
 
-/** More than a round trip usually takes. Calls to a process that was restarted fail this much later. */
-const MOMENT_MS = 100;
+/** Longer than a typical round trip. Calls to a restarted process fail this much later. */
+const DECIDE_DELAY_MS = 100;

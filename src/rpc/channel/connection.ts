@@ -46,15 +46,15 @@ import { type ClientLane, ClientLanes, type LaneOwner, ReplyStream } from './lan
 import type { ChannelOptions } from './options.js';
 
 /**
- * The client's side of one connection: the hello, the lanes and the calls in progress. It does not reconnect; that is
- * the task of its owner. The book's page about the wire protocol describes the frames.
+ * The client's side of one connection: the hello, the lanes and the in-flight calls. It does not reconnect; that is the
+ * task of its owner. The book's page about the wire protocol describes the frames.
  */
 export class ClientConnection implements ConnectionHandler, LaneOwner {
   readonly calls: CallTable<PendingCall>;
   readonly options: ChannelOptions;
   /** Names the peer in error messages. */
   readonly name: string;
-  /** The streams whose replies nobody reads at the moment. */
+  /** The streams whose replies are currently not being read. */
   readonly unread: UnreadStreams;
   /** Set by the owner right after `endpoint.connect`. */
   connection: Connection | undefined;
@@ -66,12 +66,12 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   /** The writers of streams that were opened before the server's hello. */
   readonly awaitingHello: MessageWriter[] = [];
   state: 'connecting' | 'early' | 'open' | 'closed' = 'connecting';
-  /** When the frames arrived that are being read. */
+  /** The arrival time of the frames that are being read. */
   readMs: number;
   /** Whether a call has had to wait for the server's hello. */
   private hasWaitingCalls = false;
-  /** When this process last went on after it had stood still. */
-  private excusedMs = Number.NEGATIVE_INFINITY;
+  /** When this process last resumed after a stall. */
+  private stallEndedMs = Number.NEGATIVE_INFINITY;
   /** The deadline that was postponed then. */
   private postponedMs = Number.NEGATIVE_INFINITY;
   private readonly owner: ConnectionOwner;
@@ -93,11 +93,11 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   }
 
   /**
-   * When a packet of the peer last arrived; until then, when the connection was made. When this process has stood still,
-   * the packets that came meanwhile are not read yet, so the time at which it went on counts.
+   * When the last packet from the peer arrived, or initially when the connection was created. After a stall of this
+   * process, packets may be waiting unread, so the time of resumption counts instead.
    */
   get heardMs(): number {
-    return Math.max(this.connection?.heardMs ?? this.readMs, this.excusedMs);
+    return Math.max(this.connection?.heardMs ?? this.readMs, this.stallEndedMs);
   }
 
   get remote(): SocketAddress | undefined {
@@ -117,16 +117,16 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     return this.connection?.datagramSize;
   }
 
-  /** Until the server has told its limit, it refuses what is too long itself. */
+  /** Until the server has advertised its limit, oversized messages are left for it to reject. */
   get messageBytesMax(): number {
     return this.ack?.messageBytesMax ?? LIMITS.messageBytesMax;
   }
 
   /**
-   * Sends a unary call. `settle` gets every failure, also that of an input that cannot be encoded.
+   * Sends a unary call. `settle` receives every failure, including an input that cannot be encoded.
    *
-   * Returns the obstacle if the call has not started: its message is too large for a lane, its reply is likely to be, or it has
-   * to wait for the server's hello, on which its encoding depends.
+   * Returns the reason if the call has not started: its message is too large for a lane, its reply is likely to be, or
+   * it has to wait for the server's hello, on which its encoding depends.
    */
   start(
     method: MethodRef,
@@ -206,9 +206,9 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     this.connection?.close(code, reason);
   }
 
-  /** The same after the last call: its caller may just have given it up, and the peer should learn of that before. */
+  /** Closes after a short delay. The last call may just have been cancelled, and the peer should be notified first. */
   closeSoon(code: number, reason: string): void {
-    this.options.clock.setTimer(LAST_WORDS_MS, () => this.close(code, reason), { unref: true });
+    this.options.clock.setTimer(CLOSE_DELAY_MS, () => this.close(code, reason), { unref: true });
   }
 
   // Methods of ConnectionHandler
@@ -224,7 +224,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
         return;
       }
       this.lanes = lanes;
-      this.sayHello(lanes.control);
+      this.sendHello(lanes.control);
     }
     this.owner.onReady(this, early);
   }
@@ -240,14 +240,14 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   onClosed(_connection: Connection, reason: CloseReason): void {
     this.state = 'closed';
     this.deadlines.stop();
-    const isGreeted = this.ack !== undefined;
-    this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw(), isGreeted)));
+    const hasHelloAck = this.ack !== undefined;
+    this.calls.clear((call) => call.fail(lostCallError(reason, this.name, call.withdraw(), hasHelloAck)));
     this.owner.onClosed(this, reason);
   }
 
   // Frames from the lanes
 
-  /** Called before the frames that arrived together. They share one look at the clock. */
+  /** Called before each batch of frames, which share one clock reading. */
   onBatch(): void {
     this.readMs = this.options.clock.nowMs();
   }
@@ -315,7 +315,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
       this.close(CLOSE_CODES.UNAUTHENTICATED, 'the node id in the hello does not match the certificate');
       return false;
     }
-    // Workers that share a certificate can only be told apart by what they say.
+    // Workers that share a certificate can only be distinguished by the id in their hello.
     const { id } = this.options.target;
     if (id !== undefined && id !== ack.id) {
       this.close(CLOSE_CODES.UNAUTHENTICATED, `the node at this address is ${ack.id}, not ${id}`);
@@ -334,7 +334,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     return false;
   }
 
-  private sayHello(lane: ClientLane): void {
+  private sendHello(lane: ClientLane): void {
     const mark = beginFrame(lane.out, FRAME.HELLO, 0, 0);
     const { id, role } = this.options.identity;
     const { messageBytesMax } = this.options;
@@ -359,7 +359,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     });
   }
 
-  /** Tells the peer that the call was cancelled. `isLate`: because the time of a call that it serves was over. */
+  /** Notifies the peer that the call was cancelled. `isLate` means that the deadline of its parent call has passed. */
   private cancel(call: ClientCall, id: number, isLate: boolean): void {
     // The control lane is faster. If a part of the request still waits, the CANCEL frame must not overtake it.
     this.sendEmpty(call.waitsOn() ?? this.lanes?.control, FRAME.CANCEL, isLate ? FLAG.LATE : 0, id);
@@ -375,8 +375,8 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
   private expire(nowMs: number): void {
     const { earliestMs } = this.calls;
     if (nowMs - earliestMs > STALL_MS && earliestMs !== this.postponedMs) {
-      // This process has stood still. Answers that came in time may wait in the socket, so they are read first.
-      this.excusedMs = nowMs;
+      // This process has stalled. Replies that arrived in time may be waiting in the socket, so they are read first.
+      this.stallEndedMs = nowMs;
       this.postponedMs = earliestMs;
       this.deadlines.fireAt(nowMs + READ_MS, nowMs);
       return;
@@ -401,7 +401,7 @@ export interface ConnectionOwner {
   onReady(connection: ClientConnection, early: boolean): void;
   onHello(connection: ClientConnection, ack: HelloAck): void;
   onGoingAway(connection: ClientConnection): void;
-  /** The connection has carried as many streams as it should, or its window is full, and it has to be replaced. */
+  /** The connection must be replaced, because it has reached its stream limit or its window is full. */
   onWornOut(connection: ClientConnection): void;
   /** The last call has ended. */
   onIdle(connection: ClientConnection): void;
@@ -419,13 +419,12 @@ export function targetName({ id, role, address }: ConnectTarget): string {
   return `${id ?? role} (${formatAddress(address)})`;
 }
 
-/** More than the way to the peer usually takes. */
-const LAST_WORDS_MS = 50;
+/** Longer than a typical one-way trip to the peer. */
+const CLOSE_DELAY_MS = 50;
 
 /**
- * The ids of withdrawn requests whose frames still wait in a lane. They stay in use until the frames have left.
- * Otherwise a client that gives calls up while its peer is cut off could fill the memory with requests that nobody
- * wants any more.
+ * The ids of withdrawn requests whose frames are still queued in a lane. They stay in use until the frames are sent.
+ * Otherwise a client that abandons calls while its peer is unreachable could fill its memory with dead requests.
  */
 class WithdrawnIds {
   private waiting: { readonly call: ClientCall; readonly id: number }[] = [];
@@ -434,7 +433,7 @@ class WithdrawnIds {
     this.waiting.push({ call, id });
   }
 
-  /** Calls `free` for each id whose frame has left. Returns whether there was one. */
+  /** Calls `free` for each id whose frame was sent. Returns whether there was one. */
   release(free: (id: number) => void): boolean {
     const [oldest] = this.waiting;
     if (oldest === undefined || oldest.call.waitsOn() !== undefined) return false;
@@ -446,15 +445,15 @@ class WithdrawnIds {
 }
 
 /**
- * The error of a call that was in progress when its connection ended. A call that was sent as 0-RTT data may have been
- * executed although the handshake was not completed. But none was if the peer has refused this node's certificate. In TLS
- * 1.3 it does so when the handshake is complete for this side, and before it reads any call.
+ * The error of a call that was in flight when its connection ended. A call sent as 0-RTT data may have been executed
+ * even if the handshake did not complete, unless the peer rejected this node's certificate. In TLS 1.3 the peer does
+ * that after this side's handshake is complete, and before it reads any call.
  *
- * @param isGreeted whether the peer has answered the hello
+ * @param hasHelloAck whether the peer has answered the hello
  */
-function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, isGreeted: boolean): RpcError {
-  const isRefused = reason.reason === 'UNAUTHENTICATED' && !isGreeted;
-  if (isRefused || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
+function lostCallError(reason: CloseReason, target: string, maybeExecuted: boolean, hasHelloAck: boolean): RpcError {
+  const isRejected = reason.reason === 'UNAUTHENTICATED' && !hasHelloAck;
+  if (isRejected || (!reason.wasOpen && !maybeExecuted)) return connectError(reason, target);
   const how = ENDINGS[reason.by];
   return RpcError.of(
     'CONNECTION_LOST',

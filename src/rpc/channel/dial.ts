@@ -23,8 +23,8 @@ export interface DialOptions {
 }
 
 /**
- * Connects like `endpoint.connect`, to whichever address of the target's host answers first. A name is resolved for each call. The
- * result only stands in until `handler.onOpen` brings the connection to use.
+ * Connects like `endpoint.connect`, to whichever address of the target's host answers first. A name is resolved for
+ * each call. The result is only a placeholder until `handler.onOpen` delivers the real connection.
  *
  * @param preferred the address to try first if the name still has it
  */
@@ -45,8 +45,8 @@ export function dial(
 }
 
 /**
- * Handshakes with the addresses of one name (Happy Eyeballs, RFC 8305). Each starts when the previous one has failed or has had
- * `ATTEMPT_DELAY_MS`. The first that completes wins, and the others are closed.
+ * Races handshakes with the addresses of one name (Happy Eyeballs, RFC 8305). Each starts when the previous one has
+ * failed or has run for `ATTEMPT_DELAY_MS`. The first that completes wins, and the others are closed.
  */
 class AddressRace implements Connection {
   readonly initiator = true;
@@ -62,13 +62,13 @@ class AddressRace implements Connection {
   private readonly endpoint: StreamEndpoint;
   private readonly target: ConnectTarget;
   private readonly handler: ConnectionHandler;
-  /** The addresses that are not tried yet. */
+  /** The addresses that have not been tried yet. */
   private waiting: string[] = [];
   private readonly running = new Map<string, Connection>();
-  /** Why each address has not given a connection, so far. */
+  /** Why each address has not connected so far. */
   private readonly causes = new Map<string, string>();
   /** The first failure that is not a timeout. */
-  private refusal: CloseReason | undefined;
+  private rejection: CloseReason | undefined;
   private winner: Connection | undefined;
   private timer: Timer | undefined;
 
@@ -86,7 +86,7 @@ class AddressRace implements Connection {
     return Math.max(this.startedMs, ...[...this.running.values()].map(({ heardMs }) => heardMs ?? this.startedMs));
   }
 
-  /** Gives the cause for each address. */
+  /** Returns the cause for each address. */
   whyNotOpen(waitedMs: number): string {
     const causes = [...this.causes].map(([host, known]) => {
       const cause = this.running.get(host)?.whyNotOpen?.(waitedMs) ?? known;
@@ -104,7 +104,7 @@ class AddressRace implements Connection {
     } catch (error) {
       this.causes.set(this.remote.host, messageOf(error));
     }
-    // 0-RTT data opens a connection before the peer has answered, so it suits only an address without rivals.
+    // 0-RTT data opens a connection before the peer has answered, so it is used only with a single address.
     this.tryNext(this.waiting.length === 1 && this.target.earlyData !== false);
   }
 
@@ -132,7 +132,7 @@ class AddressRace implements Connection {
       this.timer = this.clock.setTimer(ATTEMPT_DELAY_MS, () => this.tryNext());
     } else if (this.running.size === 0) this.giveUp();
     // A rejected certificate must not stay hidden until the handshakes with silent addresses time out.
-    else if (this.refusal?.reason === 'UNAUTHENTICATED') {
+    else if (this.rejection?.reason === 'UNAUTHENTICATED') {
       this.timer = this.clock.setTimer(ATTEMPT_DELAY_MS, () => this.giveUp());
     }
   }
@@ -153,7 +153,7 @@ class AddressRace implements Connection {
         if (connection === this.winner) return this.handler.onClosed(connection, reason);
         this.running.delete(host);
         this.causes.set(host, reason.message);
-        if (reason.by !== 'timeout') this.refusal ??= reason;
+        if (reason.by !== 'timeout') this.rejection ??= reason;
         this.tryNext();
       },
     };
@@ -161,7 +161,7 @@ class AddressRace implements Connection {
 
   private giveUp(): void {
     const message = this.whyNotOpen(Math.round(this.clock.nowMs() - this.startedMs));
-    this.fail({ by: 'timeout', code: 0, reason: 'CONNECT_FAILED', wasOpen: false, ...this.refusal, message });
+    this.fail({ by: 'timeout', code: 0, reason: 'CONNECT_FAILED', wasOpen: false, ...this.rejection, message });
   }
 
   private fail(reason: CloseReason): void {
@@ -178,8 +178,8 @@ class AddressRace implements Connection {
 }
 
 /**
- * Alternates between the families (RFC 8305, section 4). IPv4 begins, because a worker is registered at the address from which it
- * connects, and more clients can reach an IPv4 address.
+ * Alternates between address families (RFC 8305, section 4). IPv4 goes first, because a worker is registered at the
+ * address from which it connects, and more clients can reach an IPv4 address.
  */
 function inOrder(hosts: readonly string[], preferred: string | undefined): string[] {
   const others = hosts.filter((host) => host !== preferred);

@@ -41,8 +41,8 @@ export class ClientLane implements StreamHandler {
   private readonly owner: LaneOwner;
   /** All bytes that were ever written to the lane. */
   private queuedBytes = 0;
-  /** The requests that wait for the end of this turn. */
-  private gathered = 0;
+  /** The number of requests that wait for the end of this event-loop iteration. */
+  private batched = 0;
 
   constructor(stream: Stream, owner: LaneOwner) {
     this.stream = stream;
@@ -53,7 +53,7 @@ export class ClientLane implements StreamHandler {
     stream.setHandler(this);
   }
 
-  /** The position of the next frame among all bytes of the lane. */
+  /** The offset of the next frame in the lane's byte stream. */
   position(): number {
     return this.queuedBytes;
   }
@@ -65,17 +65,18 @@ export class ClientLane implements StreamHandler {
   }
 
   /**
-   * Like {@link written}, for a request. Requests leave together at the end of the turn, but a lone one at once, and so do those that
-   * are half of all `inProgress`. Otherwise the calls of a busy client travel as one crowd, and client and server wait for each other in
-   * turn. With two halves, each side works on one of them.
+   * Like {@link written}, for a request. Requests are batched until the end of the event-loop iteration, but are
+   * flushed immediately if there is only one, or once they are half of `inFlight`. Otherwise a busy client sends all
+   * its calls in one batch, and client and server alternately sit idle. With two batches, each side works on one.
    *
    * @param isAlone whether the connection has no other call
-   * @param inProgress the calls of the client on all its connections. Those to several servers are in several parts already.
+   * @param inFlight the client's in-flight calls on all connections; calls to several servers already form several
+   *   batches
    */
-  requested(mark: number, isAlone: boolean, inProgress: number): void {
-    this.gathered = mark === 0 ? 1 : this.gathered + 1;
-    const now = isAlone || (this.gathered >= GATHERED_MIN && 2 * this.gathered >= inProgress);
-    if (now) this.gathered = 0;
+  requested(mark: number, isAlone: boolean, inFlight: number): void {
+    this.batched = mark === 0 ? 1 : this.batched + 1;
+    const now = isAlone || (this.batched >= BATCH_MIN && 2 * this.batched >= inFlight);
+    if (now) this.batched = 0;
     this.written(mark, now);
   }
 
@@ -111,12 +112,12 @@ export class ClientLane implements StreamHandler {
   onDrained(): void {}
 }
 
-/** A datagram costs as much as about so many calls in it. */
-const GATHERED_MIN = 16;
+/** Sending a datagram costs about as much as this many calls in it. */
+const BATCH_MIN = 16;
 
 /** The part of a connection that receives the frames of its lanes and reply streams. */
 export interface LaneOwner extends FrameSink {
-  /** Called before the frames that arrived together. */
+  /** Called before each batch of frames. */
   onBatch(): void;
   onLaneFault(fault: FrameFault | 'reset' | 'ended'): void;
 }
@@ -126,10 +127,10 @@ export class ClientLanes {
   readonly control: ClientLane;
   private readonly data: readonly ClientLane[];
   private readonly compression: CompressionPolicy;
-  /** Until the server's hello has arrived, methods go by name and nothing is compressed. */
+  /** Until the server's hello has arrived, methods are called by name and nothing is compressed. */
   private readonly methodNumbers = new Map<string, number>();
   private mayCompress = false;
-  private turn = 0;
+  private cursor = 0;
 
   private constructor(control: ClientLane, data: readonly ClientLane[], compression: CompressionPolicy) {
     this.control = control;
@@ -166,13 +167,17 @@ export class ClientLanes {
    * calls. The next iteration uses the next lane, so that a lost packet only delays the calls of its own iteration.
    */
   next(): ClientLane {
-    const lane = this.data[this.turn] as ClientLane;
+    const lane = this.data[this.cursor] as ClientLane;
     if (lane.out.length > 0) return lane;
-    this.turn = (this.turn + 1) % this.data.length;
-    return this.data[this.turn] as ClientLane;
+    this.cursor = (this.cursor + 1) % this.data.length;
+    return this.data[this.cursor] as ClientLane;
   }
 
-  /** Appends a REQUEST frame. @throws RpcError `INPUT_INVALID` (headers); a part of the frame remains then */
+  /**
+   * Appends a REQUEST frame.
+   *
+   * @throws RpcError `INPUT_INVALID` (headers), leaving a partial frame in `out`
+   */
   writeRequest(
     out: SendBuffer,
     id: number,
@@ -256,7 +261,7 @@ function compressAboveBytes(options: CallOptions | undefined, usualBytes: number
   return compress ? 0 : Number.POSITIVE_INFINITY;
 }
 
-/** A unidirectional stream from the server. It carries one reply that is too long for a lane. */
+/** A unidirectional stream from the server. It carries one reply that is too large for a lane. */
 export class ReplyStream implements StreamHandler {
   private readonly sink: LaneOwner;
   private readonly stream: Stream;

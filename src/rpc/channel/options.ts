@@ -6,10 +6,10 @@ import type { BackoffOptions, RetryBudget } from '../retry.js';
 import type { CallCount } from './call.js';
 
 /**
- * How failed calls are repeated. That is only done if the method is idempotent or the call was certainly not executed.
+ * How failed calls are retried. A call is retried only if its method is idempotent or it was certainly not executed.
  */
 export interface RetryOptions {
-  /** The greatest number of attempts, including the first. 1 turns retries off. */
+  /** Maximum number of attempts, including the first. 1 disables retries. */
   readonly attemptsMax: number;
   readonly backoff: BackoffOptions;
   /** Limits the retries of everything that shares it. */
@@ -17,11 +17,11 @@ export interface RetryOptions {
 }
 
 export interface ChannelOptions {
-  /** Makes the connections. */
+  /** Opens the connections. */
   readonly endpoint: Endpoint;
   /**
-   * A second socket for bulk traffic. Without it, bulk streams use the main connection, where all other traffic goes
-   * first.
+   * A second socket for bulk traffic. Without it, bulk streams use the main connection, where all other traffic has
+   * priority.
    */
   readonly bulkEndpoint?: StreamEndpoint | undefined;
   readonly target: ConnectTarget;
@@ -36,7 +36,7 @@ export interface ChannelOptions {
    * without a priority have that of `data`.
    */
   readonly classTimeoutsMs: Readonly<Record<TrafficClass, number>>;
-  /** The greatest size of a received message, decompressed. */
+  /** Maximum size of a received message, after decompression. */
   readonly messageBytesMax: number;
   /** How requests are compressed. Calls with `compress: true` are always compressed. */
   readonly compression: CompressionPolicy;
@@ -46,15 +46,14 @@ export interface ChannelOptions {
   readonly lanes: number;
   readonly reconnect: BackoffOptions;
   /**
-   * Time without packets in milliseconds after which a peer that owes an answer is given up: its calls fail. A larger
-   * value lets calls survive longer pauses of the peer's process, and a smaller one lets them fail sooner when it is dead.
+   * Time without packets, in milliseconds, after which the outstanding calls to a peer fail. A larger value lets calls
+   * survive longer pauses of the peer's process, and a smaller one fails them sooner when it is dead.
    */
   readonly silenceMs: number;
   readonly retry: RetryOptions;
   /**
    * The age at which a connection is replaced. New calls use the new connection, and the old one is closed after its
-   * last call. This limits how long a fault of the QUIC library or an old certificate has effects. `Infinity` for no
-   * limit.
+   * last call. This limits the impact of a bug in the QUIC library or of an old certificate. `Infinity` for no limit.
    */
   readonly connectionAgeMsMax: number;
   /**
@@ -62,7 +61,10 @@ export interface ChannelOptions {
    * connection at `LIMITS.connectionStreamsMax`.
    */
   readonly connectionStreamsMax: number;
-  /** Counts the calls of all channels of a client, which decides when requests leave. Default: each connection counts its own. */
+  /**
+   * Counts the calls of all channels of a client, which decides when requests are flushed. Default: each connection
+   * counts its own.
+   */
   readonly allCalls?: CallCount | undefined;
   readonly interceptors?: readonly ClientInterceptor[] | undefined;
 }

@@ -18,9 +18,9 @@ export interface RetryHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly retry: RetryOptions;
-  /** The calls that pause between two attempts. */
+  /** The calls that are backing off between attempts. */
   readonly pausing: Set<RetriedCall>;
-  /** Makes one attempt. It fails at once if the call is aborted or late, or if the channel is closed. */
+  /** Makes one attempt. It fails immediately if the call is aborted or timed out, or if the channel is closed. */
   attempt(
     method: MethodRef,
     input: unknown,
@@ -29,7 +29,7 @@ export interface RetryHost {
     settle: Settle,
   ): void;
   onRetry(): void;
-  /** The call has failed and is not repeated. */
+  /** The call has failed and is not retried. */
   onEnd(): void;
 }
 
@@ -42,14 +42,14 @@ export interface RetriedCallRequest {
 }
 
 /**
- * A unary call to one node, which is repeated on the same channel while that is safe and may succeed. Calls of a
- * `ClusterClient` to workers are repeated by `CallRetries` in `src/client/calls/retries.ts`, at other workers too.
+ * A unary call to one node, which is retried on the same channel while that is safe and may succeed. Calls of a
+ * `ClusterClient` to workers are retried by `CallRetries` in `src/client/calls/retries.ts`, at other workers too.
  */
 export class RetriedCall implements Settle {
   private readonly host: RetryHost;
   private readonly request: RetriedCallRequest;
   private options: CallOptions | undefined;
-  /** Exists from the first failure on. */
+  /** Created at the first failure. */
   private attempts: Attempts | undefined;
   private waitedForHandshake = false;
   private timer: Timer | undefined;
@@ -94,7 +94,7 @@ export class RetriedCall implements Settle {
     onAbort(this.signal, this.again);
   }
 
-  /** Ends the pause and makes the next attempt, which fails at once if the call was aborted meanwhile. */
+  /** Ends the backoff and makes the next attempt, which fails immediately if the call was aborted meanwhile. */
   readonly again = (): void => {
     this.timer?.cancel();
     offAbort(this.signal, this.again);
@@ -102,12 +102,12 @@ export class RetriedCall implements Settle {
     this.start();
   };
 
-  /** The pause before the next attempt; `undefined` when the call is not repeated. */
+  /** The delay before the next attempt; `undefined` if the call is not retried. */
   private pauseMs(attempts: Attempts, error: RpcError): number | undefined {
     const { clock, random } = this.host;
     const { method, options } = this.request;
     const idempotent = options?.idempotent ?? method.definition.idempotent ?? false;
-    // Without `waitForReady`, the caller wants to learn of an outage at once.
+    // Without `waitForReady`, the call fails fast during an outage.
     if (error.reason === 'NOT_CONNECTED' || attempts.retry(error, idempotent) !== 'yes') return undefined;
     return attempts.pauseMs(error, clock.nowMs(), random.float());
   }

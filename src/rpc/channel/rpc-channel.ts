@@ -21,25 +21,25 @@ import { RetriedCall, type RetryHost } from './retried-call.js';
 import { type Messages, StreamCalls } from './stream-calls.js';
 
 /**
- * Makes calls to one node. The channel connects by itself, connects again after a failure, and replaces old
+ * Makes calls to one node. The channel connects automatically, reconnects after a failure, and replaces old
  * connections.
  *
- * Its methods are of four kinds. Calls can be made at once; none of the other methods has to be called first.
+ * Calls need no setup. The methods form four groups:
  *
  * - *Calls*: `unary`, `serverStream`, `clientStream` and `bidiStream` make a call of each kind. `begin` makes a unary
  *   call without retries, interceptors and promises.
  * - *The connection*: `connect` begins to connect before the first call, and `ready` waits for the connection.
  *   `onSilence` replaces a connection that seems dead.
- * - *What the channel knows*: `state`, `counters`, `latency`, `peerLoad`, `hello` and others answer at once. `onState`
- *   and `onReplaced` report changes.
- * - *The end*: `drain` waits for the calls in progress and then closes the channel, `close` does not wait. One of the
- *   two is enough.
+ * - *State*: `state`, `counters`, `latency`, `peerLoad`, `hello` and others return immediately. `onState` and
+ *   `onReplaced` report changes.
+ * - *Closing*: `drain` waits for in-flight calls and then closes the channel, `close` does not wait. One of the two is
+ *   enough.
  *
  * When the connection breaks, its calls fail with `CONNECTION_LOST`. While there is no connection, new calls fail with
  * `NOT_CONNECTED`, unless they set `waitForReady`.
  */
 export class RpcChannel implements Caller {
-  /** The number of calls in progress at the peer, according to its last reply. */
+  /** The number of in-flight calls at the peer, according to its last reply. */
   peerLoad = 0;
   /** The exponentially weighted mean latency of unary calls in milliseconds; 0 before the first answer. */
   latencyEwmaMs = 0;
@@ -85,10 +85,10 @@ export class RpcChannel implements Caller {
 
   /** The number of calls that have not ended. Some may wait for a connection, or for their next attempt. */
   get inFlight(): number {
-    return this.connections.callsInProgress + this.admission.waitingCount + this.retries.pausing.size;
+    return this.connections.inFlight + this.admission.waitingCount + this.retries.pausing.size;
   }
 
-  /** Whether a session ticket shortened the handshake of the current connection. */
+  /** Whether the current connection was resumed with a session ticket. */
   get resumed(): boolean {
     return this.connections.current?.connection?.resumed ?? false;
   }
@@ -120,22 +120,22 @@ export class RpcChannel implements Caller {
 
   /**
    * Calls `listener` when a new connection has replaced one that still works, because of its age. The old one stays
-   * open until its last call has ended, so calls that never end should be made again. Returns a function that removes
-   * the listener.
+   * open until its last call has ended, so long-lived streams should be reopened. Returns a function that removes the
+   * listener.
    */
   onReplaced(listener: () => void): () => void {
     return this.replacedListeners.add(listener);
   }
 
-  /** Connects, unless the channel is connecting or connected. Does not wait for the pause after a failure to end. */
+  /** Connects, unless the channel is connecting or connected. Skips any reconnect backoff. */
   connect(): void {
     this.connections.startNow();
   }
 
   /**
-   * Call this when the peer has not answered since `sinceMs`, a time of the clock. If no packet has arrived on the
-   * connection since then, the channel makes a new one, and keeps the one that the peer answers on. Otherwise the death of
-   * the peer's process is only noticed at the idle timeout of QUIC. After `silenceMs` without packets the calls fail with
+   * Call this when the peer has not answered since `sinceMs`, a clock time. If no packet has arrived on the connection
+   * since then, the channel opens a new one, and keeps the one that the peer answers on. Otherwise the death of the
+   * peer's process is only noticed at the QUIC idle timeout. After `silenceMs` without packets the calls fail with
    * `CONNECTION_LOST`.
    */
   onSilence(sinceMs: number): void {
@@ -152,7 +152,7 @@ export class RpcChannel implements Caller {
     if (this.admission.waitingCount > 0) this.connections.start();
   }
 
-  /** Suspends the idle timeout of the connections until this time of the clock, because the peer is alive but cannot send. */
+  /** Suspends the idle timeout of the connections until this clock time, because the peer is alive but cannot send. */
   keepOpen(untilMs: number): void {
     this.connections.keepOpen(untilMs);
   }
@@ -171,7 +171,7 @@ export class RpcChannel implements Caller {
       if (this.state === 'closed') return reject(this.admission.closedError());
       this.admission.wait({
         idempotent: false,
-        patient: true,
+        waitsForReady: true,
         deadlineMs,
         go: resolve,
         fail: reject,
@@ -221,8 +221,8 @@ export class RpcChannel implements Caller {
   }
 
   /**
-   * Waits until no call is in progress, at most `timeoutMs`, and closes the channel. Without `timeoutMs` it waits as
-   * long as the calls take. Make no new calls meanwhile. Resolves to whether all calls had ended.
+   * Waits until no call is in flight, at most `timeoutMs`, and closes the channel. Without `timeoutMs` it waits as long
+   * as the calls take. Make no new calls meanwhile. Resolves to whether all calls had ended.
    */
   async drain(options: { readonly timeoutMs?: number | undefined } = {}): Promise<boolean> {
     const { timeoutMs } = CALL_OPTIONS.read(options);
@@ -232,7 +232,7 @@ export class RpcChannel implements Caller {
     return idle;
   }
 
-  /** Closes the channel. Calls in progress fail with `CLOSED`. Idempotent. */
+  /** Closes the channel. In-flight calls fail with `CLOSED`. Idempotent. */
   async close(): Promise<void> {
     if (this.state === 'closed') return;
     this.connections.close((connection) =>
@@ -311,12 +311,12 @@ export class RpcChannel implements Caller {
     deadlineMs: number,
     settle: Settle,
   ): void {
-    const refusal = options === undefined ? undefined : this.admission.refusal(options, deadlineMs);
-    if (refusal !== undefined) settle.reject(refusal);
+    const rejection = options === undefined ? undefined : this.admission.rejection(options, deadlineMs);
+    if (rejection !== undefined) settle.reject(rejection);
     else this.startUnary(method, input, options, deadlineMs, settle);
   }
 
-  /** A call that is one of bulk because of its size has the time for calls of bulk. */
+  /** A call that is classified as bulk by its size gets the default timeout of that class. */
   private transfer(
     connection: ClientConnection,
     method: MethodRef,

@@ -35,7 +35,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
   readonly writer: MessageWriter;
   /** Whether the server has ended the call, with a result or an error. */
   answered = false;
-  /** The length of all replies. */
+  /** Total size of all replies. */
   repliedBytes = 0;
   /** The server's load, from its END frame. */
   load: number | undefined;
@@ -234,7 +234,7 @@ export class ClientStreamCall implements PendingCall, StreamHandler, FrameSink {
     if (this.signal !== undefined) this.end(abortError(this.signal, true));
   };
 
-  /** Ends the call. If the server has not ended it, it is told to stop. */
+  /** Ends the call. If the server has not ended it, it is notified to stop. */
   private end(error: RpcError | undefined): void {
     if (this.ended) return;
     const serverFinished = error === undefined;

@@ -11,8 +11,9 @@ import { ClientStreamCall } from './stream-call.js';
 export type Messages = AsyncIterable<unknown> | Iterable<unknown>;
 
 /**
- * Starts the calls that have their own stream. These are all streaming calls, and unary calls whose message is too long
- * for a lane or whose priority is `bulk`. They use the bulk connection, if there is one, unless their priority is another.
+ * Starts the calls that have their own stream. These are all streaming calls, and unary calls whose message is too
+ * large for a lane or whose priority is `bulk`. They use the bulk connection, if there is one, unless they have another
+ * priority.
  */
 export class StreamCalls {
   private readonly clock: Clock;
@@ -42,7 +43,15 @@ export class StreamCalls {
     if (carrier === undefined || carrier.state === 'connecting' || carrier.state === 'early') {
       const go = () => this.unary(connections.current ?? main, method, input, options, deadlineMs, settle);
       const signal = watchSignals(options);
-      admission.wait({ idempotent: false, patient: true, deadlineMs, lateReason: 'NOT_CONNECTED', signal, go, fail });
+      admission.wait({
+        idempotent: false,
+        waitsForReady: true,
+        deadlineMs,
+        lateReason: 'NOT_CONNECTED',
+        signal,
+        go,
+        fail,
+      });
       return;
     }
     try {
@@ -55,8 +64,9 @@ export class StreamCalls {
   }
 
   /**
-   * Starts a small unary call on the open bulk connection, because its reply may be large. It remains a call of the class data, with
-   * that class's deadline, slots and measurements. Returns false if it has not started; it belongs on a lane then.
+   * Starts a small unary call on the open bulk connection, because its reply may be large. It remains a call of the
+   * class data, with that class's deadline, slots and metrics. Returns false if it has not started; it belongs on a
+   * lane then.
    */
   diverted(
     main: ClientConnection,
@@ -134,7 +144,7 @@ export class StreamCalls {
   /**
    * Opens the stream as soon as a connection can carry it. Calls that send a stream of messages set `mayBeEarly` to
    * false and so wait for the handshake: messages that were read from the caller's iterable could not be sent again if
-   * the server refused them as 0-RTT data.
+   * the server rejected them as 0-RTT data.
    */
   private open(
     method: MethodRef,
@@ -146,8 +156,8 @@ export class StreamCalls {
     const gated = mayBeEarly ? options : { ...options, idempotent: false };
     return new Promise((resolve, reject) => {
       const open = () => {
-        const refusal = admission.refusal(options, deadlineMs);
-        if (refusal !== undefined) return reject(refusal);
+        const rejection = admission.rejection(options, deadlineMs);
+        if (rejection !== undefined) return reject(rejection);
         const { current } = connections;
         if (current === undefined || !usable(current, method, gated)) {
           return admission.waitOrFail(method, gated, deadlineMs, open, reject);
@@ -168,8 +178,8 @@ export class StreamCalls {
 }
 
 /**
- * Whether a streaming call uses the bulk connection. Any of them may carry much, and cannot change its connection later. One
- * that can leave as 0-RTT data does not wait for another connection.
+ * Whether a streaming call uses the bulk connection. Any stream may carry a lot of data, and cannot change its
+ * connection later. One that can be sent as 0-RTT data does not wait for another connection.
  */
 function isTransfer({ priority }: CallOptions, current: ClientConnection): boolean {
   return priority === 'bulk' || (priority === undefined && current.state !== 'early');
@@ -177,7 +187,7 @@ function isTransfer({ priority }: CallOptions, current: ClientConnection): boole
 
 /**
  * The replies of a call that is only made when the first reply is requested. An async generator would do the same, but
- * needs three more promises per message. A call that the server refuses as 0-RTT data is made once more.
+ * needs three more promises per message. A call that the server rejects as 0-RTT data is retried once.
  */
 class DeferredReplies implements AsyncIterableIterator<unknown> {
   private readonly start: (waitForHandshake: boolean) => Promise<MessageQueue>;
@@ -212,7 +222,7 @@ class DeferredReplies implements AsyncIterableIterator<unknown> {
     try {
       return await this.queue.next();
     } catch (error) {
-      if (this.isReturned || !isRefusedEarly(error)) throw error;
+      if (this.isReturned || !isEarlyDataRejected(error)) throw error;
     }
     this.queue = undefined;
     this.starting = this.start(true);
@@ -221,7 +231,7 @@ class DeferredReplies implements AsyncIterableIterator<unknown> {
   }
 }
 
-/** Whether the server refused the call because it came as 0-RTT data. It was not executed, so it may be sent again. */
-function isRefusedEarly(error: unknown): boolean {
+/** Whether the server rejected the call because it came as 0-RTT data. It was not executed, so it may be sent again. */
+function isEarlyDataRejected(error: unknown): boolean {
   return error instanceof RpcError && error.reason === 'EARLY_DATA_REFUSED' && !error.maybeExecuted;
 }

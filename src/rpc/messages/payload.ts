@@ -1,5 +1,5 @@
 /**
- * The payload of a frame is an encoded message. It is compressed when both sides support that and it becomes shorter. A
+ * The payload of a frame is an encoded message. It is compressed when both sides support that and it becomes smaller. A
  * compressed payload is `| algorithm u8 | decompressed size u32 | bytes |`, and its frame has the flag COMPRESSED.
  */
 import { constants, deflateRaw, deflateRawSync, gunzipSync, gzip, gzipSync, inflateRawSync } from 'node:zlib';
@@ -11,8 +11,8 @@ import { decodeMessage, type EncodedMessage, encodedBytes, joinedMessage } from 
 export type CompressionAlgorithm = 'deflate-raw' | 'gzip';
 
 /**
- * How messages of one kind are compressed, if they are longer than `aboveBytes`. With `Infinity`, only those of calls that
- * ask for it are.
+ * How messages of one kind are compressed if they are larger than `aboveBytes`. With `Infinity`, only calls that
+ * request compression get it.
  */
 export interface Compression {
   readonly algorithm: CompressionAlgorithm;
@@ -39,15 +39,15 @@ const PREFIX_BYTES = 5;
 /** On a fast network, a higher level costs more time than it saves. */
 const LEVEL = { level: constants.Z_BEST_SPEED };
 
-/** Returns the compressed payload, or `undefined` when it would not be shorter than the message, or hardly so. */
+/** Returns the compressed payload, or `undefined` if compression saves little or nothing. */
 export function compressMessage(encoded: EncodedMessage, algorithm: CompressionAlgorithm): Buffer | undefined {
   const plain = joinedMessage(encoded);
-  if (plain.length > LONG_BYTES && !isWorthIt(plain)) return undefined;
+  if (plain.length > LARGE_BYTES && !compressesWell(plain)) return undefined;
   const packed = algorithm === 'gzip' ? gzipSync(plain, LEVEL) : deflateRawSync(plain, LEVEL);
   return compressedPayload(plain.length, packed, algorithm);
 }
 
-/** Puts the prefix before compressed bytes. Returns `undefined` when the payload would not be shorter than the message. */
+/** Adds the prefix to compressed bytes. Returns `undefined` if the payload would not be smaller than the message. */
 function compressedPayload(plainBytes: number, packed: Buffer, algorithm: CompressionAlgorithm): Buffer | undefined {
   if (packed.length + PREFIX_BYTES >= plainBytes) return undefined;
   const framed = Buffer.allocUnsafe(PREFIX_BYTES + packed.length);
@@ -58,10 +58,10 @@ function compressedPayload(plainBytes: number, packed: Buffer, algorithm: Compre
 }
 
 /**
- * Whether a long message becomes much shorter, according to samples from it. What does not, such as images or keys, takes longest
- * to compress: 20 ms for 1 MB, in which the event loop does nothing else.
+ * Estimates from samples whether a large message compresses well. Incompressible data, such as images or keys, is the
+ * slowest to compress: 1 MB blocks the event loop for 20 ms.
  */
-function isWorthIt(plain: Buffer): boolean {
+function compressesWell(plain: Buffer): boolean {
   const step = Math.floor(plain.length / SAMPLES);
   const samples = Array.from({ length: SAMPLES }, (_, at) => plain.subarray(at * step, at * step + SAMPLE_BYTES));
   return deflateRawSync(Buffer.concat(samples), LEVEL).length < SAMPLES * SAMPLE_BYTES * WORTHWHILE_SHARE;
@@ -69,8 +69,8 @@ function isWorthIt(plain: Buffer): boolean {
 
 const SAMPLES = 4;
 const SAMPLE_BYTES = 4_096;
-/** Samples of a longer message are much faster to compress than all of it. */
-const LONG_BYTES = 8 * SAMPLES * SAMPLE_BYTES;
+/** Above this size, compressing samples is much faster than compressing the whole message. */
+const LARGE_BYTES = 8 * SAMPLES * SAMPLE_BYTES;
 const WORTHWHILE_SHARE = 0.7;
 
 export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
@@ -82,7 +82,7 @@ export function appendMessage(out: SendBuffer, encoded: EncodedMessage): void {
   out.commit(size);
 }
 
-/** The length of the message in a payload, after decompression. {@link readPayload} refuses longer ones than the payload says. */
+/** The declared size of the message in a payload, after decompression. {@link readPayload} rejects larger ones. */
 export function messageBytes(flags: number, bytes: Buffer, start: number, end: number): number {
   const isPlain = (flags & FLAG.COMPRESSED) === 0 || end - start < PREFIX_BYTES;
   return isPlain ? end - start : bytes.readUInt32BE(start + 1);
@@ -106,7 +106,7 @@ export function readPayload(flags: number, bytes: Buffer, start: number, end: nu
 }
 
 function decompress(algorithm: number, packed: Buffer, size: number): Buffer {
-  // The announced size bounds the output, so that a short payload cannot become a very long message.
+  // The declared size bounds the output, which guards against decompression bombs.
   const options = { maxOutputLength: Math.max(size, 1) };
   try {
     if (algorithm === ALGORITHM_NUMBER.gzip) return gunzipSync(packed, options);
@@ -125,25 +125,25 @@ export function tooLarge(sizeBytes: number, bytesMax: number): RpcError {
 }
 
 /**
- * Compresses long messages in a thread of Node.js: 2 MB of text take 25 ms, in which the event loop could do nothing else. There
- * is one at a time, because the other threads write to the disk.
+ * Compresses large messages in the libuv thread pool, because 2 MB of text would block the event loop for 25 ms. It
+ * compresses one at a time, to leave the other threads for disk writes.
  */
 export class BackgroundCompressor {
   private waitingBytes = 0;
   private last: Promise<unknown> = Promise.resolve();
 
-  /** Whether a message should be compressed here. Short ones are not worth the detour, and only some long ones may wait. */
+  /** Whether a message should be compressed here. Small ones are not worth the overhead, and the queue is bounded. */
   accepts(sizeBytes: number): boolean {
-    return sizeBytes > LONG_BYTES && this.waitingBytes + sizeBytes <= WAITING_BYTES_MAX;
+    return sizeBytes > LARGE_BYTES && this.waitingBytes + sizeBytes <= WAITING_BYTES_MAX;
   }
 
   /**
-   * Resolves to the compressed payload, or to `undefined` when it would not be much shorter than the message.
+   * Resolves to the compressed payload, or to `undefined` when it would not be much smaller than the message.
    *
    * @param plain the encoded message, which must not change until then
    */
   async compress(plain: Buffer, algorithm: CompressionAlgorithm): Promise<Buffer | undefined> {
-    if (!isWorthIt(plain)) return undefined;
+    if (!compressesWell(plain)) return undefined;
     this.waitingBytes += plain.length;
     const packing = this.last.then(() => compressInThread(plain, algorithm));
     this.last = packing.catch(() => undefined);
@@ -165,7 +165,7 @@ function compressInThread(plain: Buffer, algorithm: CompressionAlgorithm): Promi
   });
 }
 
-/** There is a turn of the event loop for each chunk. */
+/** Each chunk costs an event-loop iteration. */
 const THREAD_OPTIONS = { ...LEVEL, chunkSize: 256 * 1024 };
-/** When more bytes wait, the others are compressed at once. So they do not become more and more. */
+/** Bounds the queue. Beyond this, messages are compressed synchronously. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;

@@ -17,7 +17,7 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   private readonly values = new FixedQueue<unknown>();
   private readonly sizes = new FixedQueue<number>();
   private waitingBytes = 0;
-  /** The length of the message that the loop got last. The loop is taken to need it until it asks for the next one. */
+  /** The size of the last message yielded. The consumer is assumed to hold it until it requests the next one. */
   private lastBytes = 0;
   private paused = false;
   private ended = false;
@@ -25,8 +25,8 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
   private waiter: { resolve(result: IteratorResult<unknown>): void; reject(error: unknown): void } | undefined;
 
   /**
-   * @param unread hears while the stream is paused
-   * @param onFreed hears the length of messages that are not needed any more
+   * @param unread is notified when the stream is paused and resumed
+   * @param onFreed receives the size of messages that the consumer has released
    */
   constructor(
     stream: Stream,
@@ -122,14 +122,14 @@ export class MessageQueue implements AsyncIterableIterator<unknown> {
 }
 
 /**
- * Notices when nobody reads several streams of a connection for a while. Their unread bytes use up the window that all streams of
- * the connection share, and would keep the peer from sending anything else.
+ * Detects when several streams of a connection go unread for a while. Their unread bytes use up the connection's
+ * flow-control window, and would block the peer from sending anything else.
  */
 export class UnreadStreams {
   private readonly clock: Clock;
   private readonly countMax: number;
   private readonly onTooMany: () => void;
-  /** The paused streams, with the time since which they are. */
+  /** The paused streams, and when each was paused. */
   private readonly sinceMs = new Map<object, number>();
   private timer: Timer | undefined;
 
@@ -151,7 +151,7 @@ export class UnreadStreams {
   }
 
   private plan(): void {
-    // When this process has stood still, it gets a moment to read before the streams count as unread.
+    // After a stall, this process gets time to read before the streams count as unread.
     if (this.sinceMs.size >= this.countMax) this.timer ??= patientTimer(this.clock, UNREAD_MS, () => this.check());
   }
 

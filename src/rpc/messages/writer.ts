@@ -5,9 +5,9 @@ import { DIALECT, type Dialect } from '../wire/marks.js';
 import { captureMessage, encodedBytes, encodeMessage } from '../wire/message.js';
 import { appendMessage, type Compression, compressMessage, tooLarge } from './payload.js';
 
-/** A writer that never has to wait looks at the clock after this many messages. */
+/** A writer that never has to wait checks the clock after this many messages. */
 const CLOCK_CHECK_MESSAGES = 64;
-/** A writer that never has to wait lets the event loop do other work after this time. */
+/** A writer that never has to wait yields to the event loop after this time. */
 const YIELD_AFTER_MS = 10;
 
 /** The receiver of a stream's messages. */
@@ -18,7 +18,7 @@ export interface MessageReceiver {
   readonly dialect: Dialect | undefined;
 }
 
-/** Writes MESSAGE frames to a stream, and says when the producer of the messages has to wait. */
+/** Writes MESSAGE frames to a stream, and applies backpressure to their producer. */
 export class MessageWriter {
   private readonly name: 'input' | 'output';
   private readonly stream: Stream;
@@ -36,7 +36,7 @@ export class MessageWriter {
 
   /**
    * @param name what the messages are called in errors, `input` or `output`
-   * @param mayBecomeBulk whether the stream belongs to the class `bulk` when it has carried much
+   * @param mayBecomeBulk whether the stream becomes `bulk` after carrying a lot of data
    */
   constructor(
     name: 'input' | 'output',

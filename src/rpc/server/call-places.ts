@@ -3,19 +3,20 @@ import type { TrafficClass } from '../../transport/index.js';
 import type { ServerLimits } from './options.js';
 
 /**
- * The owner of the places that a call takes. `users` are calls of their services and of the metadata, which the options limit.
- * `cluster` are calls by which nodes work together, such as renewals of registrations. `following` are calls by which clients learn of
- * workers and rules, and operators of the state of the cluster.
+ * The pool from which a call takes its slot.
+ * - `users`: calls to application services and the metadata, which the options limit.
+ * - `cluster`: internal calls between nodes, such as registration renewals.
+ * - `following`: calls with which clients watch workers and rules, and operators query the cluster's state.
  */
 export type CallKind = 'users' | 'cluster' | 'following';
 
 /**
- * Counts the calls in progress and says whether there is a place for another one. The holder of one certificate gets only
- * some of the places. What the cluster needs has places of its own, so that neither workers nor clients are kept out by the
- * limits of users' calls, however low these are.
+ * Counts in-flight calls and enforces the concurrency limits. Each certificate gets only a share of the slots. Internal
+ * calls have dedicated slots, so that the limits on application calls, however low, lock out neither workers nor
+ * clients.
  */
 export class CallPlaces {
-  /** Calls whose handlers run, those of the cluster included. */
+  /** Calls with a running handler, including internal ones. */
   total = 0;
   private ofCluster = 0;
   private ofUsers = 0;
@@ -28,7 +29,7 @@ export class CallPlaces {
     this.limits = limits;
   }
 
-  /** Calls of one class whose handlers run. */
+  /** Calls of one class with a running handler. */
   of(trafficClass: TrafficClass): number {
     return this.byClass[trafficClass];
   }
@@ -60,11 +61,11 @@ export class CallPlaces {
 
   leave(peer: PeerCalls): void {
     peer.connections -= 1;
-    // Handlers may still run. Their calls go on counting for the next connection of the same certificate.
+    // Handlers may still be running. Their calls also count against the certificate's next connection.
     if (isUnused(peer)) this.byPeer.delete(peer.fingerprint);
   }
 
-  /** The limit that keeps another call from starting, or `undefined` when there is a place for it. */
+  /** Returns the limit that blocks another call, or `undefined` if a slot is free. */
   reached(peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): string | undefined {
     const { concurrentCallsMax, callsPerPeerMax, classCallsMax } = this.limits;
     if (kind === 'cluster') {
@@ -72,7 +73,7 @@ export class CallPlaces {
       return isFull ? 'its limit of in-flight internal calls' : undefined;
     }
     if (kind === 'following') {
-      // A client needs two of them for each connection. The number of connections is limited, and so the sum is.
+      // A client needs two of these per connection. The number of connections is limited, which bounds the total.
       const isFull = peer.following >= LIMITS.followingCallsMax + FOLLOWING_PER_CONNECTION * (peer.connections - 1);
       return isFull ? 'its limit of calls that watch the cluster' : undefined;
     }
@@ -87,8 +88,8 @@ export class CallPlaces {
   }
 
   /**
-   * How many of the places of a class a certificate may take now: half of what the others leave, but at least one. A quarter, as
-   * of all places, would be too little where a node has only four places for long messages and one client.
+   * How many slots of a class a certificate may take now: half of what the others leave, but at least one. The 25 %
+   * share that applies to all slots would be too small on a node with only 4 slots for large messages and one client.
    */
   private shareOf(peer: PeerCalls, trafficClass: TrafficClass, classMax: number): number {
     const { concurrentCallsMax, callsPerPeerMax } = this.limits;
@@ -103,13 +104,13 @@ export class CallPlaces {
     this.byClass[trafficClass] += by;
   }
 
-  /** Counts a call that waits for its first message (1), or does so no longer (-1). */
+  /** Counts a call that starts (1) or stops (-1) waiting for its first message. */
   countWaiting(by: 1 | -1, peer: PeerCalls): void {
     peer.withoutMessage += by;
     if (by === -1 && isUnused(peer)) this.byPeer.delete(peer.fingerprint);
   }
 
-  /** Counts a place that is taken (1) or left (-1). */
+  /** Counts a slot that is taken (1) or released (-1). */
   count(by: 1 | -1, peer: PeerCalls, kind: CallKind, trafficClass: TrafficClass): void {
     peer[kind] += by;
     if (kind === 'users') {
@@ -121,21 +122,21 @@ export class CallPlaces {
   }
 }
 
-/** What the holder of one certificate uses. */
+/** The resource usage of one certificate. */
 export interface PeerCalls {
   readonly fingerprint: string;
   connections: number;
-  /** Calls in progress of users' services and of the metadata. */
+  /** In-flight calls to application services and the metadata. */
   users: number;
   /** The parts of `users` by traffic class. */
   readonly usersByClass: Record<TrafficClass, number>;
-  /** Calls in progress by which the cluster works. */
+  /** In-flight internal calls between nodes. */
   cluster: number;
-  /** Calls in progress by which clients follow the cluster. */
+  /** In-flight calls with which clients watch the cluster. */
   following: number;
-  /** Calls that were opened and whose first message has not arrived. They have no place yet. */
+  /** Calls that were opened and whose first message has not arrived. They have no slot yet. */
   withoutMessage: number;
-  /** Bytes of long replies that are being compressed in the background. */
+  /** Bytes of large replies that are being compressed in the background. */
   compressedBytes: number;
 }
 
@@ -146,8 +147,8 @@ function isUnused({ connections, users, cluster, following, withoutMessage }: Pe
 }
 
 /**
- * Creates the error of a call for which there is no place. Only the caller gets it, without its stack. So it has none, which
- * makes it three times as fast to refuse calls: a server that has to do so has no time to spare.
+ * Creates the error of a call that finds no free slot. It has no stack trace, which the caller would not receive
+ * anyway. That makes rejecting calls 3 times as fast, when the server has the least time to spare.
  */
 export function overloaded(message: string, retryAfterMs: number, details?: unknown): RpcError {
   const { stackTraceLimit } = Error;

@@ -1,14 +1,14 @@
 import { type Clock, FixedQueue, type RpcError } from '../../base/index.js';
 
 /**
- * Stops the calls of connections that have ended. A client can leave thousands of them at once, and to stop one takes a tenth of
- * a millisecond with all that its handler does then. So each turn of the event loop stops some of them.
+ * Stops the calls of closed connections. One client can leave thousands behind, and stopping one takes 0.1 ms including
+ * its handler's cleanup, so the work is spread over event-loop iterations.
  */
 export class CallStopper {
   private readonly clock: Clock;
   private readonly waiting = new FixedQueue<StoppedCalls>();
-  /** How many more calls may be stopped in this turn. */
-  private left = CALLS_PER_TURN;
+  /** How many more calls may be stopped in this event-loop iteration. */
+  private left = CALLS_PER_ITERATION;
   private isScheduled = false;
 
   constructor(clock: Clock) {
@@ -37,12 +37,12 @@ export class CallStopper {
   private schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;
-    this.clock.setTimer(0, this.beginTurn, { unref: true });
+    this.clock.setTimer(0, this.beginIteration, { unref: true });
   }
 
-  private readonly beginTurn = (): void => {
+  private readonly beginIteration = (): void => {
     this.isScheduled = false;
-    this.left = CALLS_PER_TURN;
+    this.left = CALLS_PER_ITERATION;
     this.proceed();
   };
 }
@@ -50,7 +50,7 @@ export class CallStopper {
 /** A call that a deadline, a cancellation or the end of the connection can stop. */
 export interface StoppableCall {
   readonly deadlineMs: number;
-  /** The permission without which the call may not go on. `undefined` for calls that may finish without it. */
+  /** The permission that the call needs to keep running. `undefined` for calls that may finish without it. */
   readonly lastingRight?: string | undefined;
   stop(error: RpcError): void;
 }
@@ -61,4 +61,4 @@ interface StoppedCalls {
   readonly error: RpcError;
 }
 
-const CALLS_PER_TURN = 50;
+const CALLS_PER_ITERATION = 50;

@@ -31,9 +31,9 @@ import { type SlotGrants, withoutSlot } from './slot-grants.js';
 export class ConnectionCalls implements MessageReceiver {
   readonly server: CallServer;
   readonly connection: Connection;
-  /** Who calls, with the permissions that the server's rules give. */
+  /** The caller, with the permissions that the server's rules grant. */
   readonly peer: CallPeer;
-  /** What all connections with the certificate of this client use. */
+  /** The resource usage of all connections with this client's certificate. */
   readonly peerCalls: PeerCalls;
   readonly messageBytesMax: number;
   /** Which marks the client decodes. */
@@ -43,7 +43,7 @@ export class ConnectionCalls implements MessageReceiver {
   private readonly deadlines: DeadlineTimer;
   private readonly streams = { control: 0, data: 0, bulk: 0 };
   private runningHandlers = 0;
-  /** The slots that users' calls have taken. */
+  /** The slots taken by application calls. */
   private userCalls = 0;
   private hasEnded = false;
 
@@ -68,7 +68,7 @@ export class ConnectionCalls implements MessageReceiver {
     return this.runningHandlers === 0;
   }
 
-  /** Whether the client has named a feature in its hello. */
+  /** Whether the client has advertised a feature in its hello. */
   supports(feature: string): boolean {
     return this.hello.features.includes(feature);
   }
@@ -81,10 +81,10 @@ export class ConnectionCalls implements MessageReceiver {
   // Starting and finishing
 
   /**
-   * Creates the call for the head of a REQUEST or OPEN frame. It holds the slot of a method with `concurrency` until {@link finish},
-   * but no other slot or memory yet.
+   * Creates the call for the head of a REQUEST or OPEN frame. It holds the slot of a method with `concurrency` until
+   * {@link finish}, but no other slot or memory yet.
    *
-   * @throws RpcError with the reason why the call must not start, which is counted
+   * @throws RpcError why the call was rejected; the rejection is counted
    */
   admit(
     { methodName, methodNumber, timeoutMs, headers }: CallHead,
@@ -102,7 +102,8 @@ export class ConnectionCalls implements MessageReceiver {
       server.counters.refusedDraining++;
       throw RpcError.of('DRAINING', `${server.identity.id} is draining`);
     }
-    if (served.right !== undefined && !this.peer.may(served.right)) throw this.withoutRight(served.name, served.right);
+    if (served.right !== undefined && !this.peer.may(served.right))
+      throw this.permissionError(served.name, served.right);
     if (this.connection.earlyData && served.definition.idempotent !== true) {
       server.counters.refusedEarlyData++;
       throw RpcError.of('EARLY_DATA_REFUSED', `${served.name} is not idempotent and arrived in 0-RTT data`);
@@ -126,7 +127,7 @@ export class ConnectionCalls implements MessageReceiver {
     return call;
   }
 
-  /** @throws RpcError `OVERLOADED`, which is counted, when there is no slot for another call */
+  /** @throws RpcError `OVERLOADED` when no slot is free; the rejection is counted */
   demandSlot(served: ServedMethod, trafficClass: TrafficClass): void {
     const { places, counters, identity, limits } = this.server;
     const { connectionCallsMax } = limits;
@@ -157,7 +158,11 @@ export class ConnectionCalls implements MessageReceiver {
     call.served.running?.count(1);
   }
 
-  /** Counts the stream of a user's call until {@link finish}. @throws RpcError `STREAM_LIMIT` */
+  /**
+   * Counts the stream of an application call until {@link finish}.
+   *
+   * @throws RpcError `STREAM_LIMIT`
+   */
   takeStream(call: ServerCall): void {
     const { limits, identity } = this.server;
     const { trafficClass } = call;
@@ -183,14 +188,14 @@ export class ConnectionCalls implements MessageReceiver {
   }
 
   /**
-   * Counts memory for messages of a call: `bytes` more, or less. Small messages do not count, because the number of calls is
-   * limited.
+   * Adjusts the memory accounted to a call's messages by `bytes`, which may be negative. Small messages do not count,
+   * because the number of calls is limited.
    *
    * @throws RpcError `OVERLOADED` when the node has none left for this client
    */
   hold(call: ServerCall, bytes: number): void {
     const { requestMemory: memory, identity, limits, counters } = this.server;
-    // What directors send each other has limits of its own, and the cluster cannot do without it.
+    // Traffic between directors has separate limits, and the cluster depends on it.
     if (memory === undefined || this.hello.role === 'director') return;
     const heldBytes = call.messageBytes + bytes;
     const change = heldBytes - (heldBytes % COUNTED_BYTES) - call.countedBytes;
@@ -234,7 +239,7 @@ export class ConnectionCalls implements MessageReceiver {
 
   // Stopping
 
-  /** Closes the connection, and returns false, if the id is that of another call, or 0, which belongs to frames without a call. */
+  /** Closes the connection and returns false if the id is in use, or is 0, which marks frames without a call. */
   checkId(callId: number): boolean {
     if (callId !== 0 && !this.watched.has(callId)) return true;
     if (!this.hasEnded) closeForViolation(this.server, this.connection, ID_TAKEN);
@@ -262,7 +267,7 @@ export class ConnectionCalls implements MessageReceiver {
     this.watched.get(callId)?.stop(endedByCaller(isLate));
   }
 
-  /** Ends the streams for which the peer has lost its permission. Calls with one answer may finish. */
+  /** Ends the streams for which the peer has lost its permission. Unary calls may finish. */
   stopForbidden(stopper: CallStopper): void {
     for (const call of this.watched.values()) {
       const { lastingRight: right } = call;
@@ -292,7 +297,7 @@ export class ConnectionCalls implements MessageReceiver {
     return this.hello.role === 'client' ? 'following' : 'cluster';
   }
 
-  private withoutRight(method: string, right: string): RpcError {
+  private permissionError(method: string, right: string): RpcError {
     const { access, counters, identity } = this.server;
     if (access.may(this.peer, right) === undefined) {
       return RpcError.of('STARTING', `${identity.id} has not received the access rules yet`);
@@ -333,7 +338,7 @@ export interface CallServer
   countHandler(by: 1 | -1, trafficClass: TrafficClass): void;
 }
 
-/** Closes a connection whose client has broken the protocol, and counts it. */
+/** Closes a connection whose client has violated the protocol, and counts it. */
 export function closeForViolation({ counters }: CallServer, connection: Connection, what: string): void {
   counters.violations++;
   connection.close(CLOSE_CODES.PROTOCOL_VIOLATION, what);
@@ -357,10 +362,13 @@ export class ServerCall implements CallContext {
   readonly earlyData: boolean;
   readonly peer: CallPeer;
   replyHeaders: Record<string, string> | undefined = undefined;
-  /** Bytes of its messages that the handler has, or that wait for it. `countedBytes` of them count as memory of the node. */
+  /**
+   * Bytes of its messages that the handler holds or has not read yet. `countedBytes` of them count against the node's
+   * memory.
+   */
   messageBytes = 0;
   countedBytes = 0;
-  /** The call has been answered, or nobody waits for the answer any more. */
+  /** The call has been answered, or the caller has stopped waiting. */
   done = false;
   /** What the call uses until its connection finishes it. */
   hasSlot = false;
@@ -449,7 +457,7 @@ export class ServerCall implements CallContext {
     return this.heartbeats !== undefined;
   }
 
-  /** Tells the handler that nobody waits any more. */
+  /** Notifies the handler that the caller has stopped waiting. */
   abort(reason: RpcError): void {
     if (this.done) return;
     this.done = true;
@@ -459,6 +467,6 @@ export class ServerCall implements CallContext {
 }
 
 const NO_HEADERS: Headers = Object.freeze({});
-/** Memory for messages counts in steps of this size. */
+/** Message memory is accounted in units of this size. */
 const COUNTED_BYTES = 16 * 1024;
 const ID_TAKEN = 'a call has id 0, or the id of another in-flight call';

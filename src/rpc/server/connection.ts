@@ -39,7 +39,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
   private readonly onEnd: (connection: ServerConnection) => void;
   private readonly helloTimer: Timer;
   private readonly heldStreams: Stream[] = [];
-  /** Both exist from the hello on. */
+  /** Both are created at the hello. */
   private calls: ConnectionCalls | undefined;
   private unary: UnaryCalls | undefined;
   private control: ServerLane | undefined;
@@ -112,7 +112,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
 
   // Called by the server
 
-  /** Tells the client that this node accepts no new calls. */
+  /** Notifies the client that this node accepts no new calls. */
   sayGoingAway(): void {
     this.sendEmpty(FRAME.GOING_AWAY);
   }
@@ -124,7 +124,7 @@ export class ServerConnection implements ConnectionHandler, LaneOwner {
 
   // Private
 
-  /** Returns the handler for a stream with this preamble; `undefined` when there can be none. */
+  /** Returns the handler for a stream with this preamble; `undefined` if the stream is not allowed. */
   private handlerFor(stream: Stream, kind: number, classNumber: number): StreamHandler | undefined {
     if (kind === STREAM_KIND.CALL)
       return this.calls && new ServerStreamCall(this.calls, this.heartbeats, stream, classNumber);
@@ -231,7 +231,7 @@ class IncomingStream implements StreamHandler {
     let at = 0;
     if (this.kind === 0) {
       if (data.length === 0) {
-        if (fin) this.refuse();
+        if (fin) this.reject();
         return;
       }
       this.kind = data[0] ?? 0;
@@ -244,7 +244,7 @@ class IncomingStream implements StreamHandler {
     this.timer?.cancel();
     const handler = this.handlerFor(this.kind, data[at] ?? 0);
     if (handler === undefined) {
-      this.refuse();
+      this.reject();
       return;
     }
     this.stream.setHandler(handler);
@@ -263,12 +263,12 @@ class IncomingStream implements StreamHandler {
 
   private waitForMore(fin: boolean): void {
     const { clock, limits } = this.server;
-    if (fin) this.refuse();
-    else this.timer ??= clock.setTimer(limits.helloTimeoutMs, () => this.refuse(), { unref: true });
+    if (fin) this.reject();
+    else this.timer ??= clock.setTimer(limits.helloTimeoutMs, () => this.reject(), { unref: true });
   }
 
   /** Ends a stream without a preamble, or of a kind that this version does not know. The connection stays open. */
-  private refuse(): void {
+  private reject(): void {
     this.stream.setHandler(SILENT_STREAM_HANDLER);
     this.stream.stop(CLOSE_CODES.PROTOCOL_VIOLATION);
     this.stream.reset(CLOSE_CODES.PROTOCOL_VIOLATION);

@@ -9,9 +9,10 @@ export function outputError(thrown: unknown): RpcError {
 }
 
 /**
- * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. If it comes from a call that the
- * handler made itself, its reason becomes `APPLICATION`, because the caller would relate the original one to this node and
- * this call. Of any other error the caller learns only that the handler failed, and the log contains the details.
+ * Returns the error for the caller when a handler has failed. An `RpcError` is passed on. If it comes from a call that
+ * the handler made itself, its reason becomes `APPLICATION`, because the caller would attribute the original one to
+ * this node and this call. For any other error the caller learns only that the handler failed, and the log contains the
+ * details.
  */
 export function handlerError(thrown: unknown, method: string, logger: Logger): RpcError {
   if (!(thrown instanceof RpcError)) {
@@ -20,7 +21,8 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
   }
   if (rejections.has(thrown)) return thrown;
   const { reason, code, message, details, retryable, retryAfterMs } = thrown;
-  // Only directors raise these reasons. A user's handler got them from a call to the metadata, and may have done other work.
+  // Only directors raise these reasons. An application handler got them from a metadata call, and may have done other
+  // work.
   if (Object.hasOwn(CONSENSUS_REASONS, reason)) {
     return method.startsWith(INTERNAL_PREFIX) ? thrown : thrown.asMaybeExecuted();
   }
@@ -30,7 +32,10 @@ export function handlerError(thrown: unknown, method: string, logger: Logger): R
   return new RpcError(code, message, { reason: 'APPLICATION', details, retryable, maybeExecuted: true, ...retryAfter });
 }
 
-/** Marks an error with which a layer around a user's handler rejects a call without running it. The caller gets it unchanged. */
+/**
+ * Marks an error with which a layer around an application handler rejects a call without running it. The caller gets it
+ * unchanged.
+ */
 export function asRejection(error: RpcError): RpcError {
   rejections.add(error);
   return error;
@@ -58,7 +63,7 @@ const OF_EITHER_CALL: ReadonlySet<RpcReason> = new Set<RpcReason>([
   'MESSAGE_TOO_LARGE',
 ]);
 
-/** The error that a handler hears when its caller does not wait any more. */
+/** The error that a handler receives when its caller stops waiting. */
 export function endedByCaller(isLate: boolean): RpcError {
   return isLate
     ? RpcError.of('DEADLINE', 'the call timed out on the caller')

@@ -1,15 +1,15 @@
 import type { Clock, Timer } from '../../base/index.js';
 
 /**
- * Shows a client that this node is alive while the node has nothing to tell it. The calls of a connection that need this
- * share the heartbeats, and anything else that is sent to the client replaces one.
+ * Shows a client that this node is alive while there is nothing else to send. All calls of a connection share the
+ * heartbeats, and any other frame sent to the client counts as one.
  */
 export class Heartbeats {
   /** Something was sent to the client since the last check. */
   hasSpoken = false;
   private readonly clock: Clock;
   private readonly send: () => void;
-  /** The calls that need heartbeats, with the longest time that each allows between two. */
+  /** The calls that need heartbeats, with the maximum interval of each. */
   private readonly intervalsMs = new Map<number, number>();
   private timer: Timer | undefined;
 
@@ -34,10 +34,7 @@ export class Heartbeats {
     this.timer = undefined;
   }
 
-  /**
-   * Looks twice in each interval. So the client never waits longer than an interval, however the messages that replace
-   * heartbeats are spread.
-   */
+  /** Checks twice per interval, so the client never waits longer than an interval, however other frames are timed. */
   private arm(): Timer {
     const intervalMs = Math.min(...this.intervalsMs.values());
     return this.clock.setTimer(intervalMs / 2, () => this.check(), { unref: true });
@@ -46,7 +43,7 @@ export class Heartbeats {
   private check(): void {
     const isDue = !this.hasSpoken;
     if (isDue) this.send();
-    // A heartbeat counts too, so that a quiet connection gets one in every second check.
+    // A heartbeat counts too, so an idle connection gets one at every second check.
     this.hasSpoken = isDue;
     this.timer = this.arm();
   }

@@ -23,7 +23,7 @@ import { type FrameFault, FrameReader, type FrameSink } from '../wire/frame-read
 import type { Dialect } from '../wire/marks.js';
 import { type EncodedMessage, encodedBytes } from '../wire/message.js';
 
-/** When this many bytes of replies are waiting, they are sent at the end of the turn, together with others. */
+/** When this many bytes of replies are waiting, they are batched until the end of the event-loop iteration. */
 const PROMPT_BYTES = 32 * 1024;
 
 /**
@@ -58,7 +58,8 @@ export class ServerLane implements StreamHandler {
     this.isReading = false;
     if (this.flushAfterReading) {
       this.flushAfterReading = false;
-      // Short replies are sent at once. Long ones wait for the end of the turn, when other replies may be ready too.
+      // Small replies are sent immediately. Large ones wait for the end of the event-loop iteration, to be batched with
+      // others.
       this.stream.flush(this.out.length < PROMPT_BYTES);
     }
     if (fault === 'later') return;
@@ -81,7 +82,7 @@ export class ServerLane implements StreamHandler {
   }
 
   /**
-   * Sends a reply. One that does not fit into a frame of a lane gets a unidirectional stream.
+   * Sends a reply. One that does not fit into a lane frame gets a unidirectional stream.
    *
    * @throws RpcError `INPUT_INVALID` when the headers cannot be sent, `STREAM_LIMIT`
    */
@@ -129,7 +130,7 @@ export class ServerLane implements StreamHandler {
       this.isPaused = true;
       this.stream.pause();
     }
-    // The replies of handlers that answer at once are sent together after all requests of one delivery have been read.
+    // Replies of synchronous handlers are sent together, after all requests of one delivery have been read.
     if (now && this.isReading) this.flushAfterReading = true;
     else this.stream.flush(now);
   }

@@ -11,24 +11,26 @@ export interface ServedMethod {
   readonly name: string;
   readonly definition: AnyMethod;
   /**
-   * Whether users' limits count its calls: those of their services and of the metadata. The other methods are those by which
-   * the cluster works.
+   * Whether its calls count against the application limits: true for application services and the metadata, false for
+   * the cluster's internal methods.
    */
   readonly isOfUsers: boolean;
-  /** The right that callers need; `undefined` for the framework's own methods, whose handlers check it themselves. */
+  /**
+   * The permission that callers need; `undefined` for the framework's own methods, whose handlers check it themselves.
+   */
   readonly right: string | undefined;
   /** How its replies are compressed, for clients that support it. */
   readonly compression: CompressionPolicy;
   /** The slots of a method with `concurrency`. */
   readonly slots: MethodSlots | undefined;
-  /** Whether its calls count as in-flight. The exchange of slots does not, because it is no work and must not delay a drain. */
+  /** Whether its calls count as in-flight. The slot exchange does not, because it must not delay a drain. */
   readonly isWork: boolean;
-  /** The calls so far. */
+  /** Statistics of its calls. */
   readonly calls: MethodCalls;
   readonly timer: HandlerTimer;
   /** Counts its running handlers for the watchdog thread. */
   readonly running: { count(by: 1 | -1): void } | undefined;
-  /** The handler. Those of users' services have all interceptors around them. */
+  /** The handler. For application services it is wrapped in all interceptors. */
   readonly handler: UntypedHandler;
 }
 

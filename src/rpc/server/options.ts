@@ -6,29 +6,32 @@ import type { BackgroundCompressor, CompressionPolicy } from '../messages/payloa
 import type { CallContext, Implementation } from '../service.js';
 
 export interface ServerLimits {
-  /** Calls in progress on the whole server; beyond it calls are refused with `OVERLOADED`. */
+  /** Maximum number of in-flight calls on the server. Further calls are rejected with `OVERLOADED`. */
   readonly concurrentCallsMax: number;
-  /** Calls of one traffic class in progress, within `concurrentCallsMax`. A class that is missing has no limit of its own. */
+  /**
+   * Maximum number of in-flight calls per traffic class, within `concurrentCallsMax`. A missing class has no separate
+   * limit.
+   */
   readonly classCallsMax: Readonly<Partial<Record<TrafficClass, number>>>;
-  /** Users' calls of one traffic class that may have a stream of their own at once, on each connection. */
+  /** Maximum number of concurrent application calls with a dedicated stream, per traffic class and connection. */
   readonly classStreamsMax: Readonly<Partial<Record<TrafficClass, number>>>;
-  /** Calls in progress from the holder of one certificate, so that one client cannot take all of the above. */
+  /** Maximum number of in-flight calls per certificate, so that one client cannot take all slots. */
   readonly callsPerPeerMax: number;
   /**
-   * Maximum number of users' in-flight calls on one connection. Default: no limit.
+   * Maximum number of in-flight application calls on one connection. Default: no limit.
    *
    * @deprecated Use `callsPerPeerMax`, which a client cannot evade by opening more connections.
    */
   readonly connectionCallsMax?: number | undefined;
   /**
-   * Connections of the holder of one certificate, bulk ones included; further ones are closed with `EXCESSIVE_LOAD`.
-   * Smaller: one client leaves more of the transport's `connectionsMax` to others. Larger: more processes may share a
-   * certificate.
+   * Maximum number of connections per certificate, including bulk ones. Further ones are closed with `EXCESSIVE_LOAD`.
+   * A smaller value leaves more of the transport's `connectionsMax` to other clients, and a larger one lets more
+   * processes share a certificate.
    */
   readonly connectionsPerPeerMax: number;
-  /** Length of the longest message that is accepted, after decompression. */
+  /** Maximum size of a received message, after decompression. */
   readonly messageBytesMax: number;
-  /** How long the caller of a call that was refused with `OVERLOADED` should wait, in milliseconds. */
+  /** How long the caller of a call that was rejected with `OVERLOADED` should wait, in milliseconds. */
   readonly retryAfterMs: number;
   /** How long to wait for the hello of a connection and the head of a stream, in milliseconds. Then it is closed. */
   readonly helloTimeoutMs: number;
@@ -45,21 +48,21 @@ export interface ServerOptions {
   /** What peers may do. Default: everything, which suits servers without a cluster. */
   readonly access?: AccessPolicy | undefined;
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
-  /** Makes `context.client` for the handler of a call. Servers without a cluster have none. */
+  /** Creates `context.client` for the handler of a call. Servers without a cluster have none. */
   readonly clientFor?: ((context: CallContext) => CallContext['client']) | undefined;
-  /** The port of the bulk endpoint, told to clients in the hello. */
+  /** The port of the bulk endpoint, advertised to clients in the hello. */
   readonly bulkPort?: (() => number | undefined) | undefined;
   /** How replies are compressed, for clients that support it. A function chooses it for each method. */
   readonly compression: CompressionPolicy | ((method: string) => CompressionPolicy);
-  /** Returns what counts the running handlers of a user's method, for the watchdog thread. Default: nothing does. */
+  /** Returns the counter of an application method's running handlers, for the watchdog thread. Default: none. */
   readonly runningOf?: ((method: string) => { count(by: 1 | -1): void } | undefined) | undefined;
   /** Default: no limit. */
   readonly requestMemory?: RequestMemory | undefined;
-  /** Compresses long replies of unary calls in the background. Without it, the event loop does nothing else meanwhile. */
+  /** Compresses large unary replies in the background. Without it, compression blocks the event loop. */
   readonly compressor?: Pick<BackgroundCompressor, 'accepts' | 'compress'> | undefined;
 }
 
-/** The memory of a node for messages whose calls are in progress. Peers are told apart by their certificates. */
+/** A node's memory budget for the messages of in-flight calls. Peers are identified by their certificates. */
 export interface RequestMemory {
   /** Returns false when there is none left for the peer. */
   take(fingerprint: string, bytes: number): boolean;
@@ -85,10 +88,10 @@ export interface ServerCounters {
   refusedEarlyData: number;
   refusedUnknownMethod: number;
   refusedUndecodable: number;
-  /** Calls for which the peer had no right. */
+  /** Calls for which the peer lacked the permission. */
   refusedForbidden: number;
   /** Connections closed because their certificate had `connectionsPerPeerMax` already. */
   refusedConnections: number;
-  /** Connections closed because the peer broke the protocol. */
+  /** Connections closed because the peer violated the protocol. */
   violations: number;
 }

@@ -46,8 +46,8 @@ export class RpcServer {
     violations: 0,
   };
   /**
-   * How long the handlers of unary calls took, by traffic class, including calls that were given up. Every call counts. Beyond
-   * a thousand calls per second of a method whose handler returns no promise, the times are those of a sample.
+   * Handler durations of unary calls by traffic class, including abandoned calls. Every call counts. Beyond 1,000 calls
+   * per second of a method with a synchronous handler, the durations are sampled.
    */
   readonly handlerLatency = new ClassLatency();
   readonly places: CallPlaces;
@@ -105,7 +105,7 @@ export class RpcServer {
     return accepted;
   }
 
-  /** Refuses new calls with `DRAINING` from now on, and tells the clients. */
+  /** Rejects new calls with `DRAINING` from now on, and notifies the clients. */
   startDraining(): void {
     if (this.draining) return;
     this.draining = true;
@@ -113,7 +113,9 @@ export class RpcServer {
     this.grants.close();
   }
 
-  /** Starts draining, and waits at most `timeoutMs` until no call is in progress. Resolves to false when some still are. */
+  /**
+   * Starts draining, and waits at most `timeoutMs` until no call is in flight. Resolves to false when some still are.
+   */
   async drain(options: { readonly timeoutMs: number }): Promise<boolean> {
     this.startDraining();
     if (this.places.total > 0) await this.idleWaiters.wait(this.clock, options.timeoutMs);
@@ -121,9 +123,9 @@ export class RpcServer {
   }
 
   /**
-   * Call it after {@link drain}. Waits until the clients have been sent their last replies, at most until `endMs`, and have
-   * closed their connections. Clients that do not know that the node is going away stay; for them, it waits `lingerMs` after
-   * the last byte.
+   * Call it after {@link drain}. Waits until the clients have been sent their last replies, at most until `endMs`, and
+   * have closed their connections. Clients that are unaware of the shutdown stay connected; for them, it waits
+   * `lingerMs` after the last byte.
    */
   async linger(lingerMs: number, endMs: number): Promise<void> {
     let quietMs = this.clock.nowMs();
@@ -137,7 +139,7 @@ export class RpcServer {
     });
   }
 
-  /** Closes all connections. Calls in progress are lost, so drain first. */
+  /** Closes all connections. In-flight calls are lost, so drain first. */
   close(): void {
     for (const { connection } of [...this.open]) connection.close(CLOSE_CODES.GOING_AWAY, 'the node is shutting down');
   }
@@ -183,7 +185,7 @@ export class RpcServer {
   }
 
   /**
-   * Returns the number of calls for which the next duration in `handlerLatency` stands.
+   * Returns the number of calls that the next duration in `handlerLatency` represents.
    *
    * @deprecated It is always 1, because a duration is recorded for every call.
    */
@@ -196,7 +198,7 @@ const LINGER_POLL_MS = 10;
 const FAILED = { control: 'controlCallsFailed', data: 'dataCallsFailed', bulk: 'bulkCallsFailed' } as const;
 const STARTED = { control: 'controlCallsStarted', data: 'dataCallsStarted', bulk: 'bulkCallsStarted' } as const;
 
-/** Returns as many names as fit into the hello beside its other fields. The other methods are called by name. */
+/** Returns as many names as fit into the hello alongside its other fields. The other methods are called by name. */
 function fitting(names: readonly string[]): string[] {
   let bytes = 1_024;
   return names.filter((name) => {

@@ -13,8 +13,9 @@ import type { CallPlaces, PeerCalls } from './call-places.js';
 import type { ServedMethod } from './method-table.js';
 
 /**
- * The worker's side of the queue. It keeps the clients' requests for slots, and reserves each free slot for the client whose
- * first waiting call has the highest priority and has waited longest. A reserved slot counts against all limits as a call does.
+ * The worker's side of the queue. It keeps the clients' requests for slots, and reserves each free slot for the client
+ * whose first waiting call has the highest priority and has waited longest. A reserved slot counts against all limits
+ * like a call.
  */
 export class SlotGrants {
   readonly service: Implementation;
@@ -137,7 +138,10 @@ export class SlotGrants {
     this.places.count(by, client.peer, 'users', trafficClass);
   }
 
-  /** Takes back the slots of clients that are paused or cut off. Such a client gets no more until it sends a new request. */
+  /**
+   * Reclaims the slots of clients that are paused or unreachable. Such a client gets no more until it sends a new
+   * request.
+   */
   private expire(): void {
     this.timer = undefined;
     this.ticks += 1;
@@ -164,7 +168,7 @@ export class SlotGrants {
   }
 }
 
-/** Returns the headers of a call without that of its slot; `undefined` if it has no others. */
+/** Returns the headers of a call without its slot header; `undefined` if it has no others. */
 export function withoutSlot(headers: Headers): Headers | undefined {
   if (Object.keys(headers).length === 1) return undefined;
   const { [SLOT_HEADER]: _slot, ...others } = headers;

@@ -23,13 +23,13 @@ import { writeHeadersOf } from './lane.js';
 import { validated } from './method-table.js';
 
 /**
- * The server's side of a call with a stream of its own: a streaming call, or a unary call whose message is too long for a
- * lane.
+ * The server's side of a call with a dedicated stream: a streaming call, or a unary call whose message is too large for
+ * a lane.
  *
- * The call takes its slot with its first message, so that calls without one take no slots from others. Until then it counts among
- * the calls of its certificate that wait for their message. The handler of a method that reads a stream starts earlier. If it
- * answers before the first message has arrived, the call takes its slot with that answer. A slot that was reserved for the call
- * is taken immediately.
+ * The call takes its slot with its first message, so that calls without one cannot starve others. Until then it counts
+ * against its certificate's limit of calls that await a message. The handler of a method that reads a stream starts
+ * earlier; if it replies before the first message has arrived, the call takes its slot then. A slot that was reserved
+ * for the call is taken immediately.
  */
 export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall {
   deadlineMs = Number.POSITIVE_INFINITY;
@@ -43,7 +43,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   private call: ServerCall | undefined;
   private inputs: MessageQueue | undefined;
   private writer: MessageWriter | undefined;
-  /** Ends the wait for the head, and then for the message. */
+  /** Times out the wait for the head, and then for the message. */
   private timer: Timer | undefined;
   private receivedBytes = 0;
   private started = false;
@@ -63,7 +63,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     this.reader = new FrameReader(stream, this, LIMITS.laneFrameBytesMax);
     this.timer = clock.setTimer(
       limits.helloTimeoutMs,
-      () => this.refuse('timed out waiting for the head of the call'),
+      () => this.reject('timed out waiting for the head of the call'),
       { unref: true },
     );
   }
@@ -75,7 +75,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     const fault = this.reader.push(data, fin);
     if (fault === 'later') return;
     if (fault !== undefined) {
-      this.refuseInput(this.faultError(fault));
+      this.rejectInput(this.faultError(fault));
       return;
     }
     if (fin) this.onInputsEnd();
@@ -105,14 +105,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
         this.open(flags, callId, bytes, start, end);
       } else if (type === FRAME.MESSAGE) this.onMessage(this.call, flags, bytes, start, end);
     } catch (error) {
-      this.refuseInput(RpcError.from(error));
+      this.rejectInput(RpcError.from(error));
     }
     return !this.answered;
   }
 
   // StoppableCall
 
-  /** Tells the handler that nobody waits for the rest, and ends the stream. */
+  /** Notifies the handler that the caller has stopped waiting, and ends the stream. */
   stop(error: RpcError): void {
     this.timer?.cancel();
     if (!this.started) this.finish();
@@ -125,7 +125,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     }
     this.inputs?.finish(error);
     if (error.reason === 'DEADLINE') this.answerError(error);
-    else if (error.reason === 'FORBIDDEN') this.refuseInput(error);
+    else if (error.reason === 'FORBIDDEN') this.rejectInput(error);
     else {
       this.answered = true;
       this.stream.stop(CLOSE_CODES.CANCELLED);
@@ -233,14 +233,14 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     return this.isWaiting && (this.inputs === undefined || this.reader.pendingBytes > 0);
   }
 
-  /** Refuses the call when its first message stops to arrive, or takes too long since `startMs`. */
+  /** Rejects the call when its first message stalls, or has taken too long since `startMs`. */
   private expectProgress(startMs: number): void {
     const { clock } = this.calls.server;
     const enoughBytes = this.receivedBytes + LIMITS.messageProgressBytesMin;
     const check = (): void => {
       const isInTime = clock.nowMs() < startMs + LIMITS.messageMsMax;
       if (isInTime && this.receivedBytes >= enoughBytes) this.expectProgress(startMs);
-      else this.refuse('its message did not arrive in time');
+      else this.reject('its message did not arrive in time');
     };
     this.timer = patientTimer(clock, LIMITS.messageStallMsMax, check);
   }
@@ -254,7 +254,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
 
   private start(call: ServerCall, kind: MethodKind, input: unknown): void {
     this.started = true;
-    this.carryOut(call, kind, input).then(
+    this.execute(call, kind, input).then(
       () => {
         this.measure(call, kind);
         this.finish();
@@ -263,7 +263,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
       (error: unknown) => {
         this.measure(call, kind);
         this.finish();
-        // A handler usually reacts to a cancellation by throwing, which is no failure.
+        // A handler usually reacts to a cancellation by throwing, which is not a failure.
         if (!this.answered) this.answerError(handlerError(error, call.method, this.calls.server.logger));
       },
     );
@@ -275,7 +275,7 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
     if (kind === 'unary') handlerLatency[this.trafficClass].record(clock.nowMs() - call.startedMs);
   }
 
-  private async carryOut(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
+  private async execute(call: ServerCall, kind: MethodKind, input: unknown): Promise<void> {
     const { handler, definition } = call.served;
     const writer = this.writer as MessageWriter;
     const output = handler(input, call);
@@ -378,12 +378,12 @@ export class ServerStreamCall implements StreamHandler, FrameSink, StoppableCall
   }
 
   /** Answers invalid input with an error. The handler may have started with earlier messages. */
-  private refuseInput(error: RpcError): void {
+  private rejectInput(error: RpcError): void {
     this.answerError(this.started ? error.asMaybeExecuted() : error);
   }
 
-  private refuse(why: string): void {
-    this.refuseInput(RpcError.of('MESSAGE_UNDECODABLE', why));
+  private reject(why: string): void {
+    this.rejectInput(RpcError.of('MESSAGE_UNDECODABLE', why));
   }
 
   /** Counts the call as ended. Its handler has finished, or has never started. */

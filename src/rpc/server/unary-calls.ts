@@ -51,12 +51,12 @@ export class UnaryCalls {
           : handler(checked, call);
       if (definition.output !== undefined) output = checkOutput(definition.output, output);
     } catch (error) {
-      this.measureQuick(call);
+      this.measureSync(call);
       this.fail(lane, call, error);
       return;
     }
     if (!isThenable(output)) {
-      this.measureQuick(call);
+      this.measureSync(call);
       this.succeed(lane, call, output);
       return;
     }
@@ -66,7 +66,7 @@ export class UnaryCalls {
       output.listen(stoppable);
       return;
     }
-    // A thenable that is no promise may throw, or call back twice.
+    // A thenable that is not a promise may throw, or call back twice.
     (output instanceof Promise ? output : Promise.resolve(output)).then(
       (value) => stoppable.resolve(value),
       (error: unknown) => stoppable.reject(error),
@@ -81,8 +81,8 @@ export class UnaryCalls {
     else this.succeed(lane, call, outcome);
   }
 
-  /** Records the time of a handler that has answered at once. */
-  private measureQuick(call: ServerCall): void {
+  /** Records the duration of a synchronous handler. */
+  private measureSync(call: ServerCall): void {
     this.record(call, call.served.timer.durationMs(call.startedMs, this.calls.server.clock));
   }
 
@@ -122,7 +122,7 @@ export class UnaryCalls {
     this.reply(lane, call, body, isCompressed);
   }
 
-  /** Compresses a long reply in the background. Until it is sent, the call is in progress and can be stopped. */
+  /** Compresses a large reply in the background. Until it is sent, the call is in flight and can be stopped. */
   private succeedLater(
     lane: ServerLane,
     call: ServerCall,
@@ -172,7 +172,7 @@ export class UnaryCalls {
     lane.error(call.callId, this.calls.server.load, error, this.calls.dialect, this.calls.isIdle);
   }
 
-  /** Ends a call that was cancelled or whose time is over. It is answered at once, and its handler is told. */
+  /** Ends a call that was cancelled or has timed out. It is answered immediately, and its handler is notified. */
   stop(lane: ServerLane, call: ServerCall, stoppable: StoppableCall, error: RpcError): void {
     // The client may use the id again as soon as the call is answered, even if the handler is still running.
     this.calls.forget(call.callId, stoppable);

@@ -9,18 +9,21 @@ export interface EncodedMessage {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
-  /** The bytes of a message that is a `Uint8Array`. They are the caller's, so that a long one is copied only once. */
+  /** The bytes of a message that is a `Uint8Array`. They are the caller's, so that a large one is copied only once. */
   readonly tail: Uint8Array | undefined;
   /** The lowest dialect in which the message is sent without loss. Unless it is `PLAIN`, the encoding depends on the peer. */
   readonly needs: Dialect;
 }
 
-/** An encoded message that stands for its value wherever a message is sent, any number of times. */
+/** An encoded message that can replace its value wherever a message is sent, any number of times. */
 export class CapturedMessage implements EncodedMessage {
   readonly bytes: Buffer;
   readonly start: number;
   end: number;
-  /** The caller's bytes, until {@link detach}. A first attempt that leaves immediately copies these, which is faster than a range. */
+  /**
+   * The caller's bytes, until {@link detach}. A first attempt that is sent immediately copies these, which is faster
+   * than a range.
+   */
   tail: Uint8Array | undefined;
   readonly needs: Dialect;
 

@@ -15,7 +15,7 @@ import {
 import { DIALECT, type Dialect } from './marks.js';
 import { decodeMessage, type EncodedMessage, encodeMessage } from './message.js';
 
-/** @param dialect that of the receiver */
+/** @param dialect the receiver's dialect */
 export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, dialect: Dialect = DIALECT.EXACT): void {
   const encoded = encodeError(error, dialect);
   const size = encoded.end - encoded.start;
@@ -49,7 +49,10 @@ export function readErrorBody(bytes: Buffer, start: number, end: number): RpcErr
   }
 }
 
-/** Details that cannot be sent, or would make the frame too long for a lane, are replaced by `{ omitted }`, which says why. */
+/**
+ * Details that cannot be sent, or would make the frame too large for a lane, are replaced by `{ omitted }`, which gives
+ * the reason.
+ */
 function encodeError(error: RpcError, dialect: Dialect): EncodedMessage {
   const { message, details } = error;
   const fields = {

@@ -17,23 +17,23 @@ export interface FrameSink {
  */
 export type FrameFault = 'tooLong' | 'tooShort' | 'truncated' | 'overBudget';
 
-/** The stream of a reader. It divides long work among turns of the event loop, and limits the memory of its connection. */
+/** The stream of a reader. It spreads work over event-loop iterations, and limits the memory of its connection. */
 export interface FrameSource {
   isTurnOver?(): boolean;
   putBack?(rest: Buffer, fin: boolean): void;
-  /** Returns false when there is no memory for so many bytes more. With a negative number it frees them. */
+  /** Reserves memory, and returns false if there is not enough. A negative number frees it. */
   keep?(bytes: number): boolean;
-  /** The data has completed a long frame, and no further one has begun. */
+  /** The data has completed a large frame, and no further one has begun. */
   longMessageEnded?(): void;
 }
 
 /**
- * Splits the bytes of a stream into frames. A frame that arrives in one piece is not copied. One that arrives in several
- * pieces is collected in a buffer, which grows with the bytes that have arrived: a peer that announces a long frame and
- * sends nothing else costs 1 KiB.
+ * Splits the bytes of a stream into frames. A frame that arrives in one piece is not copied. One that arrives in
+ * several pieces is collected in a buffer, which grows with the bytes that have arrived: a peer that announces a large
+ * frame and sends nothing else costs 1 KiB.
  *
- * A few bytes can take long: 300 compressed ones may become megabytes. So after frames that can have taken long, the reader
- * asks its source whether the turn is over, and then leaves the other frames for a later one.
+ * A few bytes can be expensive: 300 compressed ones may expand to megabytes. So after potentially slow frames, the
+ * reader checks with its source whether the time slice is over, and if so defers the remaining frames.
  */
 export class FrameReader {
   private readonly sink: FrameSink;
@@ -41,12 +41,14 @@ export class FrameReader {
   private partial: Buffer | undefined;
   private partialBytes = 0;
   private readonly source: FrameSource;
-  /** How much was done since the source was last asked, in bytes of uncompressed frames. */
-  private unasked = 0;
-  /** After a turn that was used up, the source is asked after each of so many frames: their handlers may be slow. */
+  /** Work done since the last time-slice check, in bytes of uncompressed frames. */
+  private uncheckedBytes = 0;
+  /**
+   * After an exhausted time slice, this many frames are each followed by a check, because their handlers may be slow.
+   */
   private watchedFrames = 0;
-  /** Whether the present data has completed a long frame. */
-  private hasLongFrame = false;
+  /** Whether the current data has completed a large frame. */
+  private hasLargeFrame = false;
 
   constructor(source: FrameSource, sink: FrameSink, lengthMax: number) {
     this.source = source;
@@ -75,19 +77,19 @@ export class FrameReader {
   }
 
   /**
-   * Reads the next bytes of the stream. Returns a fault if they are invalid; the reader cannot be used after that. Returns
-   * `later` if the source has got some of them back, with `fin`.
+   * Reads the next bytes of the stream. Returns a fault if they are invalid; the reader cannot be used after that.
+   * Returns `later` if some of them, and `fin`, were put back to the source.
    */
   push(data: Buffer, fin: boolean): FrameFault | 'later' | undefined {
     let at = 0;
     const end = data.length;
-    this.hasLongFrame = false;
+    this.hasLargeFrame = false;
     if (this.partialBytes > 0) {
       const used = this.complete(data);
       if (typeof used === 'string') return used;
       if (used < 0) return undefined;
       at = used;
-      if (this.partialBytes === 0 && this.leavesRest(data, at, fin)) return 'later';
+      if (this.partialBytes === 0 && this.defersRest(data, at, fin)) return 'later';
     }
     while (this.partialBytes === 0 && end - at >= LENGTH_FIELD_BYTES) {
       const length = data.readUInt32BE(at);
@@ -97,7 +99,7 @@ export class FrameReader {
       if (next > end) break;
       if (!this.emit(data, at, next)) return undefined;
       at = next;
-      if (this.leavesRest(data, at, fin)) return 'later';
+      if (this.defersRest(data, at, fin)) return 'later';
     }
     return this.keepRest(data, at, fin);
   }
@@ -105,7 +107,7 @@ export class FrameReader {
   /** Keeps the beginning of a frame until the rest arrives. */
   private keepRest(data: Buffer, at: number, fin: boolean): FrameFault | undefined {
     if (at < data.length && !this.append(data, at, data.length)) return 'overBudget';
-    if (this.hasLongFrame && this.partialBytes === 0) this.source.longMessageEnded?.();
+    if (this.hasLargeFrame && this.partialBytes === 0) this.source.longMessageEnded?.();
     return fin && this.partialBytes > 0 ? 'truncated' : undefined;
   }
 
@@ -114,11 +116,11 @@ export class FrameReader {
     return length < FRAME_HEADER_BYTES - LENGTH_FIELD_BYTES ? 'tooShort' : undefined;
   }
 
-  /** Puts back what comes after a frame, if the turn is over. */
-  private leavesRest(data: Buffer, at: number, fin: boolean): boolean {
-    if ((this.unasked < ASK_AFTER_BYTES && this.watchedFrames === 0) || at === data.length) return false;
+  /** Puts back the bytes after a frame if the time slice is over. */
+  private defersRest(data: Buffer, at: number, fin: boolean): boolean {
+    if ((this.uncheckedBytes < CHECK_AFTER_BYTES && this.watchedFrames === 0) || at === data.length) return false;
     if (this.watchedFrames > 0) this.watchedFrames -= 1;
-    this.unasked = 0;
+    this.uncheckedBytes = 0;
     if (this.source.isTurnOver?.() !== true) return false;
     this.watchedFrames = WATCHED_FRAMES;
     this.source.putBack?.(data.subarray(at), fin);
@@ -126,8 +128,8 @@ export class FrameReader {
   }
 
   private emit(data: Buffer, at: number, next: number): boolean {
-    this.unasked += (data[at + 5] ?? 0) & FLAG.COMPRESSED ? ASK_AFTER_BYTES : next - at + HANDLER_BYTES;
-    if (next - at >= LONG_FRAME_BYTES) this.hasLongFrame = true;
+    this.uncheckedBytes += (data[at + 5] ?? 0) & FLAG.COMPRESSED ? CHECK_AFTER_BYTES : next - at + HANDLER_BYTES;
+    if (next - at >= LARGE_FRAME_BYTES) this.hasLargeFrame = true;
     return this.sink.onFrame(
       data[at + 4] ?? 0,
       data[at + 5] ?? 0,
@@ -185,33 +187,33 @@ export class FrameReader {
   }
 }
 
-/** Room for the head of a frame, because many messages have a round number of bytes. */
-const FRAME_ROOM_BYTES = 256;
+/** Extra space for the frame header, because many messages have a round size. */
+const HEADROOM_BYTES = 256;
 /**
- * Blocks for incomplete frames. Most deliveries split a frame when messages have some kilobytes. The blocks are reused,
+ * Blocks for incomplete frames. Most deliveries split a frame when messages are a few kilobytes. The blocks are reused,
  * because allocating one each time costs more than the copy: memory outside the heap also triggers garbage collection.
  */
 const spare = new BlockPools([
-  [16 * 1024 + FRAME_ROOM_BYTES, 64],
-  [64 * 1024 + FRAME_ROOM_BYTES, 16],
-  [256 * 1024 + FRAME_ROOM_BYTES, 8],
-  [1024 * 1024 + FRAME_ROOM_BYTES, 2],
-  [4 * 1024 * 1024 + FRAME_ROOM_BYTES, 1],
+  [16 * 1024 + HEADROOM_BYTES, 64],
+  [64 * 1024 + HEADROOM_BYTES, 16],
+  [256 * 1024 + HEADROOM_BYTES, 8],
+  [1024 * 1024 + HEADROOM_BYTES, 2],
+  [4 * 1024 * 1024 + HEADROOM_BYTES, 1],
 ]);
-/** Frames are decoded and handled in about a microsecond per hundred bytes, and the question costs a tenth of one. */
-const ASK_AFTER_BYTES = 16 * 1024;
-/** What a frame counts in addition to its bytes, for its handler. */
+/** Frames are decoded and handled at about 1 µs per 100 bytes, and a time-slice check costs 0.1 µs. */
+const CHECK_AFTER_BYTES = 16 * 1024;
+/** The cost of a frame's handler, in bytes, added to the frame's size. */
 const HANDLER_BYTES = 1024;
 const WATCHED_FRAMES = 16;
 /** A window hardly ever ends exactly where such a frame does. */
-const LONG_FRAME_BYTES = 4_096;
+const LARGE_FRAME_BYTES = 4_096;
 const SMALL_BYTES = 1024;
 /** Blocks up to this size are used for frames of any length. */
-const ANY_FRAME_BLOCK_BYTES_MAX = 256 * 1024 + FRAME_ROOM_BYTES;
+const ANY_FRAME_BLOCK_BYTES_MAX = 256 * 1024 + HEADROOM_BYTES;
 
 /**
- * Returns a buffer for at least `needed` bytes: a small one, then a reused block, then one of twice the present size, but
- * not longer than the frame if its size is known.
+ * Returns a buffer for at least `needed` bytes: a small one, then a reused block, then one of twice the current size,
+ * but not larger than the frame if its size is known.
  */
 function blockFor(needed: number, presentBytes: number, sizeHint: number): Buffer {
   if (needed <= SMALL_BYTES) return Buffer.allocUnsafe(SMALL_BYTES);

@@ -25,9 +25,9 @@ export const FRAME = {
   HELLO: 0x01,
   /** The server's answer, first on the control lane. */
   HELLO_ACK: 0x02,
-  /** The sender takes no new calls on this connection; those in progress are finished. */
+  /** The sender accepts no new calls on this connection, and finishes those in flight. */
   GOING_AWAY: 0x03,
-  /** The server is alive and has nothing to say at the moment. Sent to clients with the feature `heartbeat`. */
+  /** The server is alive and has nothing to send. Sent to clients with the feature `heartbeat`. */
   HEARTBEAT: 0x04,
   REQUEST: 0x10,
   REPLY: 0x11,
@@ -53,19 +53,19 @@ export const FLAG = {
   HEADERS: 0x02,
   /** REQUEST, REPLY, MESSAGE: the payload is compressed. */
   COMPRESSED: 0x04,
-  /** CANCEL: the caller's time is over, so the handler hears `DEADLINE`. */
+  /** CANCEL: the caller's deadline has passed, so the handler receives `DEADLINE`. */
   LATE: 0x08,
 } as const;
 
-/** The first byte of every stream says what the stream is; the second its traffic class. */
+/** The first byte of every stream is its kind, and the second its traffic class. */
 export const STREAM_KIND = {
   /** The control lane: exactly one, stream 0, opened by the client. */
   CONTROL_LANE: 0x01,
-  /** A lane for requests and replies; the client opens as many as it likes. */
+  /** A lane for requests and replies; the client chooses how many to open. */
   DATA_LANE: 0x02,
   /** One call: OPEN, then messages. */
   CALL: 0x03,
-  /** Unidirectional, from the server: one REPLY that is too long for its lane. */
+  /** Unidirectional, from the server: one REPLY that is too large for its lane. */
   REPLY: 0x04,
   // 0x05 is reserved: version 0.2.0 uses it for the feature `fetch`.
 } as const;
@@ -98,8 +98,8 @@ export function abandonFrame(out: SendBuffer, mark: number): void {
 }
 
 /**
- * Makes the receiver skip a complete frame that still waits in `out`. Its bytes are sent all the same, because the offsets
- * of later frames must not change.
+ * Makes the receiver skip a complete frame that still waits in `out`. Its bytes are sent anyway, because the offsets of
+ * later frames must not change.
  */
 export function withdrawFrame(out: SendBuffer, mark: number): void {
   out.bytes[out.start + mark + LENGTH_FIELD_BYTES] = FRAME.WITHDRAWN;
@@ -126,7 +126,7 @@ export function writePreamble(out: SendBuffer, kind: number, trafficClass: numbe
 /** Largest `length` of a frame on a lane. */
 export const LANE_LENGTH_MAX = LIMITS.laneFrameBytesMax - LENGTH_FIELD_BYTES;
 
-/** The room for the payload in a lane's frame, with the longest method name and headers. */
+/** Maximum payload size of a lane frame, allowing for the longest method name and headers. */
 export const LANE_PAYLOAD_MAX =
   LIMITS.laneFrameBytesMax - (FRAME_HEADER_BYTES + 4 + 1 + LIMITS.methodNameBytesMax + 2 + LIMITS.headersBytesMax);
 
@@ -234,7 +234,7 @@ export function wireTimeout(deadlineMs: number, nowMs: number): number {
   return Math.min(0xffff_ffff, Math.max(1, Math.ceil(deadlineMs - nowMs)));
 }
 
-/** Headers need an encoder of their own, because they are written while the result of the payload's encoder is in use. */
+/** Headers need a dedicated encoder, because they are written while the result of the payload's encoder is in use. */
 const encoder = new MessageEncoder();
 
 /**

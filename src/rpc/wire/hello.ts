@@ -1,17 +1,18 @@
 /**
- * The handshake of the application: HELLO from the client as the first frame on the control lane, HELLO_ACK in answer.
- * Both bodies are MessagePack maps; unknown keys are ignored, so that newer nodes can say more. The client offers all
- * versions that it speaks, and the server chooses the best one that it speaks too. A feature is used only if both name it.
+ * The application handshake: the client sends HELLO as the first frame on the control lane, and the server replies with
+ * HELLO_ACK. Both bodies are MessagePack maps; unknown keys are ignored, so that newer nodes can add fields. The client
+ * offers all versions that it supports, and the server chooses the best common one. A feature is used only if both
+ * sides advertise it.
  */
 import { isRecord, LIMITS, NODE_ROLES, type NodeId, type NodeRole, nodeId, RpcError } from '../../base/index.js';
 import { DIALECT, type Dialect } from './marks.js';
 
-/** The versions of the wire protocol that this code speaks, the best one first. All of them use the same ALPN. */
+/** The versions of the wire protocol that this code supports, the best one first. All of them use the same ALPN. */
 export const PROTOCOL_VERSIONS: readonly number[] = [1];
 
 export const ALPN = 'flotilla/1';
 
-/** A client with this feature takes anything that arrives on a connection for a sign of life of all its streams. */
+/** A client with this feature treats anything that arrives on a connection as a heartbeat for all its streams. */
 export const HEARTBEAT_FEATURE = 'heartbeat';
 
 /** A peer with this feature decodes the marks of a `Set` and a `Map`. Use {@link dialectOf} to test for it. */
@@ -34,7 +35,7 @@ export interface Hello {
   readonly features: readonly string[];
   readonly id: NodeId;
   readonly role: NodeRole;
-  /** Length of the longest message that the sender accepts, after decompression. */
+  /** Maximum size of a message that the sender accepts, after decompression. */
   readonly messageBytesMax: number;
 }
 
@@ -78,14 +79,14 @@ export function parseHelloAck(value: unknown): HelloAck {
   };
 }
 
-/** Returns the best version that both sides speak. */
+/** Returns the best version that both sides support. */
 export function chooseVersion(offered: readonly number[]): number | undefined {
   return PROTOCOL_VERSIONS.find((version) => offered.includes(version));
 }
 
 /**
- * Which marks the sender of a hello decodes. Version 0.2.0 decodes those of a `Set` and a `Map` without naming the feature. It
- * always names `heartbeat`, which version 0.1.0 does not have.
+ * Which marks the sender of a hello decodes. Version 0.2.0 decodes those of a `Set` and a `Map` without advertising the
+ * feature. It always advertises `heartbeat`, which version 0.1.0 does not have.
  */
 export function dialectOf({ features }: Pick<Hello, 'features'>): Dialect {
   if (features.includes(EXACT_FEATURE)) return DIALECT.EXACT;

@@ -1,6 +1,6 @@
 /**
- * A mark is an extension of one zero byte that says what the value behind it stands for (book: wire protocol, "Messages"). Marks
- * carry what plain MessagePack, or the decoder of msgpackr, would change.
+ * A mark is an extension of one zero byte that gives the type of the value after it (book: wire protocol, "Messages").
+ * Marks carry what plain MessagePack, or the decoder of msgpackr, would change.
  */
 import { addExtension } from 'msgpackr';
 
@@ -27,8 +27,8 @@ export const MARK = {
   /** Before an array of alternating keys and values: an object with the key `__proto__`, which msgpackr renames in a map. */
   OBJECT: 0x6f,
   /**
-   * Before an array of strings and UTF-16 code units: a string with a lone surrogate, which UTF-8 cannot express, or with a leading
-   * U+FEFF, which msgpackr takes for a byte order mark.
+   * Before an array of strings and UTF-16 code units: a string with a lone surrogate, which UTF-8 cannot express, or
+   * with a leading U+FEFF, which msgpackr treats as a byte order mark.
    */
   STRING: 0x75,
 } as const;

@@ -1,11 +1,11 @@
 /**
- * Checks MessagePack bytes before they are decoded (MessagePack specification, "Formats"). The decoder alone would build
- * `Error`, `RegExp`, `Set`, typed-array and record objects from extension types, recurse as deep as the bytes say, and
+ * Validates MessagePack bytes before they are decoded (MessagePack specification, "Formats"). The decoder alone would
+ * build `Error`, `RegExp`, `Set`, typed-array and record objects from extension types, recurse to any depth, and
  * allocate an array of the announced length.
  *
  * The check neither recurses nor allocates. It accepts a single value that fills the bytes exactly, is nested no deeper
- * than `LIMITS.messageDepthMax`, contains at most `LIMITS.messageElementsMax` values, has only strings and integers as map
- * keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks before their kind of value. Values
+ * than `LIMITS.messageDepthMax`, contains at most `LIMITS.messageElementsMax` values, has only strings and integers as
+ * map keys, and no extension type but -1 (timestamp), 0 (undefined) and the marks before their kind of value. Values
  * that the decoder builds slowly count several times, so that no message blocks the event loop for long.
  */
 import { LIMITS } from '../../base/index.js';
@@ -40,8 +40,8 @@ fillTables();
 
 /**
  * How many values a slow one counts as. Measured on one core: a message of nothing but 1-character strings decodes in
- * 0.03 us per value, of empty maps in 0.3, of dates in 0.4, of empty binaries in 0.6 to 1.5; a key of a map of 249,000
- * different ones takes 0.9.
+ * 0.03 us per value, of empty maps in 0.3, of dates in 0.4, of empty binaries in 0.6 to 1.5; a key of a map with
+ * 249,000 distinct keys takes 0.9.
  */
 const MAP_COST = 3;
 const DATE_COST = 4;
@@ -61,8 +61,8 @@ export const CAPACITY = {
 export const WEIGHT_PER_BYTE_MAX = Math.max(BINARY_COST, LARGE_MAP_KEY_COST + 2) / 2;
 
 /**
- * A number in a `Set`, or as the key of a `Map`, takes up to 5 ns for each other one, because their hashes can be chosen to be
- * equal. So each counts as one value more for this many others.
+ * A number in a `Set`, or as the key of a `Map`, takes up to 5 ns per other number, because a sender can force hash
+ * collisions. So each costs one extra value per this many others.
  */
 const NUMBERS_PER_COST = 32;
 
@@ -139,7 +139,7 @@ export function checkMessage(bytes: Uint8Array, start: number, end: number): Mes
         next = IN_ARRAY;
       } else {
         const values = shape === MAP ? 2 * size : size;
-        // Each value takes at least one byte, so a count above the number of remaining bytes is false.
+        // Each value takes at least one byte, so a count above the number of remaining bytes is invalid.
         if (values > end - at) return 'truncated';
         if (depth === LIMITS.messageDepthMax) return 'tooDeep';
         if (shape === MAP || next === IN_OBJECT) {
@@ -165,14 +165,14 @@ function finished(at: number, end: number, budget: number): MessageFault | undef
   return at === end ? undefined : 'trailing';
 }
 
-/** Reads a big-endian length. Bytes behind the end count as zero; the caller finds out that the message is truncated. */
+/** Reads a big-endian length. Bytes past the end count as zero; the caller detects that the message is truncated. */
 function lengthField(bytes: Uint8Array, at: number, width: number): number {
   let value = 0;
   for (let i = 0; i < width; i++) value = value * 256 + (bytes[at + i] ?? 0);
   return value;
 }
 
-/** Returns what the array behind the mark at `at` becomes, and `IN_ARRAY` when there is no mark or no array. */
+/** Returns what the array after the mark at `at` becomes, and `IN_ARRAY` when there is no mark or no array. */
 function markedArray(bytes: Uint8Array, at: number): number {
   if (bytes[at + 1] !== 0 || shapes[bytes[at + 2] ?? 0] !== ARRAY) return IN_ARRAY;
   switch (bytes[at]) {

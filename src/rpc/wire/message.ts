@@ -32,9 +32,9 @@ const IN_PLACE = REUSE_BUFFER_MODE | RESET_BUFFER_MODE;
 /**
  * Given to msgpackr after every encoding. All packers of a process share one target buffer. If that were our scratch
  * buffer, a packer of the application would return slices of it, which our next encoding overwrites. This buffer is too
- * small for any message (msgpackr wants slightly more than 2,048 bytes), so the next packer allocates its own.
+ * small for any message (msgpackr requires slightly more than 2,048 bytes), so the next packer allocates its own.
  */
-const NO_ROOM = Buffer.allocUnsafeSlow(1_024);
+const TOO_SMALL = Buffer.allocUnsafeSlow(1_024);
 
 /** Each encoder has its own buffer, so the result of one stays valid while another one encodes. */
 export class MessageEncoder {
@@ -52,9 +52,9 @@ export class MessageEncoder {
    * Returns a reused object that refers to the encoder's buffer. It is valid until the next call.
    *
    * @param name what the value is called in errors
-   * @param dialect that of the receiver
-   * @throws RpcError `INPUT_INVALID` with the path to a value that cannot be sent, such as a function; `MESSAGE_TOO_LARGE` when
-   * there are too many values
+   * @param dialect the receiver's dialect
+   * @throws RpcError `INPUT_INVALID` with the path to a value that cannot be sent, such as a function;
+   *   `MESSAGE_TOO_LARGE` when there are too many values
    */
   encode(value: unknown, name = 'input', dialect: Dialect = DIALECT.EXACT): EncodedMessage {
     if (value instanceof CapturedMessage) {
@@ -91,7 +91,7 @@ export class MessageEncoder {
     try {
       target = packr.pack(value, IN_PLACE) as PackedBuffer;
     } finally {
-      packr.useBuffer(NO_ROOM);
+      packr.useBuffer(TOO_SMALL);
     }
     result.bytes = target;
     result.start = target.start;
@@ -101,7 +101,7 @@ export class MessageEncoder {
     return result;
   }
 
-  /** Encodes a message that consists of bytes only, which is common in applications with an encoding of their own. */
+  /** Encodes a message that consists of bytes only, which is common in applications with a custom encoding. */
   private encodeBytes(value: Uint8Array): EncodedMessage {
     const size = value.length;
     const target = this.scratch;
@@ -116,7 +116,7 @@ export class MessageEncoder {
       target[0] = 0xc6;
       at = target.writeUInt32BE(size, 1);
     }
-    // Not the reused object, so that a long message does not stay in memory.
+    // Not the reused object, so that a large message does not stay in memory.
     return { bytes: target, start: 0, end: at, tail: value, needs: DIALECT.PLAIN };
   }
 }
@@ -134,13 +134,13 @@ export function encodeMessage(value: unknown, name?: string, dialect?: Dialect):
 }
 
 /**
- * Returns what stands for the present state of a message until it is sent: its encoding, or the value itself if that cannot change.
+ * Snapshots a message until it is sent. Returns its encoding, or the value itself if that cannot change.
  *
  * @throws RpcError as {@link MessageEncoder.encode}
  */
 export function captureMessage(value: unknown, name = 'input'): unknown {
   const message = beginCapture(value, name);
-  // What was captured before is ended by whoever began it.
+  // A message that was already captured is ended by whoever began its capture.
   if (message !== value) endCapture(message);
   return message;
 }

@@ -17,7 +17,7 @@ export function isPlain(value: unknown, depth = 0): boolean {
 function isPlainObject(value: object, depth: number): boolean {
   // msgpackr chooses by this property, even if it is a key of the data.
   const type = value.constructor;
-  // Iterators inherit the one of plain objects, but have a tag.
+  // Iterators inherit the constructor of plain objects, but have a tag.
   if (type === Object && (value as { [Symbol.toStringTag]?: string })[Symbol.toStringTag] === undefined) {
     let count = 0;
     for (const key in value) {
@@ -50,7 +50,7 @@ const MAP_16_KEYS_MAX = 0xffff;
 export class Translation {
   /** The lowest dialect in which the message is sent without loss. */
   needs: Dialect = DIALECT.PLAIN;
-  /** Where the value is that is being copied: keys and indices. */
+  /** The path of the value that is being copied: keys and indices. */
   private readonly path: (string | number)[] = [];
   private readonly name: string;
   private readonly dialect: Dialect;
@@ -239,7 +239,7 @@ export function typeOf(value: object): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
-/** Says what an object is that cannot be sent, whatever its fields; `undefined` for others. */
+/** Names the kind of an object that can never be sent, whatever its fields; `undefined` for other objects. */
 function unsendableKind(value: object, type: string): string | undefined {
   if (type === 'Error' || value instanceof Error) return 'an Error';
   if (type === 'Promise') return 'a promise';
