@@ -5,31 +5,34 @@ import type { WatchMessage } from './protocol/watch-codec.js';
 import type { AskedConsistency } from './read-policy.js';
 
 /**
- * Executes the requests of `Metadata`: over the network at a client (`RemoteBackend`), in the same process at a
- * director (`LocalBackend`). Each method makes one attempt; the caller decides whether to try again.
+ * Executes the requests of `Metadata`: over the network on a client (`RemoteBackend`), in-process on a director
+ * (`LocalBackend`). Each method makes one attempt; the caller decides whether to retry.
  */
 export interface MetadataBackend {
   /**
-   * Proposes an encoded request. Resolves with the bytes of the reply, which may be an error answer.
+   * Proposes an encoded request. Resolves with the encoded reply, which may be an error reply.
    *
-   * @param timeoutMs above 0
+   * @param timeoutMs greater than 0
    */
   execute(request: Uint8Array, timeoutMs: number, settle: CommandSettle, priority: WritePriority): void;
   /**
-   * Proposes a put that may share one call with other puts; an error of that call is reported to all of them. Missing
-   * where requests need no calls.
+   * Proposes a put that may be batched with other puts in one call; if that call fails, all of them fail. Not
+   * implemented by backends that make no network calls.
    *
    * @throws RpcError `KV_INVALID` when the put cannot be encoded
    */
   executeShared?(put: SharedPut, timeoutMs: number, priority: WritePriority): void;
-  /** Reads a range. Resolves with the bytes of the reply, which may be an error answer. */
+  /** Reads a range. Resolves with the encoded reply, which may be an error reply. */
   range(request: Uint8Array, consistency: AskedConsistency, timeoutMs: number, settle: CommandSettle): void;
-  /** Yields the messages of a watch; read them at once. Throws when the watch breaks, and may throw when `signal` is aborted. */
+  /**
+   * Yields the messages of a watch; start iterating immediately. Throws when the watch fails, and may throw when
+   * `signal` is aborted.
+   */
   watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage>;
   close(): Promise<void>;
 }
 
-/** A put that may be sent in one list with others; see `countPuts`. */
+/** A put that may be batched with others; see `countPuts`. */
 export interface SharedPut extends CommandSettle {
   /** Upper bound for the length of the encoded request. */
   readonly bytesMax: number;
@@ -39,13 +42,13 @@ export interface SharedPut extends CommandSettle {
    * Called with the encoded request before it is sent alone, and before `reject`, so that a retry sends the same bytes.
    */
   keep(request: Uint8Array): void;
-  /** Like `resolve`, for a reply that lies in `replies` from byte `from` up to byte `to`. */
+  /** Like `resolve`, for the reply in bytes `from` to `to` of `replies`. */
   resolveFrom(replies: Uint8Array, from: number, to: number): void;
 }
 
 export interface MetadataWatchRequest {
   readonly range: KeyRange;
-  /** First revision whose events are wanted. `undefined`: everything that changes after what is acknowledged now. */
+  /** The first revision to deliver. `undefined`: all changes after the writes acknowledged so far. */
   readonly fromRevision: number | undefined;
   readonly withPrevious: boolean;
 }

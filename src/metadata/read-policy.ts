@@ -3,7 +3,7 @@ import type { Consistency } from '../raft/index.js';
 /** The consistency that a read asks for; `default` leaves the choice to the director. */
 export type AskedConsistency = Consistency | 'default';
 
-/** Which consistency users' reads get. Configure it alike at all directors. */
+/** The consistency of users' reads. Configure it identically on all directors. */
 export interface ReadPolicy {
   /** Consistency of reads that do not ask for one. */
   readonly defaultConsistency: Consistency;

@@ -3,9 +3,9 @@ import { bidiStream, defineService, serverStream, unary } from '../rpc/index.js'
 
 const watchStartSchema = v.object({
   from: v.string(),
-  /** Missing: the range has no end. */
+  /** Omitted: the range has no upper bound. */
   to: v.optional(v.string()),
-  /** Missing: only what changes from now on is sent. */
+  /** Omitted: only future changes are sent. */
   fromRevision: v.optional(v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
   withPrevious: v.boolean(),
 });
@@ -19,7 +19,7 @@ export interface LeaderRequest {
   readonly former?: string;
 }
 
-/** The leader as one director knows it. */
+/** The leader, as known to one director. */
 export interface LeaderReply {
   /** `HOST:PORT` of the leader; missing while it is not known. */
   readonly leader?: string | undefined;
@@ -29,18 +29,19 @@ export interface LeaderReply {
 }
 
 /**
- * The metadata store as every director serves it, to every node of the cluster, with a user's rights.
+ * The metadata store as every director serves it, to every node of the cluster, with user permissions.
  *
  * - `execute` takes an encoded request (`encodeRequest`) and returns the bytes of its reply
  * - `executeAll` takes a list (`encodeByteList`) of puts (see `countPuts`) and returns the list of their replies. At
  *   the leader they share a log entry. After an error some of the puts may have been executed
  * - `range` takes one byte for the consistency (its index in `CONSISTENCIES`), then an encoded request for a range
- * - `watchMany` carries all watches of a client: messages of `encodeWatchRequests` in, and of `encodeWatchDeliveries` out
- * - `watch` streams the messages of one watch (`encodeWatchMessage`). Earlier versions have only this method
- * - `leader` returns who leads, and all directors
+ * - `watchMany` carries all watches of a client: messages of `encodeWatchRequests` in, and of `encodeWatchDeliveries`
+ *   out
+ * - `watch` streams the messages of one watch (`encodeWatchMessage`). Older versions have only this method
+ * - `leader` returns the leader and all directors
  *
  * A director that needed the leader for a reply names it in the header `flotilla-leader: HOST:PORT`, so that clients
- * call the leader directly from then on.
+ * call the leader directly afterwards.
  */
 export const MetadataService = defineService('flotilla.metadata', {
   execute: { ...unary<Uint8Array, Uint8Array>(), forUsers: true },

@@ -6,35 +6,35 @@ import type { HeldLeases } from './recipes/held-leases.js';
 import type { Transaction, TransactionResult } from './transaction.js';
 import type { MetadataWatch, WatchKeysOptions } from './watch.js';
 
-/** Options that every call has. */
+/** Options common to all calls. */
 export interface MetadataCallOptions {
   /** Timeout of the whole call in milliseconds, retries included. Default 10,000. */
   readonly timeoutMs?: number | undefined;
-  /** Stops waiting for the call. A write may be executed nevertheless. */
+  /** Stops waiting for the call. A write may still be executed. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface ReadOptions extends MetadataCallOptions {
   /**
-   * How recent the answer has to be. Default: what the directors are configured with, which is `linearizable` unless
-   * changed. Any director answers an `eventual` read at once.
+   * How fresh the result must be. Default: the directors' setting, which is `linearizable` unless configured. Any
+   * director answers an `eventual` read immediately, possibly with stale data.
    */
   readonly consistency?: Consistency | undefined;
-  /** Reads the state as it was after this revision, if the history reaches back that far. Default: the latest state. */
+  /** Reads the state as of this revision, unless it has been compacted. Default: the latest state. */
   readonly revision?: number | undefined;
 }
 
 export interface WriteOptions extends MetadataCallOptions {
   /**
-   * Executes the write once, however often it has to be sent (default). False saves the store a little memory and work
-   * for each write. Then the loss of a connection or a leader is an error (`PROPOSAL_UNKNOWN`, `CONNECTION_LOST`) that
-   * the caller has to deal with.
+   * Executes the write exactly once, however often it is retried (default). `false` saves the store a little memory and
+   * work per write, but the caller must then handle the loss of a connection or leader (`PROPOSAL_UNKNOWN`,
+   * `CONNECTION_LOST`).
    */
   readonly exactlyOnce?: boolean | undefined;
   /**
-   * Default `normal`. The directors execute `high` writes before others that wait. Use `low` for imports and other work that
-   * may take its time: other writes hardly notice it, and locks and leases are never kept waiting. It is slower while others
-   * write too, so give it a longer `timeoutMs`.
+   * Default `normal`. Directors execute `high` writes before other queued writes. Use `low` for imports and other
+   * background work: it barely affects other writes and never delays locks and leases. It is slower under concurrent
+   * writes, so give it a longer `timeoutMs`.
    */
   readonly priority?: WritePriority | undefined;
 }
@@ -44,7 +44,7 @@ export interface PutOptions extends WriteOptions {
    * The key is deleted when this lease (or the one with this id) ends. Default: none, even if the key had one before.
    */
   readonly lease?: number | { readonly id: number } | undefined;
-  /** Returns the entry that was there before. */
+  /** Returns the previous entry. */
   readonly returnPrevious?: boolean | undefined;
 }
 
@@ -75,13 +75,13 @@ export interface RangeKeysOptions extends ReadOptions {
 export interface RangeResult {
   /** In key order. */
   readonly items: readonly MetadataEntry[];
-  /** There are keys after the last item; `entries` reads them all. */
+  /** More keys follow the last item; `entries` reads them all. */
   readonly more: boolean;
-  /** The store's revision at the time of the read. A watch from the next revision on misses nothing. */
+  /** The store's revision at the time of the read. A watch that starts at the next revision misses no events. */
   readonly revision: number;
 }
 
-/** The methods of `Metadata` that locks and elections are made of. */
+/** The methods of `Metadata` that locks and elections are built on. */
 export interface MetadataApi {
   /** @internal */
   readonly heldLeases?: HeldLeases;

@@ -3,22 +3,22 @@ import { isBytes } from '../../rpc/index.js';
 import { textOfKey } from '../protocol/key-text.js';
 import type { KeyValue } from '../protocol/key-value.js';
 
-/** A value to be stored: bytes as they are, text as UTF-8, and `{ json: value }` as JSON. */
+/** A value to store. Bytes are stored unchanged, strings as UTF-8, and `{ json: value }` as JSON. */
 export type MetadataValue = Uint8Array | string | { readonly json: unknown };
 
-/** A key with its value, as it was at one revision. */
+/** A key and its value at one revision. */
 export class MetadataEntry {
-  /** Bytes that are not UTF-8, as clients of etcd may write them, appear as U+FFFD. */
+  /** Invalid UTF-8, which etcd clients may write, appears as U+FFFD. */
   readonly key: string;
-  /** Empty when only keys were asked for. Must not be changed. */
+  /** Empty if only keys were requested. Must not be modified. */
   readonly value: Uint8Array;
-  /** The revision that created the key; if it was deleted since, the one that created it again. */
+  /** The revision at which the key was last created. */
   readonly createRevision: number;
-  /** The revision of this value. Compare it in a transaction in order to change only what was read. */
+  /** The revision that last modified the key. Compare it in a transaction for a compare-and-swap. */
   readonly modRevision: number;
-  /** 1 when the key was created, then one more with every change. */
+  /** 1 when the key is created, incremented by every change. */
   readonly version: number;
-  /** The lease that the key is deleted with; 0 for none. */
+  /** The lease that the key is attached to; 0 for none. */
   readonly lease: number;
 
   constructor(item: KeyValue) {
@@ -35,7 +35,7 @@ export class MetadataEntry {
     return Buffer.from(this.value.buffer, this.value.byteOffset, this.value.byteLength).toString('utf8');
   }
 
-  /** The value as JSON. Checking its shape is up to the caller. @throws SyntaxError */
+  /** The value as JSON. Its shape is not validated. @throws SyntaxError */
   json<T = unknown>(): T {
     return JSON.parse(this.text()) as T;
   }
@@ -45,7 +45,7 @@ export function entryOf(item: KeyValue | undefined): MetadataEntry | undefined {
   return item === undefined ? undefined : new MetadataEntry(item);
 }
 
-/** Returns new bytes, which later changes of `value` do not affect. @throws RpcError `KV_INVALID` */
+/** Returns a copy, so `value` may be modified afterwards. @throws RpcError `KV_INVALID` */
 export function bytesOfValue(value: MetadataValue): Uint8Array {
   if (typeof value === 'string') return Buffer.from(value);
   if (isBytes(value)) return Buffer.from(value);

@@ -3,8 +3,8 @@ import { keyOfText } from '../protocol/key-text.js';
 import { type KeyRange, prefixRange, singleKey } from '../protocol/key-value.js';
 
 /**
- * Selects keys: one by its name; all that begin with a prefix (`''` for all keys); or those from `from` (included) to
- * `to` (excluded; missing for no end), in the order of their UTF-8 bytes.
+ * Selects a single key, all keys with a prefix (`''` for all keys), or the keys from `from` (inclusive) to `to`
+ * (exclusive; omit it for no upper bound) in UTF-8 byte order.
  */
 export type KeySelector =
   | string
@@ -24,7 +24,7 @@ export function keyRangeOf(keys: KeySelector): KeyRange {
   return { from: keyOfText(from), to: to === undefined ? undefined : keyOfText(to) };
 }
 
-/** The key of a text, as commands name it. @throws RpcError `KV_INVALID` */
+/** Converts text to the key form that commands use. @throws RpcError `KV_INVALID` */
 export function keyOf(text: string): string {
   return keyOfText(checkedKey(text));
 }

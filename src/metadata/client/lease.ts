@@ -7,14 +7,14 @@ export interface LeaseHost {
 }
 
 /**
- * A lease that is kept alive until it is revoked. Keys that were put under it are deleted when it ends.
+ * A lease that is kept alive until it is revoked. The keys attached to it are deleted when it ends.
  *
- * `lost` is aborted before the lease can have ended at the cluster. The client counts from the moment at which it sent
- * the last successful renewal, by its own monotonic clock, and allows for clocks of different speed. A process that was
- * suspended notices the loss late. So use a fencing token, not `lost`, to protect what must not happen twice.
+ * `lost` is aborted before the lease can expire in the cluster. The client measures from the moment it sent the last
+ * successful renewal, using its monotonic clock and allowing for clock drift. A suspended process detects the loss
+ * late, so use a fencing token, not `lost`, to protect work that must not happen twice.
  */
 export class MetadataLease implements AsyncDisposable {
-  /** The id for `put`. It is never used for another lease. */
+  /** The id for `put`. It is never reused. */
   readonly id: number;
   readonly ttlMs: number;
   /**
@@ -30,7 +30,7 @@ export class MetadataLease implements AsyncDisposable {
   private renewal: Timer;
   private expiry: Timer;
 
-  /** @param sentAtMs clock time before the request for the lease was sent */
+  /** @param sentAtMs clock time just before the lease was requested */
   constructor(host: LeaseHost, id: number, ttlMs: number, sentAtMs: number) {
     this.host = host;
     this.id = id;
@@ -41,12 +41,14 @@ export class MetadataLease implements AsyncDisposable {
     this.expiry = this.armExpiry();
   }
 
-  /** Whether the lease certainly exists now. It is computed from the clock, so it is right even if timers are late. */
+  /**
+   * Whether the lease is guaranteed to exist now. Computed from the clock, so it is correct even if timers fire late.
+   */
   get isHeld(): boolean {
     return this.remainingMs > 0;
   }
 
-  /** How long the lease certainly exists without a renewal, in milliseconds; 0 when it is lost or revoked. */
+  /** How long the lease is guaranteed to exist without a renewal, in milliseconds; 0 when it is lost or revoked. */
   get remainingMs(): number {
     if (this.lost.aborted || this.revoking !== undefined) return 0;
     return Math.max(0, this.safeUntilMs - this.host.clock.nowMs());
@@ -55,14 +57,14 @@ export class MetadataLease implements AsyncDisposable {
   /**
    * Ends the lease and deletes its keys; if the cluster cannot be reached, the lease ends when it expires. Idempotent.
    *
-   * @throws RpcError `NO_LEADER`, and others of writes that fail
+   * @throws RpcError `NO_LEADER`, or any other write error
    */
   revoke(): Promise<void> {
     this.revoking ??= this.revokeOnce();
     return this.revoking;
   }
 
-  /** Revokes the lease without being asked by its holder, which is notified through `lost` first. @internal */
+  /** Revokes the lease on behalf of its holder, which is first notified through `lost`. @internal */
   surrender(): Promise<void> {
     if (this.revoking === undefined) this.lose('was revoked because the node is draining');
     return this.revoke();
@@ -123,9 +125,7 @@ export class MetadataLease implements AsyncDisposable {
   }
 }
 
-/**
- * Covers rounding, and a cluster clock that is faster than the client's. Clocks of working machines differ far less.
- */
+/** Covers rounding and a cluster clock that runs faster than the client's. Normal clock drift is far smaller. */
 function marginMs(ttlMs: number): number {
   return ttlMs * 0.05;
 }

@@ -42,38 +42,38 @@ export interface MetadataDependencies {
   readonly logger: Logger;
 }
 
-/** The call that a handler serves while it uses the store. */
+/** The RPC whose handler is using the store. */
 export type OuterCall = Pick<CallContext, 'remainingMs' | 'signal'>;
 
 /**
- * The cluster's metadata store: an ordered map from keys (text) to values (bytes), which the directors replicate. It
- * has one revision, which every change raises by one. Clients (`client.metadata`) and directors (`director.metadata`)
+ * The cluster's metadata store: an ordered map from keys (text) to values (bytes), replicated by the directors. It has
+ * a single revision, which every change increments. Clients (`client.metadata`) and directors (`director.metadata`)
  * have the same API.
  *
- * A write is executed once, however often it has to be sent: when a leader or a connection is lost, it is repeated
- * under the client's session until its timeout. If it is not known in the end whether a write was executed, its error
- * has `maybeExecuted`. Reads are linearizable unless they ask for less.
+ * Writes are executed exactly once: if the leader or a connection is lost, a write is retried within the client's
+ * session until it times out. If the outcome is still unknown then, the error has `maybeExecuted` set. Reads are
+ * linearizable unless they request weaker consistency.
  *
  * Values and options are read when the call is made. An invalid or misspelt option fails with `KV_INVALID`.
  *
- * Keys have at most 4 KiB, values 2,000 KiB. Keys that begin with U+0000 are reserved for the cluster. The store is meant
- * for configuration, coordination and small records, because every director keeps all of it in memory.
+ * Keys are limited to 4 KiB and values to 2,000 KiB. Keys that begin with U+0000 are reserved for the cluster. Every
+ * director holds the whole store in memory, so use it for configuration, coordination and small records.
  *
  * @throws RpcError from its calls: `NO_LEADER`, `NOT_CONNECTED`, `CONNECT_FAILED`, `PROPOSAL_LOST` (not executed),
- * `PROPOSAL_UNKNOWN`, `KV_SESSION_EXPIRED`, `DEADLINE` (see `maybeExecuted`), `DISK_FULL`, `PROPOSALS_FULL`,
- * `KV_INVALID`, `KV_TOO_LARGE`, `KV_RESERVED`, `KV_FULL`, `KV_LEASE_UNKNOWN`, `KV_COMPACTED`, `KV_REVISION_FUTURE`,
- * `CANCELLED_BY_CALLER`, `CLOSED`
+ *   `PROPOSAL_UNKNOWN`, `KV_SESSION_EXPIRED`, `DEADLINE` (see `maybeExecuted`), `DISK_FULL`, `PROPOSALS_FULL`,
+ *   `KV_INVALID`, `KV_TOO_LARGE`, `KV_RESERVED`, `KV_FULL`, `KV_LEASE_UNKNOWN`, `KV_COMPACTED`, `KV_REVISION_FUTURE`,
+ *   `CANCELLED_BY_CALLER`, `CLOSED`
  */
 export class Metadata implements MetadataApi, AsyncDisposable {
   /** @internal */
   readonly heldLeases: HeldLeases;
   private readonly deps: MetadataDependencies;
   private readonly host: CommandHost;
-  /** The call within which this object is used. */
+  /** The RPC that this view is bound to. */
   private readonly call: OuterCall | undefined;
   private closing: Promise<void> | undefined;
 
-  /** @param within the store itself and the call within which it is used; see {@link within} */
+  /** @param within the underlying store and the RPC to bind this view to; see {@link within} */
   constructor(deps: MetadataDependencies, within?: { readonly store: Metadata; readonly call: OuterCall }) {
     const { backend, clock, random, logger } = deps;
     this.deps = deps;
@@ -89,8 +89,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /**
-   * Returns the same store for the handler of a call. Whatever waits for it stops at the deadline of that call, and when that is
-   * cancelled. Leases, locks and leaderships last until they are given back. It does not have to be closed.
+   * Returns a view of the store for use in an RPC handler. Its operations inherit the deadline and cancellation of that
+   * call. Leases, locks and leaderships last until they are released. The view does not need to be closed.
    */
   within(call: OuterCall): Metadata {
     return new Metadata(this.deps, { store: this, call });
@@ -115,7 +115,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     }
   }
 
-  /** Deletes a key, or all selected keys (at most 10,000 at once). */
+  /** Deletes a key, or all selected keys (at most 10,000 per call). */
   async delete(keys: KeySelector, options: DeleteOptions = {}): Promise<DeleteResult> {
     const { returnPrevious = false } = WRITE_OPTIONS.read(options);
     const command = { type: 'delete', range: keyRangeOf(keys), returnPrevious } as const;
@@ -145,8 +145,8 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /**
-   * Reads all selected entries in key order, page by page. All pages show the same state: that after `revision`, or the
-   * latest one at the time of the first page.
+   * Reads all selected entries in key order, page by page. All pages show the same state: that of `revision`, or the
+   * latest at the time of the first page.
    */
   entries(keys: KeySelector, options: RangeKeysOptions = {}): AsyncGenerator<MetadataEntry, void, undefined> {
     return entriesOf(this.pages(keys, options));
@@ -184,7 +184,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /**
-   * Compares and changes atomically: executes `do` if all conditions of `if` hold, otherwise `else`.
+   * Atomically executes `do` if all conditions of `if` hold, otherwise `else`.
    *
    * ```ts
    * const { succeeded } = await metadata.txn({
@@ -200,7 +200,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /**
-   * Grants a lease and keeps it alive until it is revoked. `put(key, value, { lease })` makes a key that is deleted
+   * Grants a lease and keeps it alive until it is revoked. `put(key, value, { lease })` creates a key that is deleted
    * when the lease ends.
    *
    * @param ttlMs how long the keys outlive a client that has died: 100 to 604,800,000
@@ -214,11 +214,12 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /**
-   * Watches changes of the selected keys, from now on or from a given revision. A watch goes on at another director
-   * when a connection or a director is lost.
+   * Watches the selected keys for changes, starting now or at a given revision. If a connection or director is lost,
+   * the watch resumes on another director.
    *
    * ```ts
-   * for await (const { type, key, entry } of metadata.watch({ prefix: 'config/' })) console.log(type, key, entry?.text());
+   * for await (const { type, key, entry } of metadata.watch({ prefix: 'config/' }))
+   *   console.log(type, key, entry?.text());
    * ```
    */
   watch(keys: KeySelector, options: WatchKeysOptions = {}): MetadataWatch {
@@ -226,16 +227,16 @@ export class Metadata implements MetadataApi, AsyncDisposable {
   }
 
   /**
-   * Makes the states before a revision unreadable. Reads and watches that need them get `KV_COMPACTED`. Directors
-   * compact old history without being asked.
+   * Discards the history before a revision. Reads and watches that need it fail with `KV_COMPACTED`. Directors also
+   * compact old history automatically.
    */
   async compact(revision: number, options: MetadataCallOptions = {}): Promise<void> {
     await this.write({ type: 'compact', revision: READ_OPTIONS.argument('revision', revision) }, options);
   }
 
   /**
-   * Waits for a lock and acquires it. A lock has one holder at a time, and those who wait get it in the order in which
-   * they asked. Its keys are `flotilla/locks/NAME/...`.
+   * Waits for a lock and acquires it. A lock has one holder at a time, and waiters acquire it in FIFO order. Its keys
+   * are `flotilla/locks/NAME/...`.
    *
    * ```ts
    * await using lock = await metadata.lock('nightly', { ttlMs: 5_000 });
@@ -277,7 +278,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     await this.deps.backend.close();
   }
 
-  /** The timeout of a request, within that of the outer call. */
+  /** The timeout of a request, capped by the deadline of the outer call. */
   private timeoutOf({ timeoutMs = TIMEOUT_MS }: MetadataCallOptions): number {
     return Math.min(timeoutMs, Math.max(this.call?.remainingMs() ?? Number.POSITIVE_INFINITY, Number.EPSILON));
   }
@@ -286,7 +287,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     return eitherSignal(signal, this.call?.signal);
   }
 
-  /** Runs `join` with a signal that the end of the outer call aborts too. */
+  /** Runs `join` with a signal that is also aborted when the outer call ends. */
   private async queueUp<Place>(options: LockOptions, join: (options: LockOptions) => Promise<Place>): Promise<Place> {
     const checked = LOCK_OPTIONS.read(options);
     const { signal, unlink } = linkSignals(checked.signal, this.call?.signal);
@@ -326,7 +327,7 @@ export class Metadata implements MetadataApi, AsyncDisposable {
     };
   }
 
-  /** For leases, which would be lost if their renewals waited behind other writes. */
+  /** High priority, because leases would be lost if their renewals waited behind other writes. */
   private runIdempotent<Command extends KvCommand>(command: Command, timeoutMs: number): Promise<ReplyTo<Command>> {
     const common = { retry: 'idempotent', priority: 'high', consistency: undefined, signal: undefined } as const;
     return runCommand(this.host, { command, timeoutMs, ...common });

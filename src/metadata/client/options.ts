@@ -1,4 +1,4 @@
-/** Readers of the options of the metadata API. Their errors are `KV_INVALID`. */
+/** Parsers for the options of the metadata API. Their errors are `KV_INVALID`. */
 import { OPTION, OptionReader, type OptionRule, oneOf } from '../../base/index.js';
 
 const COMMON = { timeoutMs: OPTION.duration, signal: OPTION.signal };

@@ -6,8 +6,8 @@ import { type KeySelector, keyOf, keyRangeOf } from './keys.js';
 import { limitOf, OPERATION_OPTIONS } from './options.js';
 
 /**
- * A condition on one key; `is` is `=` by default. For a key that does not exist every number counts as 0, and no
- * comparison of its value holds.
+ * A condition on one key; `is` is `=` by default. For a missing key, all numeric fields are 0 and value comparisons
+ * fail.
  */
 export type TxnCondition =
   | { readonly key: string; readonly exists: boolean }
@@ -23,7 +23,7 @@ export type TxnOperation =
       readonly value: MetadataValue;
       /** A lease, or its id. */
       readonly lease?: number | { readonly id: number } | undefined;
-      /** Returns the entry that was there before. */
+      /** Returns the previous entry. */
       readonly returnPrevious?: boolean | undefined;
     }
   | { readonly delete: KeySelector; readonly returnPrevious?: boolean | undefined }
@@ -131,7 +131,7 @@ function resultOf(reply: TxnOpReply | TxnReply): TxnOperationResult {
   }
 }
 
-/** What etcd and its clients call the parts of a transaction. Ignoring one would skip conditions or writes. */
+/** The names that etcd clients use for the parts of a transaction. Ignoring one would skip conditions or writes. */
 const FOREIGN_NAMES = [
   ['compare', 'if'],
   ['when', 'if'],

@@ -1,17 +1,19 @@
 import { RpcError } from '../../base/index.js';
 
-/** Whether a director has refused a watch because of a limit for watches, streams or calls. */
-export function isRefusedForRoom({ reason }: RpcError): boolean {
+/** Whether a director rejected a watch because it reached its limit of watches, streams or calls. */
+export function isAtWatchLimit({ reason }: RpcError): boolean {
   return reason === 'STREAM_LIMIT' || reason === 'OVERLOADED';
 }
 
-/** The error of a watch that cannot begin, with the last refusal as its cause. */
-export function watchLimitError(refusal: RpcError): RpcError {
-  const remedy = `close watches, or watch one prefix instead of many keys${otherRemedy(refusal)}`;
-  return RpcError.of('KV_WATCH_LIMIT', `cannot open another watch (${refusal.message}): ${remedy}`, { cause: refusal });
+/** The error for a watch that cannot start, with the last rejection as its cause. */
+export function watchLimitError(rejection: RpcError): RpcError {
+  const remedy = `close watches, or watch one prefix instead of many keys${otherRemedy(rejection)}`;
+  return RpcError.of('KV_WATCH_LIMIT', `cannot open another watch (${rejection.message}): ${remedy}`, {
+    cause: rejection,
+  });
 }
 
-/** The places for watches are fixed, but a stream of watches also counts as a call. */
+/** The number of watch slots is fixed, but a watch stream also counts as a call, and those limits are configurable. */
 function otherRemedy({ reason, message }: RpcError): string {
   if (message.includes('places for watches')) return '';
   const limit =
@@ -21,5 +23,8 @@ function otherRemedy({ reason, message }: RpcError): string {
   return `, or raise ${limit} of the directors`;
 }
 
-/** A new watch fails when it was refused for so long. Watches that have just ended make room sooner, and so does a short overload. */
-export const WATCH_REFUSED_MS_MAX = 5_000;
+/**
+ * A new watch fails after being rejected for this long. That is enough for closed watches to free their slots and for a
+ * brief overload to pass.
+ */
+export const WATCH_REJECTED_MS_MAX = 5_000;

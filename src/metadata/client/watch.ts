@@ -7,17 +7,17 @@ import { rangeRight } from '../protocol/required-rights.js';
 import type { WatchEvent } from '../protocol/watch-event.js';
 import { entryOf, type MetadataEntry } from './entry.js';
 import { WATCH_OPTIONS } from './options.js';
-import { isRefusedForRoom, WATCH_REFUSED_MS_MAX, watchLimitError } from './watch-limit.js';
+import { isAtWatchLimit, WATCH_REJECTED_MS_MAX, watchLimitError } from './watch-limit.js';
 
 export interface WatchKeysOptions {
   /**
-   * The first revision whose events are wanted. Default: everything that changes after what is acknowledged when the
-   * watch begins. After a read, the revision after the one that was read misses nothing.
+   * The first revision to deliver. Default: all changes after the writes acknowledged when the watch starts. To miss no
+   * events after a read, pass the read's revision + 1.
    */
   readonly fromRevision?: number | undefined;
   /** Adds the previous entry to each event. Default false. */
   readonly withPrevious?: boolean | undefined;
-  /** Waits for as long as the directors have no room for another watch, instead of failing with `KV_WATCH_LIMIT`. Default false. */
+  /** Waits while the directors are at their watch limit, instead of failing with `KV_WATCH_LIMIT`. Default false. */
   readonly waitForRoom?: boolean | undefined;
   /** Ends the watch. */
   readonly signal?: AbortSignal | undefined;
@@ -30,7 +30,7 @@ export interface MetadataEvent {
   readonly revision: number;
   /** The new entry; `undefined` for a delete. */
   readonly entry: MetadataEntry | undefined;
-  /** The previous entry, if it was asked for, there was one, and the history still has it. */
+  /** The previous entry, if it was requested, existed, and has not been compacted. */
   readonly previous: MetadataEntry | undefined;
 }
 
@@ -48,13 +48,13 @@ export interface WatchHost {
 }
 
 /**
- * Watches changes of the selected keys. Each change is delivered once, in order, even if the connection breaks and the
- * watch goes on at another director. Read a watch once, either as events or as {@link batches}.
+ * Watches the selected keys for changes. Each change is delivered once and in order, even if the connection breaks and
+ * the watch resumes on another director. Iterate over a watch only once, either as events or as {@link batches}.
  *
- * The watch waits for a slow reader. One that falls behind the history of the store gets `KV_COMPACTED` with
- * `details.oldestRevision`: it has missed changes and has to read the state again.
+ * A slow reader gets backpressure. One that falls behind the store's history gets `KV_COMPACTED` with
+ * `details.oldestRevision`: it has missed changes and must read the state again.
  *
- * The iteration ends when its loop is left, the signal is aborted, or the watch or its client is closed.
+ * The iteration ends when the loop exits, the signal is aborted, or the watch or its client is closed.
  *
  * @throws RpcError from the iteration: `KV_COMPACTED`, `KV_RESERVED`, `KV_WATCH_LIMIT`, `UNAUTHENTICATED`
  */
@@ -66,11 +66,14 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   private readonly source: AsyncGenerator<MetadataEventBatch, void, undefined>;
   private beginning: Promise<number> | undefined;
   private nextRevision: number | undefined;
-  /** Whether the watch waits for room without an end. It does once it has begun, so that it outlasts the loss of a director. */
-  private isPatient: boolean;
-  private refusedSinceMs: number | undefined;
+  /**
+   * Whether the watch waits indefinitely for a slot. Set once it has started, so that it survives the loss of a
+   * director.
+   */
+  private waitsForSlot: boolean;
+  private rejectedSinceMs: number | undefined;
 
-  /** @param outer the signal of the call within which the watch is used */
+  /** @param outer the signal of the RPC that the watch is bound to */
   constructor(host: WatchHost, range: KeyRange, options: WatchKeysOptions, outer?: AbortSignal) {
     this.host = host;
     const { fromRevision, withPrevious = false, waitForRoom = false, signal } = WATCH_OPTIONS.read(options);
@@ -79,7 +82,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     }
     this.request = { range, fromRevision, withPrevious };
     this.nextRevision = fromRevision;
-    this.isPatient = waitForRoom;
+    this.waitsForSlot = waitForRoom;
     this.signal = linkSignals(signal, outer, this.ended.signal).signal;
     this.source = this.run();
   }
@@ -90,17 +93,17 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
   }
 
   /**
-   * Begins the watch without reading an event. Resolves when a director watches, so that all later changes are
-   * delivered. The result is the revision after which events are delivered.
+   * Starts the watch without reading an event. Resolves when a director has registered it, so that all later changes
+   * are delivered. The result is the revision after which events are delivered.
    *
-   * @throws RpcError as the iteration does; `CANCELLED_BY_CALLER` when the watch ends before it has begun
+   * @throws RpcError as the iteration does; `CANCELLED_BY_CALLER` when the watch ends before it has started
    */
   ready(): Promise<number> {
     this.beginning ??= this.begin();
     return this.beginning;
   }
 
-  /** The events of whole revisions, as many as are available at once. */
+  /** Yields the available events in batches of whole revisions. */
   async *batches(): AsyncGenerator<MetadataEventBatch, void, undefined> {
     try {
       if (this.beginning !== undefined) await this.beginning;
@@ -126,7 +129,7 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
 
   private async begin(): Promise<number> {
     const { done } = await this.source.next().catch((error: unknown) => {
-      // Nobody has to close a watch that has failed, and its signals must not keep it.
+      // Callers need not close a failed watch, so detach it from its signals.
       this.ended.abort();
       throw error;
     });
@@ -134,14 +137,14 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
     return this.revision;
   }
 
-  /** Yields batches, at whichever director. An empty batch says that a director has begun to watch. */
+  /** Yields batches, failing over between directors. An empty batch means that a director has started the watch. */
   private async *run(): AsyncGenerator<MetadataEventBatch, void, undefined> {
     const { clock, random } = this.host;
     for (let failures = 0; !this.signal.aborted; failures += 1) {
       try {
         for await (const batch of this.follow()) {
           failures = 0;
-          this.isPatient = true;
+          this.waitsForSlot = true;
           yield batch;
         }
       } catch (thrown) {
@@ -149,21 +152,21 @@ export class MetadataWatch implements AsyncIterable<MetadataEvent>, AsyncDisposa
         const error = RpcError.from(thrown);
         if (error.reason === 'CLOSED') return;
         if (!error.retryable) throw withNeededRights(error, () => [rangeRight('watch', this.request.range)]);
-        this.checkRoom(error);
+        this.checkWatchLimit(error);
       }
       await pause(clock, backoffMs(BACKOFF, failures, random.float()), this.signal);
     }
   }
 
-  /** @throws RpcError `KV_WATCH_LIMIT` when the directors have had no room for the watch for too long */
-  private checkRoom(failure: RpcError): void {
-    if (this.isPatient || !isRefusedForRoom(failure)) {
-      this.refusedSinceMs = undefined;
+  /** @throws RpcError `KV_WATCH_LIMIT` when the directors have been at their watch limit for too long */
+  private checkWatchLimit(failure: RpcError): void {
+    if (this.waitsForSlot || !isAtWatchLimit(failure)) {
+      this.rejectedSinceMs = undefined;
       return;
     }
     const nowMs = this.host.clock.nowMs();
-    this.refusedSinceMs ??= nowMs;
-    if (nowMs - this.refusedSinceMs >= WATCH_REFUSED_MS_MAX) throw watchLimitError(failure);
+    this.rejectedSinceMs ??= nowMs;
+    if (nowMs - this.rejectedSinceMs >= WATCH_REJECTED_MS_MAX) throw watchLimitError(failure);
   }
 
   /** Yields the batches of one director, until its stream ends or breaks. */

@@ -39,7 +39,7 @@ const LARGE_LIMITS: CommandLimits = {
 };
 
 /**
- * Checks what does not depend on the state: limits, reserved keys, and that a transaction writes no key twice.
+ * Runs the checks that do not depend on the state: limits, reserved keys, and that a transaction writes no key twice.
  *
  * @throws Refusal `KV_INVALID`, `KV_TOO_LARGE`, `KV_RESERVED`
  */
@@ -206,7 +206,7 @@ function checkKeySize(key: string): void {
   throw new Refusal('KV_TOO_LARGE', `a key of ${key.length} bytes; at most ${LIMITS.kvKeyBytesMax} are allowed`);
 }
 
-/** A range may include reserved keys, which users do not get to see. Only naming a single reserved key is an error. */
+/** A range may include reserved keys, which are hidden from users. Only naming a single reserved key is an error. */
 function checkRange(range: KeyRange, isCluster: boolean): void {
   if (isSingleKey(range)) {
     checkKey(range.from, isCluster);

@@ -4,10 +4,10 @@ import { COMMAND_LEVEL } from '../protocol/command.js';
 import { RESERVED_PREFIX } from '../protocol/key-value.js';
 
 /**
- * The feature level of the cluster: the newest level of commands that may be proposed; see `COMMAND_LEVEL`. The leader
- * raises it with an entry of the log when all directors know the next one. It is never lowered. Every director thus
- * learns of a level before the first command that needs it, and a version that does not know the level stops there.
- * The exception is `openLease` in the first moments of a new cluster; see `RequestGuardDependencies.allKnow`.
+ * The feature level of the cluster: the highest command level that may be proposed; see `COMMAND_LEVEL`. The leader
+ * raises it through a log entry once all directors support the next level. It is never lowered. Every director
+ * therefore learns of a level before the first command that needs it, and a version that does not support the level
+ * stops there. The exception is `openLease` right after bootstrap; see `RequestGuardDependencies.allKnow`.
  */
 export interface ClusterLevel {
   readonly level: number;
@@ -29,7 +29,7 @@ export function setsLevel(command: KvCommand): boolean {
 /**
  * Returns the level that is stored as `value`; 1 when there is none.
  *
- * @throws FlotillaError `FORMAT_UNSUPPORTED` when this version does not know the level
+ * @throws FlotillaError `FORMAT_UNSUPPORTED` when this version does not support the level
  */
 export function readLevel(value: Uint8Array | undefined): number {
   if (value === undefined) return 1;

@@ -1,9 +1,9 @@
 /**
- * The time that a leader writes into commands about leases. It continues from the largest time that the store has seen,
- * at the pace of the leader's monotonic clock. So the members' clocks need not agree, and no lease gets older while
+ * The time that a leader writes into lease commands. It continues from the highest time that the store has seen and
+ * advances with the leader's monotonic clock. The members' clocks therefore need not agree, and leases do not age while
  * there is no leader.
  *
- * Create one when a leadership begins, after everything from earlier terms has been applied.
+ * Create one at the start of a leadership, after all entries from earlier terms have been applied.
  */
 export class ClusterTime {
   private offsetMs: number;
@@ -17,8 +17,8 @@ export class ClusterTime {
   }
 
   /**
-   * Leaves out a time in which the leader was suspended, for example because its virtual machine was moved. Renewals
-   * that arrived meanwhile have not been read yet, so no lease may get older by that time.
+   * Skips a period in which the leader was suspended, for example during a VM migration. Renewals that arrived
+   * meanwhile have not been read yet, so leases must not age by that time.
    */
   skip(ms: number): void {
     this.offsetMs -= ms;

@@ -21,9 +21,9 @@ import { ITEM_BYTES } from './versions/version-store.js';
 import { tooManyVisits } from './versions/visit-budget.js';
 
 /**
- * Executes a compaction, or a command that `execute` has rejected with `TooManyKeys`, from `LARGE_LEVEL` on. As there, everything that
- * can be rejected is rejected before the first change, and the caller commits the revision. Between two steps the state may be
- * read (see `VersionStore.isPaused`), but not changed.
+ * Executes a compaction, or a command that `execute` has rejected with `TooManyKeys`, incrementally (from `LARGE_LEVEL`
+ * on). As in `execute`, all checks precede the first change, and the caller commits the revision. Between steps the
+ * state may be read (see `VersionStore.isPaused`), but not modified.
  *
  * @throws Refusal
  */
@@ -53,8 +53,8 @@ export function* executeInSteps(state: KvState, { command, origin }: KvRequest):
 }
 
 /**
- * A transaction whose ranges may have any number of keys. Later commands wait for it, so its work is bounded by the size of the store:
- * it may visit its largest range {@link VISITS_MAX} times, and `kvVisitedKeysMax` keys more.
+ * A transaction whose ranges may have any number of keys. Later commands wait for it, so its work is bounded by the
+ * size of the store: it may visit its largest range {@link VISITS_MAX} times, plus `kvVisitedKeysMax` keys.
  */
 class LargeTxn {
   private readonly state: KvState;
@@ -64,7 +64,7 @@ class LargeTxn {
   private charged = 0;
   private largest = 0;
   /** Bytes that are left in the reply. */
-  private room: number = LIMITS.kvReplyBytesMax;
+  private replyBudget: number = LIMITS.kvReplyBytesMax;
 
   constructor(state: KvState, isUser: boolean) {
     this.state = state;
@@ -109,7 +109,7 @@ class LargeTxn {
     const replies: (TxnOpReply | TxnReply)[] = [];
     for (const step of steps) {
       const reply = 'steps' in step ? yield* this.runBranch(step) : yield* this.runOp(step);
-      if (reply.type !== 'txn') this.room -= bytesOf(reply);
+      if (reply.type !== 'txn') this.replyBudget -= bytesOf(reply);
       replies.push(reply);
     }
     return { type: 'txn', succeeded, replies };
@@ -118,18 +118,18 @@ class LargeTxn {
   private *runOp(op: TxnOp): Steps<TxnOpReply> {
     if (op.type === 'put') return runPut(this.state, op);
     if (op.type === 'delete') return yield* this.runDelete(op);
-    return this.room > 0 ? yield* this.runRange(op) : REPLY_FULL;
+    return this.replyBudget > 0 ? yield* this.runRange(op) : REPLY_FULL;
   }
 
   private *runDelete({ range, returnPrevious }: DeleteOp): Steps<DeleteReply> {
     const { state } = this;
     const previous: KeyValue[] = [];
     let deleted = 0;
-    let room = returnPrevious ? this.room : -1;
+    let replyBudget = returnPrevious ? this.replyBudget : -1;
     yield* this.visit(range, 0, (version) => {
-      const item = room < 0 ? undefined : state.store.itemOf(version);
-      if (item !== undefined) room -= ITEM_BYTES + item.key.length * 3 + item.value.length;
-      if (item !== undefined && room >= 0) previous.push(item);
+      const item = replyBudget < 0 ? undefined : state.store.itemOf(version);
+      if (item !== undefined) replyBudget -= ITEM_BYTES + item.key.length * 3 + item.value.length;
+      if (item !== undefined && replyBudget >= 0) previous.push(item);
       state.remove(state.store.nameOf(version));
       deleted += 1;
     });

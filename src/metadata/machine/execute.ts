@@ -30,11 +30,10 @@ import type { VersionStore } from './versions/version-store.js';
 import { BUDGET_LEVEL, SKIPPED_PER_STEP, VisitBudget } from './versions/visit-budget.js';
 
 /**
- * Executes a checked command and leaves it to the caller to commit the revision. All or nothing: everything that can be
- * refused is refused before the first change.
+ * Executes a validated command; the caller commits the revision. It is atomic: all checks precede the first change.
  *
  * @param level the feature level of the cluster
- * @throws Refusal; from `LARGE_LEVEL` on, `TooManyKeys` means that the command is one for `executeInSteps`
+ * @throws Refusal; from `LARGE_LEVEL` on, `TooManyKeys` means that the command needs `executeInSteps`
  */
 export function execute(state: KvState, { command, origin }: KvRequest, level: number): KvAnswer {
   const isUser = origin === 'user';
@@ -42,7 +41,7 @@ export function execute(state: KvState, { command, origin }: KvRequest, level: n
   const leaseKeysMax = level < LARGE_LEVEL ? LIMITS.kvDeletedKeysMax : Number.POSITIVE_INFINITY;
   switch (command.type) {
     case 'put':
-      // Nearly all commands are single puts. They are handled here, which spares them the list that `checkOps` takes.
+      // Fast path for single puts, which are nearly all commands. It avoids allocating the list for `checkOps`.
       if (command.keepsValue === true || command.keepsLease === true) checkOps(state, [command], isUser, leaseKeysMax);
       else {
         if (command.lease !== 0) checkLease(state, command.lease, 1, isUser, leaseKeysMax);
@@ -73,7 +72,7 @@ export function readRange(state: KvState, op: RangeOp, isUser: boolean, countedM
   return state.store.range({ ...op, range: visible(op.range, isUser) }, countedMax);
 }
 
-/** Executes a user's command that changes nothing, for which no log entry is needed. @throws Refusal as {@link execute} */
+/** Executes a user's read-only command, which needs no log entry. @throws Refusal as {@link execute} */
 export function read(state: KvState, command: ReadCommand): KvAnswer {
   assert(isRead(command), 'a command without writes');
   return execute(state, { command, origin: 'user', session: undefined }, BUDGET_LEVEL);
@@ -95,13 +94,13 @@ function runTxn(
   return runSteps(state, chosen, { left: LIMITS.kvReplyBytesMax }, isUser);
 }
 
-/** Only puts that keep their values can write more than the command has. @throws Refusal `KV_TOO_LARGE` */
+/** Only puts that keep their values can write more than the size of the command. @throws Refusal `KV_TOO_LARGE` */
 export function checkWritten(addedBytes: number): void {
   if (addedBytes <= LIMITS.kvCommandBytesMax) return;
   throw new Refusal('KV_TOO_LARGE', `a transaction that writes ${addedBytes} bytes; split it up`);
 }
 
-/** A transaction of which it is decided which branch is executed. */
+/** A transaction whose branches have been chosen. */
 export interface ChosenTxn {
   readonly succeeded: boolean;
   readonly steps: readonly (TxnOp | ChosenTxn)[];
@@ -134,11 +133,16 @@ export function opsOf({ steps }: ChosenTxn): readonly TxnOp[] {
   return steps.flatMap((step) => ('steps' in step ? opsOf(step) : step));
 }
 
-function runSteps(state: KvState, { succeeded, steps }: ChosenTxn, room: { left: number }, isUser: boolean): TxnReply {
+function runSteps(
+  state: KvState,
+  { succeeded, steps }: ChosenTxn,
+  replyBudget: { left: number },
+  isUser: boolean,
+): TxnReply {
   const replies = steps.map((step) => {
-    if ('steps' in step) return runSteps(state, step, room, isUser);
-    const reply = room.left > 0 || step.type !== 'range' ? runOp(state, step, isUser) : REPLY_FULL;
-    room.left -= bytesOf(reply);
+    if ('steps' in step) return runSteps(state, step, replyBudget, isUser);
+    const reply = replyBudget.left > 0 || step.type !== 'range' ? runOp(state, step, isUser) : REPLY_FULL;
+    replyBudget.left -= bytesOf(reply);
     return reply;
   });
   return { type: 'txn', succeeded, replies };
@@ -156,7 +160,8 @@ export function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean,
   const isNew = ops.some(isNewOp);
   for (const op of ops) {
     if (op.type === 'put') {
-      // Only the first mistake is reported. Earlier versions report a missing lease last.
+      // Only the first error is reported. For operations that older versions support, a missing lease is reported last,
+      // as they do.
       if (isNew && op.lease !== 0) state.leases.find(op.lease, isUser);
       added += op.key.length + op.value.length + keptBytes(state, op);
       if (op.lease !== 0 && op.keepsLease !== true) leased = countLease(leased, op.lease);
@@ -170,7 +175,7 @@ export function checkOps(state: KvState, ops: readonly TxnOp[], isUser: boolean,
   return added;
 }
 
-/** Whether only directors of command level 3 know the operation. */
+/** Whether the operation requires command level 3. */
 function isNewOp(op: TxnOp): boolean {
   if (op.type === 'put') return op.keepsValue === true || op.keepsLease === true;
   return op.type === 'range' && op.countsAll === true;
@@ -221,11 +226,11 @@ export function runPut(state: KvState, put: PutOp): PutReply {
 function runDelete(state: KvState, { range, returnPrevious }: DeleteOp, isUser: boolean): DeleteReply {
   const keys = state.store.keyNames(visible(range, isUser), LIMITS.kvDeletedKeysMax);
   const previous: KeyValue[] = [];
-  let room = LIMITS.kvReplyBytesMax;
+  let replyBudget = LIMITS.kvReplyBytesMax;
   for (const key of keys) {
     const item = state.store.get(key);
-    room -= (item?.value.length ?? 0) + key.length * 3;
-    if (returnPrevious && item !== undefined && room >= 0) previous.push(item);
+    replyBudget -= (item?.value.length ?? 0) + key.length * 3;
+    if (returnPrevious && item !== undefined && replyBudget >= 0) previous.push(item);
     state.remove(key);
   }
   return { type: 'delete', deleted: keys.length, previous };
@@ -262,7 +267,7 @@ function runLeaseCommand(
 }
 
 /**
- * Ends expired leases, all under one revision, until they have `kvDeletedKeysMax` keys. Only from `LARGE_LEVEL` on can
+ * Ends expired leases, all under one revision, up to a total of `kvDeletedKeysMax` keys. Only from `LARGE_LEVEL` on can
  * a single lease have more.
  */
 function expire(state: KvState): KvAnswer {
@@ -334,7 +339,7 @@ function decide(difference: number, operator: Operator): boolean {
   }
 }
 
-/** @throws Refusal `KV_COMPACTED`, `KV_REVISION_FUTURE` when the state after `revision` cannot be read; 0 stands for the latest */
+/** @throws Refusal `KV_COMPACTED`, `KV_REVISION_FUTURE` when `revision` cannot be read; 0 means the latest */
 function checkRevision({ revision: last, compactRevision }: VersionStore, revision: number): void {
   if (revision > last) {
     throw new Refusal('KV_REVISION_FUTURE', `revision ${revision} does not exist yet; the last one is ${last}`);
@@ -347,7 +352,7 @@ function checkRevision({ revision: last, compactRevision }: VersionStore, revisi
   }
 }
 
-/** Changes whose memory a `compact` command reclaims at once. That takes about ten milliseconds. */
+/** Number of changes whose memory one `compact` command reclaims. That takes about 10 ms. */
 export const RECLAIMED_PER_COMPACTION = 2_000;
 
 /** Answers a read that no longer fits into the transaction's reply: without items, but with `more`. */

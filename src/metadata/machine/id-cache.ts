@@ -1,6 +1,6 @@
 /**
- * A small cache by id, in which each id has exactly one slot. Nearly all commands come from a few sessions, so most
- * lookups cost one comparison instead of a search. The owner must `forget` an item that ends, and `set` its successor.
+ * A small direct-mapped cache, keyed by id. Nearly all commands come from a few sessions, so most lookups cost one
+ * comparison instead of a search. The owner must `forget` an item that ends, and `set` its replacement.
  */
 export class IdCache<T extends { readonly id: number }> {
   private readonly slots: (T | undefined)[] = new Array<T | undefined>(SLOTS).fill(undefined);
@@ -19,5 +19,5 @@ export class IdCache<T extends { readonly id: number }> {
   }
 }
 
-/** The lowest bits of an id are random, so among a few busy sessions hardly any two evict each other. */
+/** The lowest bits of an id are random, so a few busy sessions rarely evict each other. */
 const SLOTS = 64;

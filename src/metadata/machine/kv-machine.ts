@@ -18,7 +18,7 @@ import {
 import { decodeRequest } from '../protocol/command-codec.js';
 import { type KeyRange, singleKey, withoutReserved } from '../protocol/key-value.js';
 import type { LeaseOwner } from '../protocol/lease-id.js';
-import { Refusal, refusalOf, refusedAsError, TooManyKeys } from '../protocol/refusal.js';
+import { Refusal, refusalOf, TooManyKeys, withRpcErrors } from '../protocol/refusal.js';
 import type { KvAnswer, RangeReply } from '../protocol/reply.js';
 import { encodePutReply, encodeReply, putReplyBytes, writePutReply } from '../protocol/reply-codec.js';
 import { asBuffer } from '../protocol/request-bytes.js';
@@ -37,26 +37,27 @@ import { type KvWatch, WatchHub, type WatchOptions } from './watch.js';
 
 /**
  * The metadata store as a Raft state machine: an ordered key-value store with history, transactions, leases, client
- * sessions and watches. It has one revision, which every change raises by one. It is deterministic: members that have
- * applied the same entries have equal states and give equal replies, whether they began with a snapshot or not.
+ * sessions and watches. It has a single revision, which every change increments. It is deterministic: members that have
+ * applied the same entries have equal states and give equal replies, whether or not they started from a snapshot.
  *
  * `KvMachine` has four kinds of methods:
  *
- * - A. Getters of single figures, such as `revision`, `bytes`, `level` and `nextLeaseExpiryMs`.
- * - B. Replication: `apply`, `applyList`, `applyInSteps`, `mayUseReserve`, `whyFull`, `snapshot` and `restore`. Only the Raft group calls them.
- * - C. Reads of this member's state: `range`, `read`, and `rangeEncoded` for requests that come as bytes.
+ * - A. Getters for single values, such as `revision`, `bytes`, `level` and `nextLeaseExpiryMs`.
+ * - B. Replication: `apply`, `applyList`, `applyInSteps`, `mayUseReserve`, `whyFull`, `snapshot` and `restore`. Only
+ *   the Raft group calls them.
+ * - C. Reads of this member's state: `range`, `read`, and `rangeEncoded` for encoded requests.
  * - D. Watches: `watch` returns a `KvWatch`, which is polled for events.
  *
  * Call them in this order:
  *
- * 1. `restore`, if the member begins with a snapshot or has received one. It replaces the whole state.
- * 2. `apply`, `applyList` or `applyInSteps` with each committed entry after that, in the order of the log.
- * 3. Reads, whenever `apply` is not running, also between two steps. A read that must see everything acknowledged so far waits for
- *    `ReplicatedGroup.readBarrier` first.
+ * 1. `restore`, if the member starts from a snapshot or has received one. It replaces the whole state.
+ * 2. `apply`, `applyList` or `applyInSteps` with each committed entry after that, in log order.
+ * 3. Reads, whenever `apply` is not running, including between two steps. A read that must see everything acknowledged
+ *    so far waits for `ReplicatedGroup.readBarrier` first.
  * 4. `watch`, then `KvWatch.poll` until it has no more events, and again each time the watch's `wake` is called.
  *
- * A command sees what the commands before it did, including those of its own entry. No command makes `apply` throw: one
- * that is refused gets an error reply and changes nothing.
+ * A command sees the effects of all preceding commands, including those of its own entry. No command makes `apply`
+ * throw: a rejected command gets an error reply and changes nothing.
  */
 export class KvMachine implements StateMachine {
   private state = new KvState();
@@ -69,7 +70,7 @@ export class KvMachine implements StateMachine {
 
   /**
    * @param checksum CRC-32; all members have to use the same function
-   * @param budget members may differ in it, because only the leader refuses commands for it. Default: no limit
+   * @param budget may differ between members, because only the leader enforces it. Default: no limit
    */
   constructor(checksum: Checksum, budget = NO_BUDGET) {
     this.checksum = checksum;
@@ -98,17 +99,20 @@ export class KvMachine implements StateMachine {
     return this.state.store.bytes;
   }
 
-  /** The memory that keys, values and history take at this member. */
+  /** The memory that keys, values and history use on this member. */
   get memory(): MemoryUse {
     return memoryUse(this.state.store.memory, this.budget);
   }
 
-  /** The part of the room for keys and values that is in use: of the memory, or of their fixed limit. Users can write below 1. */
+  /**
+   * Fraction of the capacity in use: of the memory budget or of the fixed size limit, whichever is higher. Users can
+   * write while it is below 1.
+   */
   get fullness(): number {
     return Math.max(this.memory.share, this.bytes / USER_BYTES_MAX);
   }
 
-  /** Most bytes of keys and values with which users can still write. */
+  /** Maximum total size of keys and values at which users can still write. */
   get usersBytesMax(): number {
     return USER_BYTES_MAX;
   }
@@ -132,7 +136,7 @@ export class KvMachine implements StateMachine {
     return this.state.leases.leases.size;
   }
 
-  /** Whether this member has applied an `openLease`. If so, all directors know the command. */
+  /** Whether this member has applied an `openLease`. If so, all directors support the command. */
   get hasOwnedLeases(): boolean {
     return this.state.leases.hasOwned;
   }
@@ -151,7 +155,7 @@ export class KvMachine implements StateMachine {
     return this.state.leases.nextExpiryMs();
   }
 
-  /** Users' leases in the order of their ids from `fromId` on, including the sessions of clients. Default: all of them. */
+  /** Users' leases in id order starting at `fromId`, including client sessions. Default: all of them. */
   leases(fromId?: number, limit?: number): Lease[] {
     return this.state.leases.ofUsers(fromId, limit);
   }
@@ -187,25 +191,26 @@ export class KvMachine implements StateMachine {
   }
 
   /**
-   * Reads a range of this member's state, which may be older than the leader's.
+   * Reads a range of this member's state, which may lag behind the leader's.
    *
-   * @param countedMax most keys to count; the reply names the last one if there are more. Default: no limit
+   * @param countedMax maximum number of keys to count; the reply names the last one if there are more. Default: no
+   *   limit
    * @throws RpcError `KV_COMPACTED`, `KV_REVISION_FUTURE`, `KV_INVALID`, `KV_RESERVED`, `KV_TOO_LARGE`
    */
   range(op: RangeOp, origin: KvRequest['origin'] = 'user', countedMax?: number): RangeReply {
-    return refusedAsError(() => {
+    return withRpcErrors(() => {
       checkRequest({ command: op, origin, session: undefined });
       return readRange(this.state, op, origin === 'user', countedMax);
     });
   }
 
   /**
-   * Executes a user's command that changes nothing on the latest state of this member.
+   * Executes a user's read-only command on the latest state of this member.
    *
    * @throws RpcError as {@link KvMachine.range}
    */
   read(command: ReadCommand): KvAnswer {
-    return refusedAsError(() => {
+    return withRpcErrors(() => {
       checkRequest({ command, origin: 'user', session: undefined }, limitsAt(this.clusterLevel));
       return read(this.state, command);
     });
@@ -225,12 +230,12 @@ export class KvMachine implements StateMachine {
     return this.state.leases.keyCount(lease);
   }
 
-  /** Whether a user may have another lease; see `LeaseTable`. */
+  /** Whether a user is below the lease quota; see `LeaseTable`. */
   hasRoomForLease(owner: LeaseOwner | undefined): boolean {
     return this.state.leases.hasRoomFor(owner);
   }
 
-  /** Like {@link range}, for a user's encoded request. Returns the bytes of the reply, which may be an error answer. */
+  /** Like {@link range}, for a user's encoded request. Returns the encoded reply, which may be an error reply. */
   rangeEncoded(request: Uint8Array): Uint8Array {
     let answer: KvAnswer;
     try {
@@ -270,13 +275,13 @@ export class KvMachine implements StateMachine {
     return chunksOf(frozen, this.checksum);
   }
 
-  /** A snapshot of this moment with only the keys for which `keeps` returns true, and without their history. */
+  /** A snapshot of the current state with only the keys for which `keeps` returns true, and without their history. */
   latest(keeps: (key: string) => boolean): AsyncIterable<Uint8Array> {
     return chunksOf(this.state.copy(), this.checksum, keeps);
   }
 
   /**
-   * Replaces the state by that of a snapshot. Watches continue with what is new, or report that they missed something.
+   * Replaces the state with a snapshot. Watches continue with the new events, or report `compacted`.
    *
    * @throws FlotillaError `SNAPSHOT_CORRUPT`, `FORMAT_UNSUPPORTED`
    */
@@ -299,7 +304,7 @@ export class KvMachine implements StateMachine {
     else replies.append(reply);
   }
 
-  /** Applies the commands of a list from the position `from` on, up to one that takes steps. */
+  /** Applies the commands of a list, starting at offset `from`, until one needs incremental execution. */
   private applyFrom(list: Buffer, from: number, repliesWanted: boolean): LargeCommand | undefined {
     const { length } = list;
     for (let at = from; at < length; ) {
@@ -326,7 +331,7 @@ export class KvMachine implements StateMachine {
     return repliesWanted ? this.replies.copyOut() : list;
   }
 
-  /** Applies the command that lies in `list` from `from` up to `to`, or returns the steps that apply it. */
+  /** Applies the command in bytes `from` to `to` of `list`, or returns the steps that apply it. */
   private applyCommand(list: Buffer, from: number, to: number): StoredReply | Steps<StoredReply> {
     const { plainPut } = this;
     if (plainPut.read(list, from, to)) {
@@ -356,8 +361,8 @@ export class KvMachine implements StateMachine {
   }
 
   /**
-   * The reply to a command that must not be executed, because its session has executed it before or because it is
-   * refused. `undefined` for a command that is to be executed now.
+   * The reply to a command that must not be executed, because it is a duplicate within its session or is rejected.
+   * `undefined` if the command should be executed now.
    */
   private replyWithoutExecuting(session: SessionStamp, isUser: boolean): StoredReply | undefined {
     const { leases, sessions } = this.state;
@@ -409,7 +414,7 @@ export class KvMachine implements StateMachine {
 
   private *runInSteps(request: KvRequest): Steps<StoredReply> {
     const { store, leases } = this.state;
-    // A watch that is polled during a pause has to know of the earlier commands of this entry.
+    // A watch that is polled during a pause must see the earlier commands of this entry.
     this.hub.wakeWatches();
     leases.isInSteps = true;
     const steps = executeInSteps(this.state, request);
@@ -438,7 +443,7 @@ export class KvMachine implements StateMachine {
     return request.session === undefined ? reply : this.remember(request.session, request.origin === 'user', reply);
   }
 
-  /** @throws FlotillaError `FORMAT_UNSUPPORTED`, which stops this member before it meets a command that it does not know */
+  /** @throws FlotillaError `FORMAT_UNSUPPORTED`, which stops this member before it reaches an unsupported command */
   private readLevel(): void {
     const op = { type: 'range', range: singleKey(LEVEL_KEY), limit: 1, revision: 0, keysOnly: false, countOnly: false };
     this.clusterLevel = readLevel(this.range(op as RangeOp, 'cluster').items[0]?.value);
@@ -456,7 +461,7 @@ export class KvMachine implements StateMachine {
   }
 }
 
-/** A command of a list that takes steps, and the position after it. */
+/** A command in a list that executes incrementally, and the offset after it. */
 interface LargeCommand {
   readonly steps: Steps<StoredReply>;
   readonly end: number;
@@ -466,7 +471,10 @@ function isReply(result: StoredReply | Steps<StoredReply>): result is StoredRepl
   return typeof result === 'number' || result instanceof Uint8Array;
 }
 
-/** Changes whose memory each command reclaims. A command usually makes fewer, so reclaiming ends even under load. */
+/**
+ * Number of changes whose memory each command reclaims. A command usually makes fewer, so reclaiming finishes even
+ * under load.
+ */
 const RECLAIMED_PER_COMMAND = 4;
 
 /** Initial size of the buffer for the replies of one entry. */
@@ -486,7 +494,7 @@ function mayUseReserve(request: Uint8Array): boolean {
     const { origin, command } = decodeRequest(request, LIMITS.kvLargeTxnStepsMax);
     return origin === 'cluster' || !writesValues(command);
   } catch {
-    return false; // the state machine would refuse it
+    return false; // The state machine would reject it.
   }
 }
 

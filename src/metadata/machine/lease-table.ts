@@ -4,39 +4,37 @@ import { Refusal } from '../protocol/refusal.js';
 import { IdCache } from './id-cache.js';
 import { compareKeys, compareNumbers, SortedMap } from './versions/sorted-map.js';
 
-/** Immutable: a lease that is kept alive is replaced by another object, so that copies of the table stay valid. */
+/** Immutable: a renewal creates a new object, so that copies of the table stay valid. */
 export interface Lease {
   readonly id: number;
   readonly ttlMs: number;
   readonly expiresAtMs: number;
-  /**
-   * The cluster granted the lease. Users' commands do not find it; otherwise they could end a worker's registration.
-   */
+  /** Granted to the cluster itself. Hidden from users' commands, which could otherwise end a worker's registration. */
   readonly isReserved: boolean;
 }
 
 /**
  * All leases, and the keys that are deleted when they end. Time advances with commands only, so every member ends the
- * same leases with the same log entry.
+ * same leases at the same log entry.
  */
 export class LeaseTable {
-  /** Cluster time: the largest time that a command has brought. */
+  /** Cluster time: the highest time of any command so far. */
   clockMs = 0;
   /**
-   * The id of the next lease that comes without one. These ids are never reused, so that a late command of an old
-   * session cannot reach a new one. For ids that were drawn at random that is certain enough.
+   * The next sequential lease id. These ids are never reused, so a delayed command of an old session cannot reach a new
+   * one. For random ids, reuse is sufficiently unlikely.
    */
   nextId = 1;
-  /** A lease with an owner was seen. From then on all directors have to know the command `openLease`. */
+  /** A lease with an owner was seen. From then on all directors must support `openLease`. */
   hasOwned = false;
   leases = new SortedMap<number, Lease>(compareNumbers);
   private readonly cache = new IdCache<Lease>();
   private deadlines = new SortedMap<Lease, true>(compareDeadlines);
-  /** The keys of each lease. Copies leave this out, because it follows from the leases that the keys name. */
+  /** The keys of each lease. Omitted from copies, because it can be derived from the keys. */
   private readonly attached = new Map<number, SortedMap<string, true>>();
-  /** While a command takes steps: the keys that leases had before it, as far as it has changed them. */
+  /** During an incremental command: the previous keys of each lease that it has modified. */
   private attachedBefore: Map<number, SortedMap<string, true>> | undefined;
-  /** How many leases each user has. Those that name no owner count together. Copies leave this out. */
+  /** Number of leases per user. Leases without an owner count together. Omitted from copies. */
   private readonly byOwner = new Map<LeaseOwner | undefined, number>();
 
   advance(nowMs: number): void {
@@ -45,20 +43,20 @@ export class LeaseTable {
 
   /** @throws Refusal `KV_FULL`; some leases beyond the limit for users are reserved for the cluster */
   grant(ttlMs: number, isReserved: boolean): Lease {
-    // Users may have chosen ids that come next.
+    // Skip ids that users have chosen.
     while (this.leases.get(this.nextId) !== undefined) this.nextId += 1;
     const lease = this.create(this.nextId, ttlMs, isReserved);
     this.nextId += 1;
     return lease;
   }
 
-  /** Creates a user's lease with the id that he has chosen. @throws Refusal `KV_LEASE_EXISTS`, `KV_FULL` */
+  /** Creates a user's lease with a user-chosen id. @throws Refusal `KV_LEASE_EXISTS`, `KV_FULL` */
   createAs(id: number, ttlMs: number): Lease {
     if (this.leases.get(id) !== undefined) throw new Refusal('KV_LEASE_EXISTS', `the lease ${id} already exists`);
     return this.create(id, ttlMs, false);
   }
 
-  /** Like {@link grant}, for a user's lease with an id that was drawn. If it is in use, the next free one is taken. */
+  /** Like {@link grant}, for a user's lease with a random id. If it is in use, the next free one is taken. */
   open(drawnId: number, ttlMs: number): Lease {
     let id = drawnId;
     while (this.leases.get(id) !== undefined) id = nextLeaseId(id);
@@ -75,7 +73,10 @@ export class LeaseTable {
     return lease;
   }
 
-  /** Whether a user may have another lease. Nobody may have more than are left, so there are always some for others. */
+  /**
+   * Whether a user may have another lease. No user may hold more leases than remain free, so some are always left for
+   * others.
+   */
   hasRoomFor(owner: LeaseOwner | undefined): boolean {
     return (this.byOwner.get(owner) ?? 0) < LIMITS.kvLeasesMax - LIMITS.kvClusterLeases - this.leases.size;
   }
@@ -112,7 +113,7 @@ export class LeaseTable {
     this.hasOwned ||= isOwnedLease(lease.id);
   }
 
-  /** Removes a lease. Deleting its keys is up to the caller. */
+  /** Removes a lease. The caller deletes its keys. */
   end(id: number): void {
     const lease = this.leases.get(id);
     if (lease === undefined) return;
@@ -134,7 +135,7 @@ export class LeaseTable {
     return this.deadlines.first()?.[0].expiresAtMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Users' leases in the order of their ids from `fromId` on. */
+  /** Users' leases in id order, starting at `fromId`. */
   ofUsers(fromId = 0, limit = Number.POSITIVE_INFINITY): Lease[] {
     const leases: Lease[] = [];
     for (const [, lease] of this.leases.entries(fromId)) {
@@ -168,7 +169,7 @@ export class LeaseTable {
     return this.attached.get(id)?.keys() ?? [];
   }
 
-  /** Set it while a command takes steps. {@link committedKeysOf} does not see that command then. */
+  /** Set during an incremental command, whose changes {@link committedKeysOf} then does not see. */
   set isInSteps(isInSteps: boolean) {
     this.attachedBefore = isInSteps ? new Map() : undefined;
   }
@@ -177,7 +178,7 @@ export class LeaseTable {
     return this.attachedBefore?.get(id)?.keys() ?? this.keysOf(id);
   }
 
-  /** A copy without the keys, which later changes do not reach. */
+  /** A point-in-time copy without the keys. */
   copy(): LeaseTable {
     const copy = new LeaseTable();
     copy.clockMs = this.clockMs;

@@ -1,16 +1,16 @@
 import { RpcError } from '../../base/index.js';
 
-/** How much memory the metadata may take at one director. */
+/** How much memory the metadata may use on one director. */
 export interface MemoryBudget {
   readonly bytesMax: number;
-  /** The part of it that may be in the JavaScript heap, whose limit is another one. */
+  /** The part that may be on the JavaScript heap, which has a separate limit. */
   readonly heapBytesMax: number;
 }
 
-/** What the metadata takes at one director. */
+/** The memory that the metadata uses on one director. */
 export interface MemoryUse {
   readonly bytes: number;
-  /** The part of the budget that is in use. From 1 on, the leader accepts only commands that free memory or keep something alive. */
+  /** Fraction of the budget in use. At 1 or more, the leader accepts only commands that free memory or renew leases. */
   readonly share: number;
 }
 
@@ -30,10 +30,10 @@ export function memoryFull({ bytes, share }: MemoryUse): RpcError {
   );
 }
 
-/** Where the director's memory is no matter, as in tests and in a copy that is only read. */
+/** No limit, for tests and read-only copies. */
 export const NO_BUDGET: MemoryBudget = {
   bytesMax: Number.POSITIVE_INFINITY,
   heapBytesMax: Number.POSITIVE_INFINITY,
 };
-/** The part of the budget from which on memory of deleted values is freed sooner. */
+/** Fraction of the budget above which the memory of deleted values is freed more aggressively. */
 export const AMPLE_SHARE = 0.7;

@@ -5,12 +5,11 @@ import { finishHash, hashUnit, KEY_HASH_BASIS } from './versions/key-table.js';
 import type { EncodedPut } from './versions/version-store.js';
 
 /**
- * Decodes the most frequent kind of command without an allocation: a user's put under a session, with a short ASCII
- * key, without a lease and without `returnPrevious`. `read` returns false for everything else, malformed bytes
- * included, which is left to `decodeRequest`.
+ * Decodes the most frequent kind of command without an allocation: a user's put in a session, with a short ASCII key,
+ * without a lease and without `returnPrevious`. `read` returns false for everything else, malformed bytes included,
+ * which is left to `decodeRequest`.
  *
- * One reader is used again and again. It serves as session stamp and as encoded put itself, valid until the next
- * `read`.
+ * The reader is reused. It doubles as the session stamp and the encoded put, valid until the next `read`.
  */
 export class PutReader implements SessionStamp, EncodedPut {
   id = 0;
@@ -26,7 +25,7 @@ export class PutReader implements SessionStamp, EncodedPut {
   private at = 0;
   private end = 0;
 
-  /** Reads the command that lies in `bytes` from `from` up to `to`. Returns false for another kind of command. */
+  /** Reads the command in `bytes`, from offset `from` to `to`. Returns false for another kind of command. */
   read(bytes: Buffer, from: number, to: number): boolean {
     if (to - from < 2 || bytes[from] !== REQUEST_VERSION || bytes[from + 1] !== SESSION_FLAG) return false;
     this.bytes = bytes;
@@ -44,7 +43,7 @@ export class PutReader implements SessionStamp, EncodedPut {
     const start = this.at;
     const end = start + size;
     if (size < 1 || size > KEY_BYTES_MAX || end > this.end) return false;
-    // Refuses bytes above 0x7f, which are not ASCII, and 0, with which the cluster's keys begin.
+    // Rejects bytes above 0x7f, which are not ASCII, and 0, with which the cluster's keys begin.
     let hash = KEY_HASH_BASIS;
     for (let at = start; at < end; at += 1) {
       const byte = bytes[at] as number;

@@ -5,9 +5,9 @@ import { REPLY_FORGOTTEN, type StoredReply } from './reply-window.js';
 import { MAGIC, RECORD, VERSION } from './snapshot-records.js';
 
 /**
- * Reads the records of a snapshot, which `snapshot-records.ts` describes, and passes them on. It refuses records that are missing
- * or out of place, and leaves it to the sink whether keys, changes and sessions fit together. Methods throw `MalformedBytes`, and
- * `FORMAT_UNSUPPORTED`.
+ * Reads the records of a snapshot, which `snapshot-records.ts` describes, and passes them on. It detects missing or
+ * misplaced records; the sink checks that keys, changes and sessions are consistent. Methods throw `MalformedBytes`,
+ * and `FORMAT_UNSUPPORTED`.
  */
 export class RecordReader {
   private readonly sink: RecordSink;
@@ -70,7 +70,7 @@ export class RecordReader {
   }
 }
 
-/** Gets the records of a snapshot in their order. Its methods throw `MalformedBytes` for records that do not fit together. */
+/** Receives the records of a snapshot in order. Its methods throw `MalformedBytes` for inconsistent records. */
 export interface RecordSink {
   head(head: SnapshotHead): void;
   /** A key, with its version before the first change. `revision` is 0 when it had none; `item` is missing for a deletion. */
@@ -92,7 +92,7 @@ export interface SnapshotHead {
   readonly nextLeaseId: number;
 }
 
-/** The value is valid only during the call that brings it. */
+/** The value is valid only during the call that receives it. */
 export type VersionItem = Omit<KeyValue, 'key' | 'modRevision'>;
 
 function readHead(reader: ByteReader): SnapshotHead {

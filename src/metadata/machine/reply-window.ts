@@ -1,12 +1,12 @@
 import { putReplyBytes } from '../protocol/reply-codec.js';
 
 /**
- * What the store remembers of an executed command: the bytes of its reply. For a put that returned no previous value,
- * which nearly all commands are, it is the revision alone; the bytes are made from that when they are needed.
+ * The stored result of an executed command: its encoded reply. For a put without a previous value, which nearly all
+ * commands are, only the revision is stored, and the reply is encoded on demand.
  */
 export type StoredReply = Uint8Array | number;
 
-/** Stands for a reply that was dropped: the command is still known to be executed. */
+/** Marks a dropped reply; the command is still known to be executed. */
 export const REPLY_FORGOTTEN = -1;
 
 /**
@@ -30,7 +30,7 @@ export class ReplyWindow {
     this.slots[sequence & (this.slots.length - 1)] = reply;
   }
 
-  /** Raises `floor` and drops the replies up to it. Returns how many bytes they had. */
+  /** Raises `floor` and drops the replies up to it. Returns their size in bytes. */
   dropTo(floor: number): number {
     let bytes = 0;
     const { slots } = this;
@@ -70,7 +70,7 @@ export class ReplyWindow {
 }
 
 /**
- * A revision counts as many bytes as the reply that it stands for, because a member that was restored from a snapshot
+ * A revision counts as many bytes as the reply that it represents, because a member that was restored from a snapshot
  * has that reply instead and must count the same.
  */
 export function bytesOf(reply: StoredReply): number {

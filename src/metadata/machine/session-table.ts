@@ -6,12 +6,12 @@ import { bytesOf, REPLY_FORGOTTEN, ReplyWindow, type StoredReply } from './reply
 import { compareNumbers, SortedMap } from './versions/sorted-map.js';
 
 /**
- * Knows which commands of each client session were executed, and their replies. A command that is proposed again,
- * because its first reply was lost, gets that reply again and is not executed (Raft dissertation, section 6.3).
+ * Deduplicates commands by recording, per client session, which were executed and with what reply. A command that is
+ * retried because its reply was lost gets the stored reply and is not executed again (Raft dissertation, section 6.3).
  *
- * A session lives as long as the lease with its id. It has at most `kvSessionCommandsMax` unacknowledged commands, and
- * `kvSessionBytesMax` bytes of replies. Beyond these bytes the oldest replies are dropped, but the commands are still
- * known to be executed. While all sessions together have more than `kvSessionsBytesMax` bytes, no long reply is stored.
+ * A session lives as long as the lease with its id. It has at most `kvSessionCommandsMax` unacknowledged commands and
+ * `kvSessionBytesMax` bytes of replies. Above that size the oldest replies are dropped, but the commands stay marked as
+ * executed. While all sessions together exceed `kvSessionsBytesMax` bytes, large replies are not stored.
  */
 export class SessionTable {
   private ordered = new SortedMap<number, ClientSession>(compareNumbers);
@@ -20,7 +20,7 @@ export class SessionTable {
   private readonly cache = new IdCache<ClientSession>();
   /** Bytes of the stored replies of all sessions. */
   private bytes = 0;
-  /** Raised by `copy`. A session with an older epoch is shared with a copy. */
+  /** Incremented by `copy`. A session with an older epoch is shared with a copy. */
   private epoch = 0;
 
   /**
@@ -76,7 +76,10 @@ export class SessionTable {
     this.own(id).replies.floor = floor;
   }
 
-  /** Adds a reply from a snapshot. Returns false when its session is missing or has no room for it. */
+  /**
+   * Adds a reply from a snapshot. Returns false when its session is missing or the sequence number is outside its
+   * window.
+   */
   loadReply(id: number, sequence: number, reply: StoredReply): boolean {
     const floor = this.get(id)?.replies.floor;
     if (floor === undefined || sequence <= floor || sequence > floor + LIMITS.kvSessionCommandsMax) return false;
@@ -84,7 +87,7 @@ export class SessionTable {
     return true;
   }
 
-  /** A copy from which a snapshot is written. It supports {@link sessions} only; later changes do not reach it. */
+  /** A point-in-time copy for writing a snapshot. It supports only {@link sessions}. */
   copy(): SessionTable {
     const copy = new SessionTable();
     copy.ordered = this.ordered.copy();
@@ -117,7 +120,10 @@ export class SessionTable {
     this.bytes += bytes;
   }
 
-  /** The session to be changed: created if there is none, and cloned if a copy of the table shares it. */
+  /**
+   * Returns a session for writing: created if missing, and cloned if it is shared with a copy of the table
+   * (copy-on-write).
+   */
   private own(id: number): ClientSession {
     const found = this.get(id);
     if (found?.epoch === this.epoch) return found;
@@ -148,5 +154,5 @@ function dropOldestReplies(session: ClientSession): void {
   }
 }
 
-/** Replies up to this size are always stored. Those to puts that return no previous value are shorter. */
+/** Replies up to this size are always stored. Those to puts that return no previous value are smaller. */
 const SHORT_BYTES = 64;

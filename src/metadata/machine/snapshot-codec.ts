@@ -10,11 +10,11 @@ export type Checksum = (bytes: Uint8Array) => number;
 
 /**
  * Encodes a snapshot as chunks of `u32 payload bytes · u32 CRC of the payload · payload` (little-endian). A payload is
- * a number of whole records; see `snapshot-records.ts`. A chunk ends as soon as it has a fixed size, so that equal
- * states have equal bytes. All chunks are in the same memory: each is valid until the next one is requested.
+ * a number of whole records; see `snapshot-records.ts`. A chunk ends as soon as it reaches a fixed size, so that equal
+ * states have equal bytes. All chunks share one buffer: each is valid until the next one is requested.
  *
- * With `keeps` the snapshot has only the keys for which that returns true, without history. Its chunks are shorter, so that each
- * takes less than a millisecond.
+ * With `keeps` the snapshot has only the keys for which that returns true, without history. Its chunks are smaller, so
+ * that each takes less than a millisecond.
  */
 export function* encodeSnapshot(
   state: KvState,
@@ -37,7 +37,8 @@ export async function decodeSnapshot(parts: AsyncIterable<Uint8Array>, checksum:
 }
 
 /**
- * Verifies a snapshot that {@link encodeSnapshot} has written with `keeps`. It needs little memory, however long the snapshot is.
+ * Verifies a snapshot that {@link encodeSnapshot} has written with `keeps`. It needs little memory, regardless of the
+ * snapshot's size.
  *
  * @throws FlotillaError `SNAPSHOT_CORRUPT`, `FORMAT_UNSUPPORTED`
  */
@@ -62,8 +63,8 @@ async function readSnapshot(parts: AsyncIterable<Uint8Array>, checksum: Checksum
 }
 
 /**
- * Sixteen hexadecimal digits by which members compare their states: equal for equal states, and different for different
- * ones unless by chance. This is no cryptographic hash. Computing it reads the whole state.
+ * A non-cryptographic hash (16 hexadecimal digits) with which members compare their states. Computing it reads the
+ * whole state.
  */
 export function hashState(state: KvState): string {
   let high = 0x811c_9dc5;
@@ -78,10 +79,10 @@ export function hashState(state: KvState): string {
   return hex(high) + hex(low);
 }
 
-/** The chunks with room for their heads. Each is valid until the next one is requested. */
+/** The chunks with space reserved for their headers. Each is valid until the next one is requested. */
 function* chunks(state: KvState, keeps?: (key: string) => boolean): Generator<Buffer> {
   const fullBytes = CHUNK_HEAD_BYTES + (keeps === undefined ? LIMITS.kvSnapshotChunkBytes : SHORT_CHUNK_BYTES);
-  const writer = new ByteWriter(Math.min(fullBytes, 2 * state.store.bytes) + ROOM_BYTES);
+  const writer = new ByteWriter(Math.min(fullBytes, 2 * state.store.bytes) + HEADROOM_BYTES);
   writer.append(CHUNK_HEAD);
   for (const _ of writeRecords(state, writer, fullBytes, keeps)) {
     yield writer.view();
@@ -91,7 +92,7 @@ function* chunks(state: KvState, keeps?: (key: string) => boolean): Generator<Bu
   if (writer.length > CHUNK_HEAD_BYTES) yield writer.view();
 }
 
-/** Reads the whole chunks at the beginning of `bytes`, and returns how many bytes they have. */
+/** Reads the whole chunks at the beginning of `bytes`, and returns their total size. */
 function readChunks(bytes: Buffer, reader: RecordReader, checksum: Checksum): number {
   let at = 0;
   while (at + CHUNK_HEAD_BYTES <= bytes.length) {
@@ -111,7 +112,7 @@ function hex(value: number): string {
   return (value >>> 0).toString(16).padStart(8, '0');
 }
 
-/** Puts a state together from the records of a snapshot. */
+/** Rebuilds a state from the records of a snapshot. */
 class StateLoader implements RecordSink {
   /** It is complete after {@link finish}. */
   readonly state = new KvState();
@@ -121,7 +122,7 @@ class StateLoader implements RecordSink {
   private readonly leases: number[] = [];
   /** The revision of the last change. Before the first change it is the reclaimed revision. */
   private revision = 0;
-  /** The number of the key that the last change was about. */
+  /** The number of the key of the last change. */
   private changed = -1;
 
   head({ revision, compactRevision, reclaimedRevision, clockMs, nextLeaseId }: SnapshotHead): void {
@@ -137,7 +138,7 @@ class StateLoader implements RecordSink {
   key(name: string, revision: number, item: VersionItem | undefined): void {
     const { store } = this.state;
     const last = this.names.at(-1);
-    // Earlier versions ordered the keys by UTF-16 code units, so only a key that appears twice is an error.
+    // Snapshots of older versions order the keys by UTF-16 code units, so only a key that appears twice is an error.
     if (last !== undefined && name <= last && this.names.includes(name))
       throw new MalformedBytes('a key appears twice');
     const key = store.loadKey(name);
@@ -189,8 +190,8 @@ class StateLoader implements RecordSink {
 }
 
 /**
- * Verifies a snapshot without history as `StateLoader` does, but keeps nothing of it except the ids of sessions. It refuses all
- * that `StateLoader` refuses, and also keys that are not in key order, by which it finds a key that appears twice.
+ * Verifies a snapshot without history as `StateLoader` does, but keeps nothing of it except the ids of sessions. It
+ * rejects everything that `StateLoader` rejects, and also out-of-order keys, which is how it detects duplicates.
  */
 class LatestChecker implements RecordSink {
   private revision = 0;
@@ -215,7 +216,7 @@ class LatestChecker implements RecordSink {
   }
 
   lease(): void {
-    // Each lease can be loaded.
+    // Any lease is valid.
   }
 
   session(id: number, floor: number): void {
@@ -229,17 +230,17 @@ class LatestChecker implements RecordSink {
   }
 
   finish(): void {
-    // All has been checked.
+    // Nothing is left to check.
   }
 }
 
 const CHUNK_HEAD_BYTES = 8;
 const SHORT_CHUNK_BYTES = 32 * 1024;
 const CHUNK_HEAD = new Uint8Array(CHUNK_HEAD_BYTES);
-/** Room for the record that fills a chunk. The buffer grows for a longer one. */
-const ROOM_BYTES = 8 * 1024;
-/** A chunk ends with the record that fills it. The longest record is a value or a stored reply. */
+/** Space for the record that fills a chunk. The buffer grows for a larger one. */
+const HEADROOM_BYTES = 8 * 1024;
+/** A chunk ends with the record that fills it. The largest record is a value or a stored reply. */
 const CHUNK_BYTES_MAX = LIMITS.kvSnapshotChunkBytes + LIMITS.messageBytesDefault;
 
-/** Stands for the lease of a key that has no version yet. */
+/** Placeholder for the lease of a key that has no version yet. */
 const NO_VERSION = -1;

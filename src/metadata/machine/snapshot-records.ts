@@ -8,8 +8,8 @@ import type { VersionStore } from './versions/version-store.js';
 
 /**
  * Writes the state as a sequence of records: the head, all keys in key order, all changes in the order of their
- * revisions, the leases, the sessions, the stored replies, and the end. Equal states have equal records, so also equal
- * hashes.
+ * revisions, the leases, the sessions, the stored replies, and the end. Equal states have equal records, and therefore
+ * equal hashes.
  *
  * ```
  *   head     "FKV" · version (2) · revision · compact revision · reclaimed revision · clock · next lease
@@ -22,9 +22,9 @@ import type { VersionStore } from './versions/version-store.js';
  *   end      number of records before this one
  * ```
  *
- * The changes have the order in which they were made, so that memory is read in the order in which it was written.
+ * Changes are in chronological order, so that memory is read in the order in which it was written.
  *
- * Yields after each record with which the writer reaches `fullBytes`. The caller has to empty it then.
+ * Yields after each record with which the writer reaches `fullBytes`. The caller must then drain it.
  *
  * @param keeps writes only the keys for which it returns true, without their history
  */
@@ -137,6 +137,6 @@ function* writeLatest(
 
 /** The types of records. */
 export const RECORD = { head: 1, key: 2, change: 3, lease: 4, session: 5, reply: 6, end: 7 } as const;
-/** What the head begins with. */
+/** The magic string at the start of the head record. */
 export const MAGIC = 'FKV';
 export const VERSION = 2;

@@ -4,14 +4,14 @@ import { type Checksum, encodeSnapshot } from './snapshot-codec.js';
 import { KvState, USER_BYTES_MAX } from './state.js';
 import { compareKeys } from './versions/sorted-map.js';
 
-/** Builds the first state of a cluster from the history of another store, with that store's revisions. */
+/** Builds the initial state of a cluster from the history of another store, with that store's revisions. */
 export class StateBuilder {
   private readonly state = new KvState();
   private readonly keys = new Map<string, number>();
   /** The changes of the latest revision, which the store needs in key order. */
   private readonly pending = new Map<string, VersionItem | undefined>();
 
-  /** Maximum size of keys and values, including their history, with which users can still write. */
+  /** Maximum size of keys and values, including their history, at which users can still write. */
   readonly bytesMax: number = USER_BYTES_MAX;
 
   get bytes(): number {
@@ -28,8 +28,8 @@ export class StateBuilder {
   }
 
   /**
-   * Adds a change; `item` is missing for a deletion. Revisions must not decrease. Of several changes to one key in one revision,
-   * the last one counts. The value must stay unchanged until the next revision begins.
+   * Adds a change; `item` is missing for a deletion. Revisions must not decrease. Of several changes to one key in one
+   * revision, the last one wins. The value must stay unchanged until the next revision begins.
    */
   change(key: string, revision: number, item: VersionItem | undefined): void {
     if (revision > this.revision) this.commit();

@@ -42,7 +42,10 @@ export class KvState {
     return keys.length;
   }
 
-  /** Like {@link endLease}, for very many keys. The lease exists until the last step, after which the revision has to be committed. */
+  /**
+   * Like {@link endLease}, but incremental, for leases with many keys. The lease exists until the last step, after
+   * which the revision has to be committed.
+   */
   *endLeaseInSteps(id: number): Steps<number> {
     let count = 0;
     for (const key of this.leases.keysOf(id)) {
@@ -56,9 +59,9 @@ export class KvState {
   }
 
   /**
-   * Refuses to add `bytes` when the store would get too large.
+   * Checks that `bytes` can be added without exceeding the size limit.
    *
-   * @throws Refusal `KV_FULL`; some room beyond the limit for users is reserved for the cluster
+   * @throws Refusal `KV_FULL`; some space beyond the limit for users is reserved for the cluster
    */
   checkCapacity(bytes: number, isUser: boolean): void {
     const bytesMax = isUser ? USER_BYTES_MAX : LIMITS.kvBytesMax;
@@ -66,9 +69,7 @@ export class KvState {
     throw new Refusal('KV_FULL', `the store holds ${this.store.bytes} bytes of ${bytesMax}; delete keys or compact it`);
   }
 
-  /**
-   * A copy that later changes do not reach. It is quick however large the state is, because both share their memory.
-   */
+  /** A point-in-time copy. It is cheap regardless of the state's size, because memory is shared copy-on-write. */
   copy(): KvState {
     return new KvState(this.store.copy(), this.leases.copy(), this.sessions.copy());
   }

@@ -7,7 +7,7 @@ import type { VersionStore, VersionsFrom } from './versions/version-store.js';
 
 export interface WatchOptions {
   readonly range: KeyRange;
-  /** First revision whose events are wanted. After a read, the revision after the one that was read misses nothing. */
+  /** The first revision to deliver. To miss no events after a read, pass the read's revision + 1. */
   readonly fromRevision: number;
   /** Adds the previous value to each event. Default false. */
   readonly withPrevious?: boolean;
@@ -24,15 +24,15 @@ export type WatchAnswer =
       readonly events: readonly WatchEvent[];
       /** All events up to this revision have been returned. */
       readonly revision: number;
-      /** The limits ended this call, perhaps before any event. Poll again: `wake` is not called for the rest. */
+      /** A limit ended this poll, perhaps before any event. Poll again: `wake` is not called for the rest. */
       readonly more: boolean;
     }
-  /** The history no longer has the events that are due. Read the state, and watch from its revision. */
+  /** The next events have been compacted. Read the state again, and watch from its revision. */
   | { readonly type: 'compacted'; readonly oldestRevision: number };
 
 /**
- * One watch of this member's state. It holds no events, only the revision that it has reached. So a slow reader costs
- * nothing, and gets `compacted` if it polls too late.
+ * One watch of this member's state. It holds no events, only the revision that it has reached. A slow reader therefore
+ * costs no memory, and gets `compacted` if it polls too late.
  *
  * A watch of a range reads the changes of all keys. A watch of a single key follows the versions of that key, because
  * thousands of such watches would never catch up if each of them had to skip the changes of all the others.
@@ -69,7 +69,7 @@ export class KvWatch {
     this.nextRevision = options.fromRevision;
   }
 
-  /** How many changes `poll` has yet to look at, at most, whether they are in the range or not. */
+  /** Upper bound for the number of changes that `poll` has yet to scan, inside or outside the range. */
   get backlog(): number {
     const { store } = this.hub;
     if (this.isCurrent) return 0;
@@ -83,9 +83,9 @@ export class KvWatch {
   }
 
   /**
-   * Returns the events since the last call, up to the end of the revision with which `eventsMax` or `bytesMax` is
-   * reached. Looks at some thousand changes at most, whether they are in the range or not. When the answer does not say
-   * `more`, `wake` will be called once there are new events.
+   * Returns the events since the last call, up to the end of the revision that reaches `eventsMax` or `bytesMax`. Scans
+   * at most a few thousand changes, inside or outside the range. Unless the answer has `more` set, `wake` is called
+   * when there are new events.
    */
   poll(eventsMax: number, bytesMax = Number.POSITIVE_INFINITY): WatchAnswer {
     const { store } = this.hub;
@@ -106,8 +106,8 @@ export class KvWatch {
   }
 
   /**
-   * Called by the hub when keys in the range have changed between two revisions, both included. Without them, the state was
-   * replaced.
+   * Called by the hub when keys in the range have changed between two revisions, inclusive. Without arguments, the
+   * state was replaced.
    */
   notify(first = 0, last = Number.POSITIVE_INFINITY): void {
     if (this.isAwake || last < this.nextRevision) return;
@@ -118,7 +118,7 @@ export class KvWatch {
     this.wake();
   }
 
-  /** `undefined` for a range, and for a key that has so many that it would take long to find the first one. */
+  /** `undefined` for a range, and for a key with so many unread versions that finding the first would be slow. */
   private unreadVersions(): VersionsFrom | undefined {
     if (!this.isOfOneKey) return undefined;
     return this.hub.store.versionsFrom(this.range.from, this.nextRevision, VERSIONS_SEARCHED_MAX);
@@ -140,7 +140,7 @@ export class KvWatch {
     return this.caughtUp(events);
   }
 
-  /** Reads the changes of all keys. A watch of a single key does so only until it meets that key. */
+  /** Reads the changes of all keys. A watch of a single key does so only until it reaches that key. */
   private readChanges(eventsMax: number, bytesMax: number): WatchAnswer {
     const { store } = this.hub;
     const { changes } = store;
@@ -198,7 +198,7 @@ export class KvWatch {
     return { type: 'events', events, revision, more: false };
   }
 
-  /** Returns the bytes that the event counts for. */
+  /** Returns the size that is charged for the event. */
   private addEvent(events: WatchEvent[], key: string, revision: number, change: number): number {
     const { store } = this.hub;
     const item = store.itemOf(change);
@@ -208,17 +208,15 @@ export class KvWatch {
   }
 }
 
-/**
- * All watches of this member. Those of a single key are found by that key, the others are tried one after the other.
- */
+/** All watches of this member. Single-key watches are indexed by key; range watches are scanned linearly. */
 export class WatchHub {
   store: VersionStore;
   private readonly byKey = new Map<string, Set<KvWatch>>();
   private readonly byRange = new Set<KvWatch>();
-  /** The highest first byte of a key that any watch of a range, or any watch of a single key, may want. */
+  /** The highest first byte of a key that any range watch, or any single-key watch, can match. */
   private lastRangeByte = -1;
   private lastKeyByte = -1;
-  /** How many watches of a range have each highest first byte. A client that leaves may have had thousands of them. */
+  /** Number of range watches per highest first byte. A disconnecting client may remove thousands of them. */
   private readonly rangesByLastByte = new Uint32Array(BYTE_MAX + 1);
   private collected: { readonly key: string; readonly revision: number }[] = [];
   /** The first revision of this entry with too many changes to collect them. It wakes all watches. */
@@ -259,7 +257,7 @@ export class WatchHub {
     if (this.byKey.size === 0) this.lastKeyByte = -1;
   }
 
-  /** Collects the last `count` changes, which have just been committed, as far as somebody may watch their keys. */
+  /** Collects the last `count` changes, which have just been committed, if their keys may be watched. */
   collectChanges(count: number): void {
     if (this.byKey.size === 0 && this.byRange.size === 0) return;
     const { changes, revision } = this.store;
@@ -269,7 +267,8 @@ export class WatchHub {
     }
     for (let at = changes.length - count; at < changes.length; at += 1) {
       const change = changes.at(at);
-      // Directors watch the cluster's records only, whose keys begin with U+0000, so most changes of users end here.
+      // Directors watch the cluster's records only, whose keys begin with U+0000, so this filters out most user
+      // changes.
       const byte = this.store.firstByteOf(change);
       if (byte > this.lastRangeByte && byte > this.lastKeyByte) continue;
       const key = this.store.nameOf(change);
@@ -277,7 +276,7 @@ export class WatchHub {
     }
   }
 
-  /** Wakes the watches that the collected changes concern. Called once a whole entry is applied. */
+  /** Wakes the watches affected by the collected changes. Called once a whole entry is applied. */
   wakeWatches(): void {
     if (this.largeRevision !== Number.POSITIVE_INFINITY) {
       this.wakeAll(Math.min(this.largeRevision, this.collected[0]?.revision ?? Number.POSITIVE_INFINITY));
@@ -318,14 +317,15 @@ export class WatchHub {
 }
 
 const BYTE_MAX = 0xff;
-/** Changes that one `poll` looks at. That takes a few milliseconds. */
+/** Maximum number of changes that one `poll` scans. That takes a few milliseconds. */
 const CHANGES_PER_POLL = 5_000;
 /** With more changes in a revision, searching them is faster than reading them all. */
 const LARGE_CHANGES = 200;
 /** Bytes of events after which an answer may end within a revision. */
 const SPLIT_BYTES = 4 * 1024 * 1024;
 /**
- * Versions of a key that are searched for the first unread one. Larger: `backlog` takes longer, and thousands of watches are asked
- * for it in one turn. Smaller: more watches count as far behind, and get a turn of their own for few events.
+ * Maximum number of versions of a key to search for the first unread one. A higher value slows down `backlog`, which is
+ * called for thousands of watches per event-loop iteration. With a lower value, more watches count as far behind and
+ * are scheduled separately for only a few events.
  */
 const VERSIONS_SEARCHED_MAX = 100;

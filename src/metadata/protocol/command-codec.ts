@@ -14,8 +14,8 @@ import { Refusal } from './refusal.js';
 
 /**
  * Encodes a request as `version (1) · flags · [session: id, sequence, acknowledged] · command`. A command is its code
- * followed by its fields in the order of their declaration. Numbers are varints; texts and values are preceded by their
- * length.
+ * followed by its fields in the order of their declaration. Numbers are varints; strings and values are
+ * length-prefixed.
  *
  * @throws RpcError `KV_INVALID` for a number that is negative, has a fraction or is too large
  */
@@ -194,7 +194,9 @@ interface StepCount {
   readonly max: number;
 }
 
-/** @param steps stops a transaction that is too large early: a message has room for a million steps, which take seconds */
+/**
+ * @param steps rejects an oversized transaction early: a message can hold a million steps, which take seconds to decode
+ */
 function readTxn(reader: ByteReader, depth: number, steps: StepCount): TxnCommand {
   if (depth > LIMITS.kvTxnDepthMax) throw new MalformedBytes('transactions are nested too deeply');
   const list = <Step>(read: (from: ByteReader) => Step): Step[] =>
@@ -300,6 +302,6 @@ const TARGETS: readonly Comparison['target'][] = [
   'value',
   'exists',
 ];
-/** Is added to the code of a target when a range is compared. */
+/** Added to the code of a target when a range is compared. */
 const RANGE_FLAG = 0x80;
 const OPERATORS: readonly Operator[] = ['=', '!=', '<', '>'];

@@ -1,7 +1,7 @@
 import { isText } from './key-text.js';
 import type { KeyRange } from './key-value.js';
 
-/** Keys of commands have the form that `keyOfText` makes: a string with one character per byte. */
+/** Keys of commands have the form that `keyOfText` returns: a string with one character per byte. */
 export interface PutOp {
   readonly type: 'put';
   readonly key: string;
@@ -28,22 +28,25 @@ export interface RangeOp {
   readonly range: KeyRange;
   /** Maximum number of items; 0 for as many as fit into `kvReplyBytesMax`. */
   readonly limit: number;
-  /** Reads the state as it was after this revision; 0 for the latest state. */
+  /** Reads the state as of this revision; 0 for the latest state. */
   readonly revision: number;
   readonly keysOnly: boolean;
   /** Only counts the keys: the reply has no items, and `limit` has no effect. */
   readonly countOnly: boolean;
   /** `count` in the reply is the number of all keys in the range, however many items there are. */
   readonly countsAll?: boolean;
-  /** Ends the reply with `next` after skipping so many deleted keys and old versions. For a director's own reads: it is not encoded. */
+  /**
+   * Ends the reply with `next` after skipping this many deleted keys and old versions. For a director's own reads: it
+   * is not encoded.
+   */
   readonly skippedMax?: number;
 }
 
 export type TxnOp = PutOp | DeleteOp | RangeOp;
 
 /**
- * For a key that does not exist every number counts as 0, and no comparison of its value holds. With `range` the
- * comparison has to hold for all existing keys of that range, and `key` is its first one.
+ * For a missing key, all numeric fields are 0 and value comparisons fail. With `range` the comparison has to hold for
+ * all existing keys of that range, and `key` is its first one.
  */
 export type Comparison = { readonly range?: KeyRange } & (
   | {
@@ -60,8 +63,8 @@ export type Operator = '=' | '!=' | '<' | '>';
 
 /**
  * Executes `thenOps` if all comparisons hold, otherwise `elseOps`: atomically, under one revision. Each operation sees
- * what those before it wrote, but comparisons, also those of transactions within it, see the state before it. No key
- * may be written twice.
+ * the writes of the preceding ones, but comparisons, including nested ones, see the state before the transaction. No
+ * key may be written twice.
  */
 export interface TxnCommand {
   readonly type: 'txn';
@@ -79,7 +82,7 @@ export function onlyReads({ thenOps, elseOps }: TxnCommand): boolean {
 
 /**
  * A command for the replicated store. The store has no clock: the leader writes its cluster time (see `ClusterTime`)
- * into `nowMs`, in whole milliseconds, and the store goes by the largest time that it has seen.
+ * into `nowMs`, in whole milliseconds, and the store uses the highest time that it has seen.
  */
 export type KvCommand =
   | TxnOp
@@ -87,14 +90,14 @@ export type KvCommand =
   /** Creates a lease, with an id that was never used before. The session of a client is a lease, too. */
   | { readonly type: 'grantLease'; readonly ttlMs: number; readonly nowMs: number }
   /**
-   * Creates a lease of a user with the id that the director has drawn (`drawLeaseId`); if that one is in use, with the
-   * next one. Clients send `grantLease`, and the director makes this command of it. Directors before command level 2 do
-   * not know it; see `COMMAND_LEVEL`.
+   * Creates a user's lease with a random id chosen by the director (`drawLeaseId`), or the next one if that is in use.
+   * Clients send `grantLease`, which the director converts to this command. Requires command level 2; see
+   * `COMMAND_LEVEL`.
    */
   | { readonly type: 'openLease'; readonly lease: number; readonly ttlMs: number; readonly nowMs: number }
   /**
-   * Creates a lease with an id that the user has chosen, which must not be in use. Such a lease belongs to nobody: every
-   * user may renew and end it.
+   * Creates a lease with an id that the user has chosen, which must not be in use. Such a lease has no owner: any user
+   * may renew and revoke it.
    */
   | { readonly type: 'createLease'; readonly lease: number; readonly ttlMs: number; readonly nowMs: number }
   /** Restarts the time to live of a lease. */
@@ -102,12 +105,15 @@ export type KvCommand =
   /** Ends a lease, and deletes its keys and its session. */
   | { readonly type: 'revokeLease'; readonly lease: number }
   | { readonly type: 'timeToLive'; readonly lease: number; readonly withKeys: boolean }
-  /** Ends the leases that have expired at `nowMs`, in the order of expiry. If the answer says `more`, repeat it. */
+  /**
+   * Ends the leases that have expired at `nowMs`, in the order of expiry. Propose it again if the answer has `more`
+   * set.
+   */
   | { readonly type: 'expireLeases'; readonly nowMs: number }
-  /** Makes the states before a revision unreadable, so that their memory can be reclaimed. */
+  /** Discards the history before a revision, so that its memory can be reclaimed. */
   | { readonly type: 'compact'; readonly revision: number };
 
-/** A command that changes nothing, so that a director can answer it without a log entry. */
+/** A read-only command, which a director can answer without a log entry. */
 export type ReadCommand = RangeOp | TxnCommand | Extract<KvCommand, { readonly type: 'timeToLive' }>;
 
 export function isRead(command: KvCommand): command is ReadCommand {
@@ -124,7 +130,7 @@ export interface SessionStamp {
   readonly acknowledged: number;
 }
 
-/** A command with the rights and the session under which it runs. Its encoded form is what a log entry carries. */
+/** A command with its origin and session. A log entry carries its encoded form. */
 export interface KvRequest {
   readonly command: KvCommand;
   /** `cluster` may touch reserved keys. The director that proposes the command decides, never a client. */
@@ -169,16 +175,16 @@ function isTextRange({ from, to }: KeyRange): boolean {
 }
 
 /**
- * Rises with each new kind of command. All directors have to give the same answer to a command, so a new kind may be
- * proposed only when the feature level of the cluster is at least as high (`KvMachine.level`).
+ * Increases with each new kind of command. All directors have to give the same answer to a command, so a new kind may
+ * be proposed only when the feature level of the cluster is at least as high (`KvMachine.level`).
  *
  * - 1: everything up to `compact`
  * - 2: `openLease`
- * - 3: `createLease`, transactions within transactions, comparisons of ranges, `keepsValue`, `keepsLease` and `countsAll`,
- *   and keys that are no text; see `levelOf`
- * - 4: no new command, but costly ones are refused; see `VisitBudget`
- * - 5: no new command, but larger values and transactions, commands and leases with any number of keys, and a compaction keeps the
- *   events of its revision; see {@link LARGE_LEVEL}
+ * - 3: `createLease`, nested transactions, range comparisons, `keepsValue`, `keepsLease` and `countsAll`, and non-UTF-8
+ *   keys; see `levelOf`
+ * - 4: no new command, but expensive ones are rejected; see `VisitBudget`
+ * - 5: no new command, but larger values and transactions, commands and leases with any number of keys, and a
+ *   compaction keeps the events of its revision; see {@link LARGE_LEVEL}
  */
 export const COMMAND_LEVEL = 5;
 

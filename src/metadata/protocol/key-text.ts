@@ -1,7 +1,7 @@
 /**
  * Converts between text and keys. Keys are bytes. In the code a key is a string with one character per byte, because
- * such strings are compared, hashed and shared cheaply, and `<` puts them in the order of their bytes. A text becomes
- * the key of its UTF-8 bytes, so an ASCII text and its key are the same string.
+ * such strings are compared, hashed and shared cheaply, and `<` puts them in the order of their bytes. Text is encoded
+ * as UTF-8, so ASCII text and its key are the same string.
  */
 export function keyOfText(text: string): string {
   return isAscii(text) ? text : Buffer.from(text, 'utf8').toString('latin1');
@@ -12,7 +12,7 @@ export function textOfKey(key: string): string {
   return isAscii(key) ? key : Buffer.from(key, 'latin1').toString('utf8');
 }
 
-/** Whether the key is valid UTF-8, so that its text stands for no other key. */
+/** Whether the key is valid UTF-8, so that its text identifies it uniquely. */
 export function isText(key: string): boolean {
   return isAscii(key) || keyOfText(textOfKey(key)) === key;
 }

@@ -4,23 +4,23 @@ import { LIMITS, RpcError } from '../../base/index.js';
 export interface KeyValue {
   /** A string with one character per byte; see `textOfKey`. */
   readonly key: string;
-  /** Empty when only keys were asked for. Must not be changed. */
+  /** Empty if only keys were requested. Must not be modified. */
   readonly value: Uint8Array;
-  /** The revision that created the key; if it was deleted since, the one that created it again. */
+  /** The revision at which the key was last created. */
   readonly createRevision: number;
   /** The revision of this value. */
   readonly modRevision: number;
-  /** 1 when the key was created, then one more with every change. */
+  /** 1 when the key is created, incremented by every change. */
   readonly version: number;
-  /** The lease that the key is deleted with; 0 for none. */
+  /** The lease that the key is attached to; 0 for none. */
   readonly lease: number;
 }
 
 export const NO_VALUE = new Uint8Array(0);
 
 /**
- * The keys from `from` (included) to `to` (excluded; `undefined` for no end), in the order of their bytes. Both are keys
- * as `keyOfText` makes them.
+ * The keys from `from` (inclusive) to `to` (exclusive; `undefined` for no upper bound) in byte order. Both are in the
+ * form that `keyOfText` returns.
  */
 export interface KeyRange {
   readonly from: string;
@@ -49,12 +49,12 @@ export function contains(range: KeyRange, key: string): boolean {
   return key >= range.from && (range.to === undefined || key < range.to);
 }
 
-/** Whether the range has room for exactly one key, as {@link singleKey} makes it. */
+/** Whether the range covers exactly one key, like those from {@link singleKey}. */
 export function isSingleKey({ from, to }: KeyRange): boolean {
   return to !== undefined && to.length === from.length + 1 && to.endsWith('\u0000') && to.startsWith(from);
 }
 
-/** Whether a range is described by more bytes than keys can have. Whoever keeps ranges refuses such ones. */
+/** Whether a bound of the range exceeds the maximum key size. Code that retains ranges rejects these. */
 export function isLongerThanKeys({ from, to = '' }: KeyRange): boolean {
   return Math.max(from.length, to.length - 1) > LIMITS.kvKeyBytesMax;
 }

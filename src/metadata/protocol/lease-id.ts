@@ -1,8 +1,8 @@
 import type { NodeId, NodeRole, Random } from '../../base/index.js';
 
 /**
- * Marks the leases of one identity: 24 bits of a hash of its role and id. Two identities have the same mark with a
- * probability of one in 16 million.
+ * Identifies the owner of a lease: a 24-bit hash of its role and id. Two identities collide with a probability of one
+ * in 16 million.
  */
 export type LeaseOwner = number;
 
@@ -11,29 +11,31 @@ export function leaseOwner({ role, id }: { readonly role: NodeRole; readonly id:
   for (const text of [role, '/', id]) {
     for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), 0x0100_0193);
   }
-  // The finalizer of MurmurHash3 lets each character change all bits.
+  // The finalizer of MurmurHash3 makes each character affect all bits.
   hash = Math.imul(hash ^ (hash >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
   return (hash ^ (hash >>> 16)) >>> 8;
 }
 
 /**
- * Draws the id of a lease or session that belongs to `owner`: bit 52, the 24 bits of the owner, and 28 random bits. So
- * every director can see from a number alone whose it is, even before it has applied the command that made the lease.
+ * Generates a random id for a lease or session of `owner`: bit 52, the 24 owner bits, and 28 random bits. Every
+ * director can therefore derive the owner from the id alone, even before it has applied the command that created the
+ * lease.
  */
 export function drawLeaseId(owner: LeaseOwner, random: Random): number {
   return OWNED_IDS + owner * NUMBERS + random.int(NUMBERS);
 }
 
 /**
- * Whether `owner` may use a lease. Smaller ids, which the state machine counts, name no owner: those of the cluster,
- * which users cannot use anyway, and those that were granted while a director of an older version took part.
+ * Whether `owner` may use a lease. Smaller ids, which the state machine assigns sequentially, have no owner: those of
+ * the cluster, which users cannot use anyway, and those that were granted while the cluster had a director of an older
+ * version.
  */
 export function mayUseLease(lease: number, owner: LeaseOwner): boolean {
   return !isOwnedLease(lease) || ownerOfLease(lease) === owner;
 }
 
-/** The owner of the lease; `undefined` when the id names no owner. */
+/** The owner of the lease; `undefined` when the id has no owner. */
 export function ownerOfLease(lease: number): LeaseOwner | undefined {
   return isOwnedLease(lease) ? Math.floor((lease - OWNED_IDS) / NUMBERS) : undefined;
 }

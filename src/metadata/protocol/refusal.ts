@@ -1,7 +1,7 @@
 import { RpcError, type RpcReason } from '../../base/index.js';
 import type { KvAnswer } from './reply.js';
 
-/** Says why a command is refused; becomes an error reply. It is only thrown before anything has changed. */
+/** The rejection of a command, which becomes an error reply. Only thrown before any state has changed. */
 export class Refusal extends Error {
   readonly reason: RpcReason;
 
@@ -18,14 +18,14 @@ export class TooManyKeys extends Refusal {
   }
 }
 
-/** The answer for a refusal. Throws any other error again. */
+/** The error reply for a `Refusal`. Rethrows any other error. */
 export function refusalOf(error: unknown): KvAnswer {
   if (!(error instanceof Refusal)) throw error;
   return { type: 'error', reason: error.reason, message: error.message };
 }
 
-/** Returns what `run` returns. @throws RpcError instead of a refusal */
-export function refusedAsError<Result>(run: () => Result): Result {
+/** Returns what `run` returns. @throws RpcError in place of a `Refusal` */
+export function withRpcErrors<Result>(run: () => Result): Result {
   try {
     return run();
   } catch (error) {

@@ -13,21 +13,22 @@ import type { KvAnswer, KvReply, TxnOpReply, TxnReply } from './reply.js';
 
 /** Encodes a reply as `version (1) · revision · code · fields`, with numbers and texts as in an encoded command. */
 export function encodeReply({ revision, answer }: KvReply): Uint8Array {
-  const longBytes = bytesOfItems(answer);
-  // To let the shared buffer grow and then to copy from it takes four times as long as to write a long reply once.
-  const isLong = longBytes > LONG_BYTES;
-  const to = isLong ? new ByteWriter(longBytes + ROOM_BYTES) : writer;
-  if (!isLong) writer.clear();
+  const itemsBytes = bytesOfItems(answer);
+  // For a large reply, growing the shared buffer and then copying it takes four times as long as writing it once.
+  const isLarge = itemsBytes > LARGE_BYTES;
+  const to = isLarge ? new ByteWriter(itemsBytes + OVERHEAD_BYTES) : writer;
+  if (!isLarge) writer.clear();
   to.byte(VERSION);
   to.uint(revision);
   to.byte(CODES.indexOf(answer.type));
   writeAnswer(to, answer);
-  return isLong ? to.view() : to.copyOut();
+  return isLarge ? to.view() : to.copyOut();
 }
 
-/** At least as many bytes as the keys and values of a reply take. */
+/** Upper bound for the size of the keys and values in a reply. */
 function bytesOfItems(answer: KvAnswer): number {
-  if (answer.type === 'txn') return answer.replies.reduce((sum, reply) => sum + ROOM_BYTES + bytesOfItems(reply), 0);
+  if (answer.type === 'txn')
+    return answer.replies.reduce((sum, reply) => sum + OVERHEAD_BYTES + bytesOfItems(reply), 0);
   if (answer.type !== 'range' && answer.type !== 'delete') return 0;
   const items = answer.type === 'range' ? answer.items : answer.previous;
   let bytes = 0;
@@ -56,8 +57,8 @@ export function putReplyBytes(revision: number): number {
 }
 
 /**
- * Reads a reply of {@link encodePutReply} that lies in `bytes` from `from` up to `to`. Returns its revision, or -1 when
- * it is any other reply.
+ * Reads a reply of {@link encodePutReply} in `bytes`, from offset `from` to `to`. Returns its revision, or -1 when it
+ * is any other reply.
  */
 export function readPutReply(bytes: Uint8Array, from: number, to: number): number {
   if (to - from < 4 || bytes[from] !== VERSION || bytes[to - 2] !== PUT_CODE || bytes[to - 1] !== 0) return -1;
@@ -223,11 +224,11 @@ export function readReason(reader: ByteReader): RpcReason {
 }
 
 const VERSION = 1;
-const LONG_BYTES = 64 * 1024;
+const LARGE_BYTES = 64 * 1024;
 /** For the numbers of an item, each of which has at most eight bytes. */
 const ITEM_BYTES = 48;
 /** For the numbers of a reply. */
-const ROOM_BYTES = 64;
+const OVERHEAD_BYTES = 64;
 /** Shared by all replies: encoding is synchronous, so no two replies are encoded at the same time. */
 const writer = new ByteWriter(4_096);
 

@@ -9,7 +9,7 @@ export interface PutReply {
 export interface DeleteReply {
   readonly type: 'delete';
   readonly deleted: number;
-  /** The deleted items if they were asked for, as many as fit into `kvReplyBytesMax`. */
+  /** The deleted items if they were requested, as many as fit into `kvReplyBytesMax`. */
   readonly previous: readonly KeyValue[];
 }
 
@@ -38,7 +38,7 @@ export interface LeaseReply {
   readonly ttlMs: number;
   /** Time until the lease expires, by the store's clock. */
   readonly remainingMs: number;
-  /** The keys that are deleted with the lease, in key order, if they were asked for. */
+  /** The keys that are attached to the lease, in key order, if requested. */
   readonly keys: readonly string[];
 }
 
@@ -49,7 +49,10 @@ export type KvAnswer =
   /** `keys` is the number of keys that were deleted with the lease. */
   | { readonly type: 'revoked'; readonly keys: number }
   | { readonly type: 'expired'; readonly leases: readonly number[]; readonly more: boolean }
-  /** `more`: memory of old states is still to be reclaimed. Later commands do that; repeating this one speeds it up. */
+  /**
+   * `more`: memory of old states is still to be reclaimed. Later commands do that; proposing this one again speeds it
+   * up.
+   */
   | { readonly type: 'compacted'; readonly more: boolean }
   | { readonly type: 'error'; readonly reason: RpcReason; readonly message: string };
 

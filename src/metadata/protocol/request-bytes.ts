@@ -2,11 +2,11 @@ import { BYTE_LIST_HEAD_BYTES, byteListCount, LIST_LENGTH_BYTES, listItemEnd } f
 import { CLUSTER_FLAG, COMMAND_CODES, REQUEST_VERSION, SESSION_FLAG } from './command-codec.js';
 
 /**
- * What a director reads and changes in encoded requests before it proposes them, without decoding them. Malformed bytes
- * are left as they are, because the state machine refuses them.
+ * Inspects and patches encoded requests without decoding them, before a director proposes them. Malformed bytes are
+ * left unchanged, because the state machine rejects them.
  */
 
-/** Gives the request a user's rights, whatever it claims. Returns the same array when nothing has to change. */
+/** Sets the request's origin to `user`, whatever it claims. Returns the same array when nothing has to change. */
 export function asUserRequest(request: Uint8Array): Uint8Array {
   const flags = request[FLAGS_AT] ?? 0;
   if ((flags & CLUSTER_FLAG) === 0) return request;
@@ -21,9 +21,9 @@ export function hasTime(request: Uint8Array): boolean {
 }
 
 /**
- * Sets `nowMs` of a command about leases. Returns the same array for every other command.
+ * Sets `nowMs` of a lease command. Returns the same array for every other command.
  *
- * @param nowMs a whole number from 0 on; see `ClusterTime`
+ * @param nowMs a non-negative integer; see `ClusterTime`
  */
 export function withTime(request: Uint8Array, nowMs: number): Uint8Array {
   const at = codeAt(request);
@@ -31,7 +31,7 @@ export function withTime(request: Uint8Array, nowMs: number): Uint8Array {
   if (fieldsBefore === undefined) return request;
   const timeAt = skipNumbers(request, at + 1, fieldsBefore);
   const end = skipNumbers(request, timeAt, 1);
-  // Something else than one number is at the end: the state machine will refuse the request.
+  // The request does not end with exactly one number, so the state machine will reject it.
   if (end !== request.length || end === timeAt) return request;
   const changed = new Uint8Array(timeAt + NUMBER_BYTES_MAX);
   changed.set(request.subarray(0, timeAt));
@@ -63,11 +63,11 @@ function skipNumbers(bytes: Uint8Array, from: number, count: number): number {
 }
 
 /**
- * Counts the requests of a list (`encodeByteList`) whose commands may share a log entry: puts of a user, each under a
- * session and without `returnPrevious`. Such commands are quick, have short replies, and can be repeated without harm.
- * Returns `undefined` when the list holds anything else, is empty or is not a list.
+ * Counts the requests of a list (`encodeByteList`) whose commands may share a log entry: user puts, each in a session
+ * and without `returnPrevious`. Such commands are fast, have small replies, and are safe to retry. Returns `undefined`
+ * when the list holds anything else, is empty or is not a list.
  *
- * Only the beginning and the end of each request are checked. The state machine refuses what is malformed in between.
+ * Only the beginning and the end of each request are checked. The state machine rejects anything malformed in between.
  */
 export function countPuts(list: Uint8Array): number | undefined {
   const count = byteListCount(list);
@@ -89,11 +89,11 @@ function isStampedPut(list: Uint8Array, start: number, end: number): boolean {
 }
 
 /**
- * The session of a put that names no lease, which most requests are; -1 for every other request. Only as much is read as
- * that takes, because directors ask it of every request.
+ * The session of a put without a lease, which most requests are; -1 for any other request. Reads as little as possible,
+ * because directors call it for every request.
  */
 export function sessionOfPut(request: Uint8Array, start: number, end: number): number {
-  // A number ends with the byte 0 only if it is 0, and the lease is the last number but one.
+  // A number ends with the byte 0 only if it is 0, and the lease is the second-to-last number.
   if (request[end - 2] !== 0 || !isStampedPut(request, start, end)) return -1;
   let session = 0;
   let scale = 1;

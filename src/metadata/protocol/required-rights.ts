@@ -4,8 +4,8 @@ import { textOfKey } from './key-text.js';
 import { isLongerThanKeys, isSingleKey, type KeyRange, prefixRange, singleKey } from './key-value.js';
 
 /**
- * The rights that a user needs for a command: `read:KEY` and `write:KEY`, with a `*` at the end for all keys that begin
- * like this. Commands about leases need the right to write anything at all, because leases take up room.
+ * The permissions that a user needs for a command: `read:KEY` and `write:KEY`, with a trailing `*` for a prefix. Lease
+ * commands need write permission for at least one key, because leases consume memory.
  */
 export function requiredRights(command: KvCommand): readonly string[] {
   switch (command.type) {
@@ -45,7 +45,7 @@ export function exactRights(command: KvCommand): readonly string[] {
   }
 }
 
-/** Checks that the user may do something with all keys of a range. @throws what `user.demand` throws */
+/** Checks that the user has a permission for all keys of a range. @throws what `user.demand` throws */
 export function demandRange(
   user: { may(right: string): boolean; demand(right: string): void },
   kind: KeyAccess,
@@ -59,13 +59,16 @@ export function exactRight(kind: KeyAccess, range: KeyRange): string {
   return rangePermission(kind, isLongerThanKeys(range) ? shortened(range) : range);
 }
 
-/** The right to do something with all keys of a range, such as `watch:shop/*`. */
+/** The permission that covers all keys of a range, such as `watch:shop/*`. */
 export function rangeRight(kind: 'read' | 'write' | 'watch', range: KeyRange): string {
   if (isLongerThanKeys(range)) return rangeRight(kind, shortened(range));
   return isSingleKey(range) ? `${kind}:${textOfKey(range.from)}` : `${kind}:${textOfPrefix(commonPrefix(range))}*`;
 }
 
-/** Cuts what no key can have, because requests are refused only afterwards, and megabytes take a long time. */
+/**
+ * Truncates to the maximum key size. Oversized requests are rejected only later, and processing megabytes here would be
+ * slow.
+ */
 function shortened({ from, to }: KeyRange): KeyRange {
   return { from: from.slice(0, LIMITS.kvKeyBytesMax), to: to?.slice(0, LIMITS.kvKeyBytesMax + 1) };
 }
@@ -85,7 +88,7 @@ function rightsOfOp(op: TxnStep): readonly string[] {
   return op.returnPrevious ? [right, right.replace('write', 'read')] : [right];
 }
 
-/** The text with which all keys with this prefix begin: without a character whose last bytes are missing. */
+/** The text prefix of all keys with this byte prefix, without a trailing incomplete UTF-8 sequence. */
 function textOfPrefix(prefix: string): string {
   const text = textOfKey(prefix);
   let end = text.length;

@@ -4,7 +4,7 @@ import type { KeyRange } from './key-value.js';
 import { readReason } from './reply-codec.js';
 import { decodeWatchMessage, encodeWatchMessage, type WatchMessage } from './watch-codec.js';
 
-/** What a client asks for. It chooses the ids, which differ among the watches of a stream. */
+/** A client's request. The client chooses the ids, which are unique within a stream. */
 export type WatchRequest =
   | {
       readonly type: 'start';
@@ -18,13 +18,13 @@ export type WatchRequest =
   | { readonly type: 'credit'; readonly id: number; readonly creditBytes: number }
   | { readonly type: 'cancel'; readonly id: number };
 
-/** One message for one or more watches. After `compacted` and `failed` the director has forgotten them. */
+/** One message for one or more watches. After `compacted` and `failed` the director has removed these watches. */
 export interface WatchDelivery {
   readonly ids: readonly number[];
   readonly message: WatchMessage | { readonly type: 'failed'; readonly error: RpcError };
 }
 
-/** Encodes requests as one or more messages that keep the limits. Their ranges must pass `checkWatchedRange`. */
+/** Encodes requests as one or more messages within the limits. Their ranges must pass `checkWatchedRange`. */
 export function encodeWatchRequests(requests: readonly WatchRequest[]): Uint8Array[] {
   const messages: Uint8Array[] = [];
   writer.clear();
@@ -53,7 +53,7 @@ export function decodeWatchRequests(bytes: Uint8Array): WatchRequest[] {
 }
 
 /**
- * Encodes deliveries as one or more messages. Short ones share a message.
+ * Encodes deliveries as one or more messages. Small ones share a message.
  *
  * @param bytesMax as in `encodeWatchMessage`
  */
@@ -123,7 +123,7 @@ function readDelivery(reader: ByteReader, wholeBytes: number): WatchDelivery {
   const ids = reader.list(() => reader.uint());
   if (code === DELIVERY.message) {
     const part = reader.data();
-    // With a view, one short event that waits for a slow reader would keep those of all other watches in memory.
+    // With a view, one small event waiting for a slow reader would keep the events of all other watches in memory.
     return { ids, message: decodeWatchMessage(part.length < wholeBytes / 2 ? new Uint8Array(part) : part) };
   }
   if (code !== DELIVERY.failed) throw new MalformedBytes('the type of a delivery is unknown');
@@ -142,5 +142,5 @@ function readAll<Item>(bytes: Uint8Array, read: (reader: ByteReader) => Item): I
 const writer = new ByteWriter(4_096);
 const REQUEST = { start: 1, credit: 2, cancel: 3 } as const;
 const DELIVERY = { message: 1, failed: 2 } as const;
-/** A message takes no further deliveries when it has this length. */
+/** A message takes no further deliveries once it reaches this size. */
 const SHARED_BYTES = 16 * 1024;

@@ -6,7 +6,8 @@ import type { WatchEvent } from './watch-event.js';
 /** A message of a watch over the network. */
 export type WatchMessage =
   /**
-   * The first message: events after `revision` follow. A message comes at least every `heartbeatMs`, if need be empty.
+   * The first message: events after `revision` follow. A message is sent at least every `heartbeatMs`, empty if
+   * necessary.
    */
   | { readonly type: 'started'; readonly revision: number; readonly heartbeatMs: number }
   | {
@@ -17,7 +18,7 @@ export type WatchMessage =
       /** The message ends in the middle of a revision; the next one continues it. */
       readonly isPartial: boolean;
     }
-  /** The last message: the history no longer has the events that the watch needs. */
+  /** The last message: the events that the watch needs have been compacted. */
   | { readonly type: 'compacted'; readonly oldestRevision: number };
 
 /**
@@ -55,9 +56,7 @@ export function decodeWatchMessage(bytes: Uint8Array): WatchMessage {
   }
 }
 
-/**
- * A list of events ends with a marker instead of beginning with its length, so that it can end once it is long enough.
- */
+/** A list of events has an end marker instead of a length prefix, so that it can end as soon as it is large enough. */
 function encodeEvents(message: WatchMessage & { readonly type: 'events' }, bytesMax: number): Uint8Array[] {
   const { events } = message;
   const messages: Uint8Array[] = [];

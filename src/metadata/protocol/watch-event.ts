@@ -6,11 +6,11 @@ export interface WatchEvent {
   readonly revision: number;
   /** The new value; `undefined` for a delete. */
   readonly item: KeyValue | undefined;
-  /** The previous value, if it was asked for and is still in the history. */
+  /** The previous value, if it was requested and is still in the history. */
   readonly previous: KeyValue | undefined;
 }
 
-/** What events take from the credit of a watch: the bytes of their keys and values, and 64 more for each. */
+/** The flow-control credit that events consume: the size of their keys and values, plus 64 bytes each. */
 export function eventBytesOf(events: readonly WatchEvent[]): number {
   let bytes = 0;
   for (const { key, item, previous } of events) {

@@ -19,7 +19,7 @@ export class CallReader implements ReplyReader {
   }
 }
 
-/** Only this director is closing. So clients get an error after which they try another one, instead of `CLOSED`. */
+/** Only this director is closing, so replace `CLOSED` with an error that makes clients retry on another director. */
 export function forClients(error: RpcError): RpcError {
   if (error.reason !== 'CLOSED') return error;
   const reason = error.maybeExecuted ? 'PROPOSAL_UNKNOWN' : 'NO_LEADER';

@@ -5,11 +5,11 @@ import type { KvCommand, RangeOp } from '../protocol/command.js';
 import { isSingleKey, type KeyRange, singleKey } from '../protocol/key-value.js';
 
 /**
- * Estimates how many keys a command looks up beside those that its reply has, deleted ones included. Every director executes the
- * command, and cannot do anything else meanwhile, so only a few costly ones may share a log entry.
+ * Estimates how many keys a command scans in addition to those in its reply, including deleted ones. The command blocks
+ * every director while it executes, so only a few expensive ones may share a log entry.
  *
- * The keys may change before the command is executed. Therefore no range is free here, and the limit that holds in any case is
- * the `VisitBudget` of the state machine. Until all directors have that, the estimate has to serve as the limit.
+ * The keys may change before the command is executed, so every range has a minimum cost here. The hard limit is the
+ * state machine's `VisitBudget`. Until all directors support that, this estimate serves as the limit.
  *
  * @param mayReadMany whether the command may read or count more than `kvCountedKeysMax` keys
  * @throws RpcError `KV_TOO_LARGE`
@@ -55,13 +55,13 @@ function tooLarge(what: string): RpcError {
   return RpcError.of('KV_TOO_LARGE', `a transaction that ${what} keys; do that outside a transaction`);
 }
 
-/** The reads of a command, also in transactions within transactions. */
+/** The reads of a command, including those in nested transactions. */
 function readsIn(command: KvCommand): readonly RangeOp[] {
   if (command.type === 'txn') return [...command.thenOps, ...command.elseOps].flatMap(readsIn);
   return command.type === 'range' ? [command] : [];
 }
 
-/** The ranges that a command compares or deletes. All their keys are looked up, even if it is refused then. */
+/** The ranges that a command compares or deletes. All their keys are looked up, even if it is then rejected. */
 function rangesIn(command: KvCommand): readonly KeyRange[] {
   if (command.type === 'delete') return [command.range];
   if (command.type !== 'txn') return [];
@@ -69,21 +69,21 @@ function rangesIn(command: KvCommand): readonly KeyRange[] {
   return [...compared, ...[...command.thenOps, ...command.elseOps].flatMap(rangesIn)];
 }
 
-/** What the reply to a command will cost, by what the keys have now. */
+/** The estimated cost of a command's reply, based on the current values. */
 export interface ReplySize {
   /**
-   * Bytes of what the command reads. Each item counts for {@link ITEM_BYTES} more, because many short ones take as long as a few
-   * long ones.
+   * Bytes that the command reads. Each item adds {@link ITEM_BYTES}, because many small items take as long as a few
+   * large ones.
    */
   readonly read: number;
-  /** Bytes of previous values of what it writes and deletes, for which a transaction has no limit. */
+  /** Bytes of the previous values of written and deleted keys, for which a transaction has no limit. */
   readonly previous: number;
 }
 
 /**
- * Estimates the cost of a reply. That takes less time than to make it: at most 1,000 items are looked at for a range.
+ * Estimates the cost of a reply. This is cheaper than building it: at most 1,000 items are read per range.
  *
- * @param readsRanges false if that would take long. Only single keys are looked at then, and ranges count as full
+ * @param readsRanges false if that would be slow. Only single keys are then read, and ranges count as full replies
  */
 export function replySizeOf(command: KvCommand, machine: Pick<KvMachine, 'range'>, readsRanges: boolean): ReplySize {
   let [read, previous] = [0, 0];
@@ -96,7 +96,7 @@ export function replySizeOf(command: KvCommand, machine: Pick<KvMachine, 'range'
   return { read: Math.min(read, READ_COST_MAX), previous };
 }
 
-/** What a command returns of the store's keys. */
+/** The ranges whose values a command returns. */
 function returnedBy(
   command: KvCommand,
 ): readonly (RangeOp | { readonly type: 'previous'; readonly range: KeyRange })[] {
@@ -124,12 +124,12 @@ function costOf(op: RangeOp, machine: Pick<KvMachine, 'range'>, itemBytes: numbe
     if (more && items.length === ITEMS_MAX) return itemBytes === 0 ? LIMITS.kvReplyBytesMax : READ_COST_MAX;
     return items.reduce((sum, { key, value }) => sum + key.length + value.length + itemBytes, 0);
   } catch {
-    // The state machine refuses the command, or does not get to this part of it.
+    // The state machine will reject the command, or not reach this part of it.
     return 0;
   }
 }
 
-/** A command with so many keys takes all the room that one user gets, so it is no use to count on. */
+/** A command with this many keys uses a user's whole reply budget, so there is no point in counting further. */
 export const MANY_KEYS = 35_000;
 const RANGE_KEYS_MIN = 1_000;
 
@@ -137,5 +137,5 @@ const NOTHING: readonly never[] = [];
 const READ_ALL = { type: 'range', limit: 0, revision: 0, keysOnly: false, countOnly: false } as const;
 const ITEMS_MAX = 1_000;
 const ITEM_BYTES = 512;
-/** A reply full of short items takes some 20 ms, and one with two long values a fraction of a millisecond. */
+/** A reply full of small items takes about 20 ms; one with two large values takes a fraction of a millisecond. */
 const READ_COST_MAX = 4 * LIMITS.kvReplyBytesMax;

@@ -89,13 +89,13 @@ function checkBytes(input: unknown): asserts input is Uint8Array {
 interface LeaderReplyDependencies {
   readonly group: Pick<ReplicatedGroup, 'onLeadership'>;
   readonly clock: Clock;
-  /** Makes the reply from what this director knows now. */
+  /** Builds the reply from this director's current view. */
   readonly now: () => LeaderReply;
 }
 
 /**
- * Answers the question who leads. A client whose leader is silent names it as `former`, and how long the answer may wait for
- * another one. So it learns of the next leader at once, with few questions.
+ * Answers a leader query. A client whose leader is unresponsive passes it as `former`, along with how long to wait for
+ * a new one. This long poll lets the client learn of the next leader immediately, with few requests.
  */
 export function leaderReply(deps: LeaderReplyDependencies, request: unknown): LeaderReply | Promise<LeaderReply> {
   const { group, clock, now } = deps;

@@ -2,21 +2,21 @@ import { RpcError, type Timer } from '../../base/index.js';
 import type { LeaderWorkDependencies } from './lease-expirer.js';
 
 /**
- * How much history the store keeps, for reads of the past and for watches that continue after a break. More history
- * takes more memory at every director.
+ * How much history the store keeps, for reads at past revisions and for watches that resume after a disconnect. More
+ * history uses more memory on every director.
  */
 export interface HistoryOptions {
   /** With false the other options are ignored, and the history is compacted only when the store is nearly full. */
   readonly autoCompact: boolean;
   /** Revisions older than this are compacted, in milliseconds. */
   readonly ageMs: number;
-  /** About how many revisions are kept at most. */
+  /** Approximate maximum number of revisions to keep. */
   readonly revisionsMax: number;
-  /** Size of the keys and values that are no longer current, in bytes. */
+  /** Maximum size of superseded keys and values, in bytes. */
   readonly bytesMax: number;
 }
 
-/** Proposes compactions while this director leads, so that the history stays within its limits. */
+/** Proposes compactions while this director is the leader, so that the history stays within its limits. */
 export class HistoryCompactor {
   private readonly deps: LeaderWorkDependencies;
   private readonly options: HistoryOptions;
@@ -47,7 +47,7 @@ export class HistoryCompactor {
     if (!this.running) return;
     this.timer?.cancel();
     const { isReclaiming, memory } = this.deps.machine;
-    const delayMs = isReclaiming && memory.share > SHORT_SHARE ? HURRY_MS : CHECK_MS;
+    const delayMs = isReclaiming && memory.share > SHORT_SHARE ? PRESSURE_INTERVAL_MS : CHECK_MS;
     this.timer = this.deps.clock.setTimer(delayMs, () => void this.compactIfDue(), { unref: true });
   }
 
@@ -66,7 +66,7 @@ export class HistoryCompactor {
     this.arm();
   }
 
-  /** The revision to be compacted to now; `undefined` when the history is within its limits. */
+  /** The revision to compact to now; `undefined` when the history is within its limits. */
   private dueRevision(nowMs: number): number | undefined {
     const { revision, compactRevision, historyBytes, isReclaiming, memory, fullness } = this.deps.machine;
     const { autoCompact, ageMs, revisionsMax, bytesMax } = this.options;
@@ -104,11 +104,11 @@ export class HistoryCompactor {
 }
 
 const CHECK_MS = 1_000;
-/** When more of the memory is in use, half of the history goes, and then all of it. */
+/** Above the first fraction of the memory budget, 50 % of the history is compacted; above the second, all of it. */
 const SHORT_SHARE = 0.75;
 const FULL_SHARE = 0.95;
-/** The pause between two commands that free memory which is needed. Each takes about ten milliseconds. */
-const HURRY_MS = 50;
+/** Interval between compaction commands under memory pressure. Each takes about 10 ms. */
+const PRESSURE_INTERVAL_MS = 50;
 /** Minimum time between compactions whose only reason is the age of the history. */
 const AGE_ONLY_MS_MIN = 60_000;
 const SAMPLES_PER_AGE = 100;

@@ -13,15 +13,15 @@ import { KeyUsage } from './key-usage.js';
 import type { MetadataStore } from './metadata-store.js';
 import { type RecordWriter, WatchedRecords, writeRecord } from './watched-records.js';
 
-/** What the keys with a prefix may have together. */
+/** A quota for all keys with a prefix. */
 export interface KeyLimit {
-  /** Most bytes of these keys and their values, without the history. Default: no limit. */
+  /** Maximum total size of these keys and their values, without the history. Default: no limit. */
   readonly bytesMax?: number | undefined;
   /** Default: no limit. */
   readonly keysMax?: number | undefined;
 }
 
-/** A limit, and what the keys have at the moment. */
+/** A quota and its current usage. */
 export interface LimitedKeys extends KeyLimit {
   readonly prefix: string;
   readonly bytes: number;
@@ -29,9 +29,9 @@ export interface LimitedKeys extends KeyLimit {
 }
 
 /**
- * Limits how much of the metadata the keys with some prefixes may take. The limits are records in the metadata. Each director
- * checks the writes that its clients send it before it proposes them, so the state machine knows nothing of the limits, and
- * directors of earlier versions do not observe them. Writes that other directors accept at the same moment may exceed a limit.
+ * Enforces quotas on key prefixes. The quotas are stored as metadata records. Each director checks its clients' writes
+ * before proposing them, so the state machine is unaware of quotas, and directors of older versions do not enforce
+ * them. Writes that other directors accept concurrently may exceed a quota.
  */
 export class KeyLimits {
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'> & RecordWriter;
@@ -125,7 +125,7 @@ interface LimitedRange {
   readonly usage: KeyUsage;
 }
 
-/** Writes that add nothing are always accepted, also above a limit that was lowered. */
+/** Writes that add nothing are always accepted, even above a limit that was lowered. */
 function checkPuts({ prefix, limit, usage }: LimitedRange, puts: readonly PutOp[]): void {
   const { expected } = usage;
   const { bytesMax = Number.POSITIVE_INFINITY, keysMax = Number.POSITIVE_INFINITY } = limit;
@@ -164,5 +164,5 @@ function parsed(value: Uint8Array): KeyLimit | undefined {
   }
 }
 
-/** Where the records are. Backups contain them. */
+/** The key range of the records. Backups contain them. */
 export const LIMIT_KEYS = { from: `${RESERVED_PREFIX}limits/`, to: `${RESERVED_PREFIX}limits0` } as const;

@@ -5,8 +5,8 @@ import { type KeyRange, type KeyValue, singleKey } from '../protocol/key-value.j
 import type { MetadataStore } from './metadata-store.js';
 
 /**
- * Knows how many keys a range has in this director's copy of the metadata, and how long these and their values are. It counts them
- * once, some in each turn of the event loop, and follows the changes from then on.
+ * Tracks the number and total size of the keys and values in a range of this director's replica. It counts them once,
+ * spread over several event-loop iterations, and then follows the changes.
  */
 export class KeyUsage {
   bytes = 0;
@@ -15,11 +15,11 @@ export class KeyUsage {
   private readonly clock: Clock;
   private readonly range: KeyRange;
   private watch: KvWatch;
-  /** The state in which the keys are counted, and the first key that is not counted yet. */
+  /** The revision at which the keys are counted, and the first key that is not counted yet. */
   private revision = 0;
   private next: string | undefined;
   private isClosed = false;
-  /** What writes will add that have been accepted and not executed yet, by key. The oldest come first. */
+  /** The growth expected from accepted writes that have not been executed yet, by key, oldest first. */
   private readonly pending = new Map<string, PendingPut>();
   private pendingBytes = 0;
   private pendingKeys = 0;
@@ -31,13 +31,13 @@ export class KeyUsage {
     this.watch = this.start();
   }
 
-  /** What the range will have when all accepted writes are executed. While its keys are being counted, it may have more. */
+  /** The usage after all accepted writes are executed. It may be too low during the initial count. */
   get expected(): { readonly bytes: number; readonly keys: number } {
     this.forget();
     return { bytes: this.bytes + this.pendingBytes, keys: this.keys + this.pendingKeys };
   }
 
-  /** What puts add to {@link expected}. */
+  /** How much these puts add to {@link expected}. */
   growthBy(puts: readonly PutOp[]): { readonly bytes: number; readonly keys: number } {
     let [bytes, keys] = [0, 0];
     for (const put of puts) {
@@ -97,7 +97,7 @@ export class KeyUsage {
       this.restart();
       return;
     }
-    const items = this.read({ from: this.next, to: this.range.to }, this.revision, KEYS_PER_TURN);
+    const items = this.read({ from: this.next, to: this.range.to }, this.revision, KEYS_PER_ITERATION);
     for (const item of items) this.add(item, 1);
     const last = items.at(-1);
     this.next = last === undefined ? undefined : `${last.key}\u0000`;
@@ -106,7 +106,7 @@ export class KeyUsage {
 
   /** Called while an entry is being applied, so it must not throw. */
   private follow(): void {
-    // Following a large deletion would block the event loop, whereas counting again takes steps.
+    // Following a large deletion would block the event loop, whereas a recount is incremental.
     if (this.watch.backlog > CHANGES_MAX) {
       this.restart();
       return;
@@ -132,7 +132,7 @@ export class KeyUsage {
     this.bytes += by * (item.key.length + item.value.length);
   }
 
-  /** Forgets what should have been executed long ago: it was refused, or its transaction took the other branch. */
+  /** Drops pending puts that are long overdue: they were rejected, or their transaction took the other branch. */
   private forget(): void {
     const nowMs = this.clock.nowMs();
     for (const [key, { endMs }] of this.pending) {
@@ -161,8 +161,8 @@ interface PendingPut {
   readonly endMs: number;
 }
 
-const KEYS_PER_TURN = 500;
+const KEYS_PER_ITERATION = 500;
 const CHANGES_MAX = 50_000;
 const EVENTS_PER_POLL = 1_000;
-/** Writes are usually executed within some milliseconds. */
+/** Writes are usually executed within a few milliseconds. */
 const PENDING_MS = 1_000;

@@ -4,7 +4,7 @@ import type { KvMachine } from '../machine/kv-machine.js';
 import type { KvCommand } from '../protocol/command.js';
 import type { KvReply } from '../protocol/reply.js';
 
-/** What the background work of a leader needs. */
+/** Dependencies of the leader's background tasks. */
 export interface LeaderWorkDependencies {
   readonly machine: KvMachine;
   readonly clock: Clock;
@@ -12,7 +12,7 @@ export interface LeaderWorkDependencies {
   execute(command: KvCommand): Promise<KvReply>;
 }
 
-/** Proposes the end of expired leases while this director leads. */
+/** Proposes the revocation of expired leases while this director is the leader. */
 export class LeaseExpirer {
   private readonly deps: LeaderWorkDependencies;
   private time: ClusterTime | undefined;
@@ -22,7 +22,7 @@ export class LeaseExpirer {
   private dueMs = 0;
   /** Until this time a lease may be granted that expires sooner than those that exist. */
   private attentiveUntilMs = 0;
-  /** Until this time no lease is ended, because its holder may still look for this new leader. */
+  /** Until this time no lease expires, because its holder may still be looking for this new leader. */
   private holdUntilMs = 0;
 
   constructor(deps: LeaderWorkDependencies) {
@@ -42,10 +42,10 @@ export class LeaseExpirer {
     this.timer?.cancel();
   }
 
-  /** Called before a command about a lease is proposed, because it may grant a lease that expires soon. */
+  /** Called before a lease command is proposed, because it may grant a lease that expires soon. */
   expectLease(): void {
     const { time } = this;
-    if (time !== undefined) this.leaveOutStall(time);
+    if (time !== undefined) this.skipStall(time);
     this.attentiveUntilMs = this.deps.clock.nowMs() + ATTENTIVE_MS;
     if (time !== undefined && this.delayMs > PAUSE_MS_MAX) this.arm(time);
   }
@@ -62,7 +62,7 @@ export class LeaseExpirer {
     this.timer = clock.setTimer(this.delayMs, () => void this.endExpired(time), { unref: true });
   }
 
-  private leaveOutStall(time: ClusterTime): void {
+  private skipStall(time: ClusterTime): void {
     const nowMs = this.deps.clock.nowMs();
     const lateMs = nowMs - this.dueMs;
     if (lateMs <= STALL_MS) return;
@@ -76,7 +76,7 @@ export class LeaseExpirer {
 
   private async endExpired(time: ClusterTime): Promise<void> {
     const { machine, clock, logger } = this.deps;
-    this.leaveOutStall(time);
+    this.skipStall(time);
     this.dueMs = Number.POSITIVE_INFINITY;
     const nowMs = time.at(clock.nowMs());
     this.delayMs = 0; // This keeps `expectLease` from starting a second timer.
@@ -91,8 +91,8 @@ export class LeaseExpirer {
   }
 
   /**
-   * Whether the cluster executes commands without delay, which one without effect shows. If it does not, for example because
-   * the disk of this leader hangs, nobody could renew a lease. That time does not count, and holders get some to come back.
+   * Checks with a no-op command that the cluster commits without delay. If it does not, for example because the
+   * leader's disk has stalled, no lease could be renewed. That time is skipped, and holders get a grace period.
    */
   private async isWriting(time: ClusterTime): Promise<boolean> {
     const { clock, execute } = this.deps;
@@ -107,8 +107,9 @@ export class LeaseExpirer {
 }
 
 /**
- * How long a leader ends no lease after it has come into office, or could not write for a while. While there was no leader, leases got no older, but their holders look for directors at
- * growing intervals. So those that were renewed longest ago would end before their holders are back.
+ * Grace period in which a leader expires no lease, after its election or a write stall. Leases do not age while there
+ * is no leader, but their holders reconnect with backoff, so the least recently renewed leases would otherwise expire
+ * before their holders return.
  */
 const HOLD_MS = 3_000;
 /** When a timer is later than this, the whole process was suspended. */
@@ -116,7 +117,7 @@ const STALL_MS = 1_000;
 /** A lease ends at most this long, plus the time of the proposal, after it has expired. */
 const PAUSE_MS_MAX = 100;
 const PAUSE_MS_MIN = 10;
-/** Longest pause between two looks at the leases while no command about leases is proposed. */
+/** Maximum interval between expiry checks while no lease command is proposed. */
 const IDLE_PAUSE_MS_MAX = 1_000;
 /** This is longer than a proposal takes. */
 const ATTENTIVE_MS = 15_000;

@@ -16,7 +16,7 @@ export interface LocalBackendDependencies {
   readonly clock: Clock;
 }
 
-/** Gives `director.metadata` direct access to the director's own store, with a user's rights. */
+/** Gives `director.metadata` direct access to the director's own store, with user permissions. */
 export class LocalBackend implements MetadataBackend {
   private readonly deps: LocalBackendDependencies;
   private readonly reader: ReplyReader;

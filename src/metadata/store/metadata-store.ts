@@ -31,7 +31,7 @@ export interface MetadataStoreDependencies {
 export interface ExecuteOptions {
   /**
    * `cluster` may touch reserved keys. Default `cluster`, because only the director itself passes commands as objects;
-   * those of clients come as bytes.
+   * those of clients arrive encoded.
    */
   readonly origin?: KvRequest['origin'] | undefined;
   /** Lets the store execute the command once, even if it is proposed twice. Default: none. */
@@ -57,21 +57,24 @@ export interface UserRangeOptions {
 /** A request that may be proposed. */
 export interface AdmittedRequest {
   readonly request: Uint8Array;
-  /** What the reply costs, in bytes (see `ReplySize`); 0 for a short one, and for a read, which waits for its turn. */
+  /**
+   * The cost of the reply in bytes (see `ReplySize`); 0 for a small reply, and for a read, which is scheduled
+   * separately.
+   */
   readonly replyBytes: number;
-  /** A short command that changes nothing, which needs no log entry. */
+  /** A small read-only command, which needs no log entry. */
   readonly read?: ReadCommand | undefined;
-  /** Checks what only the latest state shows, before the request is proposed or read; see `leaseKeysCheck`. */
+  /** A check that needs the latest state and runs before the request is proposed or read; see `leaseKeysCheck`. */
   readonly check?: (() => void) | undefined;
 }
 
 /**
  * The metadata store as a director uses it: this member's `KvMachine`, and the Raft group that replicates it. It works
- * on every director, because commands are forwarded to the leader. While this director leads, the store also ends
- * expired leases and compacts the history.
+ * on every director, because commands are forwarded to the leader. On the leader, the store also expires leases and
+ * compacts the history.
  *
- * A command about leases gets the time of the leader, whoever proposes it: other directors set `nowMs` to 0, and the
- * leader sets it to its `ClusterTime`, also in those that were forwarded to it ({@link withLeaderTime}).
+ * A lease command gets the leader's time, whoever proposes it: other directors set `nowMs` to 0, and the leader sets it
+ * to its `ClusterTime`, including in forwarded commands ({@link withLeaderTime}).
  */
 export class MetadataStore {
   readonly machine: KvMachine;
@@ -80,12 +83,12 @@ export class MetadataStore {
   private readonly clock: Clock;
   private readonly expirer: LeaseExpirer;
   private readonly history: HistoryCompactor;
-  /** In which users read ranges and old changes. */
+  /** Schedules users' reads of ranges and history. */
   readonly reads: ReadTurns;
   readonly replies: ReplyRoom;
   private readonly isBatching: () => boolean;
   private readonly stopListening: () => void;
-  /** Set while this director leads. */
+  /** Set while this director is the leader. */
   private time: ClusterTime | undefined;
 
   constructor(deps: MetadataStoreDependencies) {
@@ -107,14 +110,14 @@ export class MetadataStore {
   }
 
   /**
-   * Proposes a command and waits for its reply. `nowMs` of a command about leases is set on the way: pass 0.
+   * Proposes a command and waits for its reply. `nowMs` of a lease command is filled in later: pass 0.
    *
-   * @throws RpcError the reason of an error answer (`KV_INVALID`, `KV_LEASE_UNKNOWN`, ...), and what
-   * `ReplicatedGroup.propose` throws
+   * @throws RpcError the reason of an error reply (`KV_INVALID`, `KV_LEASE_UNKNOWN`, ...), and what
+   *   `ReplicatedGroup.propose` throws
    */
   async execute(command: KvCommand, options: ExecuteOptions = {}): Promise<KvReply> {
     const request = encodeRequest({ command, origin: options.origin ?? 'cluster', session: options.session });
-    // What the cluster itself needs (leases, keys, members) must not wait behind users' commands.
+    // The cluster's own commands (leases, keys, members) must not wait behind users' commands.
     const priority = options.origin === 'user' ? 'normal' : 'urgent';
     const proposing = { timeoutMs: options.timeoutMs, priority } as const;
     const bytes = await new Promise<Uint8Array>((resolve, reject) =>
@@ -126,15 +129,17 @@ export class MetadataStore {
   }
 
   /**
-   * Proposes a user's encoded request. It gets a user's rights, whatever it claims, and the leader's time. Settles
-   * with the bytes of the reply, which may be an error answer, or with what `ReplicatedGroup.propose` throws.
+   * Proposes a user's encoded request. It gets origin `user`, whatever it claims, and the leader's time. Settles with
+   * the encoded reply, which may be an error reply, or with what `ReplicatedGroup.propose` throws.
    */
   submitEncoded(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
     if (request.length > LIMITS.kvCommandBytesMax) settle.reject(tooLong(request.length));
     else this.submit(asUserRequest(request), options, settle);
   }
 
-  /** Like {@link submitEncoded}, when there is room for a long reply. What only reads needs no log entry. */
+  /**
+   * Like {@link submitEncoded}, but waits for reply budget if the reply is large. Read-only commands bypass the log.
+   */
   submitAdmitted(
     { request, replyBytes, read: command, check }: AdmittedRequest,
     reader: ReplyReader,
@@ -167,7 +172,7 @@ export class MetadataStore {
     const endMs = this.clock.nowMs() + options.timeoutMs;
     const submit = (leave: () => void): void => {
       const timeoutMs = Math.max(1, endMs - this.clock.nowMs());
-      this.submitEncoded(request, { ...options, timeoutMs }, new LongReply(settle, leave));
+      this.submitEncoded(request, { ...options, timeoutMs }, new LargeReply(settle, leave));
     };
     const leave = this.replies.enterNow(reader, replyBytes);
     if (leave !== undefined) submit(leave);
@@ -177,7 +182,7 @@ export class MetadataStore {
         .then(submit, settle.reject.bind(settle));
   }
 
-  /** Runs a user's `check` on a state with everything that was acknowledged before. Resolves with the time that is left. */
+  /** Runs a user's `check` on a state that includes all acknowledged writes. Resolves with the remaining timeout. */
   async checkLatest(check: () => void, { user }: ReplyReader, timeoutMs: number): Promise<number> {
     const endMs = this.clock.nowMs() + timeoutMs;
     await this.group.readBarrier('linearizable', { timeoutMs });
@@ -186,8 +191,9 @@ export class MetadataStore {
   }
 
   /**
-   * Like {@link submitEncoded}, for a list of puts (see `countPuts`). Resolves with the list of their replies. At the
-   * leader the puts share a log entry, unless that is turned off. Rejects when one of them has no reply, even if others were executed.
+   * Like {@link submitEncoded}, for a list of puts (see `countPuts`). Resolves with the list of their replies. On the
+   * leader the puts share a log entry, unless batching is disabled. Rejects when one of them has no reply, even if
+   * others were executed.
    */
   submitAllEncoded(requests: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
     if (requests.length > LIMITS.kvCommandBytesMax) {
@@ -209,11 +215,11 @@ export class MetadataStore {
   }
 
   /**
-   * Reads a range of this member's state, as soon as that is as recent as `consistency` demands. `revision` in the
-   * result is that of the state.
+   * Reads a range of this member's state, once it is as fresh as `consistency` requires. `revision` in the result is
+   * that of the state.
    *
    * @throws RpcError `KV_COMPACTED`, `KV_REVISION_FUTURE`, `KV_INVALID`, `KV_RESERVED`, `KV_TOO_LARGE`, `NO_LEADER`,
-   * `OVERLOADED`, `CLOSED`
+   *   `OVERLOADED`, `CLOSED`
    */
   async range(op: RangeOp, options: RangeOptions): Promise<RangeReply & { readonly revision: number }> {
     const { consistency, timeoutMs } = options;
@@ -222,9 +228,9 @@ export class MetadataStore {
   }
 
   /**
-   * Like {@link range}, for a user's encoded request. Resolves with the reply's bytes, perhaps of an error answer.
+   * Like {@link range}, for a user's encoded request. Resolves with the encoded reply, which may be an error reply.
    *
-   * @param options.reader users take turns when many read
+   * @param options.reader under load, users are served round-robin
    */
   rangeEncoded(request: Uint8Array, options: UserRangeOptions): Promise<Uint8Array> {
     return this.read(() => this.machine.rangeEncoded(request), request.length, options);
@@ -246,7 +252,7 @@ export class MetadataStore {
     return withTime(command, time.at(this.clock.nowMs()));
   }
 
-  /** The present cluster time, by which leases expire; `undefined` unless this director leads. */
+  /** The current cluster time, by which leases expire; `undefined` unless this director is the leader. */
   get leaderTimeMs(): number | undefined {
     return this.time?.at(this.clock.nowMs());
   }
@@ -257,7 +263,7 @@ export class MetadataStore {
     this.stopLeading();
   }
 
-  /** Calls `read` when it is the reader's turn, and he has taken his earlier replies. */
+  /** Calls `read` once it is scheduled and the reader has consumed its earlier replies. */
   private async read(read: () => Uint8Array, requestBytes: number, options: UserRangeOptions): Promise<Uint8Array> {
     const { consistency, timeoutMs, reader } = options;
     if (consistency !== 'eventual') await this.group.readBarrier(consistency, { timeoutMs });
@@ -289,10 +295,10 @@ export class MetadataStore {
   }
 
   /**
-   * The disk had no room for a command about a lease, so nobody can renew one. The time since the last such command
-   * counts against nobody.
+   * A lease command was rejected because the disk is full, so no lease can be renewed. Skips the time since the last
+   * lease command.
    */
-  leaseRefused(): void {
+  onLeaseDiskFull(): void {
     const { time, machine } = this;
     if (time !== undefined) time.skip(time.at(this.clock.nowMs()) - machine.clockMs);
   }
@@ -315,8 +321,8 @@ export class MetadataStore {
   }
 }
 
-/** Gives the room for a reply back when it is made. */
-class LongReply implements CommandSettle {
+/** Releases the reply budget once the reply is complete. */
+class LargeReply implements CommandSettle {
   private readonly settle: CommandSettle;
   private readonly leave: () => void;
 
@@ -336,7 +342,9 @@ class LongReply implements CommandSettle {
   }
 }
 
-/** A command or a list of commands for the group that this director leads. They are forwarded if it no longer leads. */
+/**
+ * A command or a list of commands for the group that this director leads. They are forwarded if it has lost leadership.
+ */
 class Submission implements CommandSettle {
   private readonly store: MetadataStore;
   private readonly request: Uint8Array;
@@ -363,15 +371,15 @@ class Submission implements CommandSettle {
   }
 
   reject(error: RpcError): void {
-    if (error.reason === 'DISK_FULL' && hasTime(this.request)) this.store.leaseRefused();
-    // A leader that hands over answers `NO_LEADER`.
+    if (error.reason === 'DISK_FULL' && hasTime(this.request)) this.store.onLeaseDiskFull();
+    // A leader that is transferring leadership replies with `NO_LEADER`.
     if (error.reason !== 'NOT_LEADER' && error.reason !== 'NO_LEADER') this.settle.reject(error);
     else if (this.isList) this.store.submitEach(this.request, this.options, this.settle);
     else this.store.forward(this.request, this.options, this.settle);
   }
 }
 
-/** About how long it takes to compress and send a reply. */
+/** Approximate time to compress and send a reply. */
 function sendingMs(reply: Uint8Array | undefined): number {
   return (reply?.length ?? 0) / SENT_BYTES_PER_MS;
 }
@@ -399,7 +407,7 @@ function tooLong(sizeBytes: number): RpcError {
   );
 }
 
-/** Executes a user's command that changes nothing. Returns the bytes of the reply, which may be an error answer. */
+/** Executes a user's read-only command. Returns the encoded reply, which may be an error reply. */
 function answerEncoded(machine: Pick<KvMachine, 'read' | 'revision'>, command: ReadCommand): Uint8Array {
   let answer: KvAnswer;
   try {
@@ -412,7 +420,7 @@ function answerEncoded(machine: Pick<KvMachine, 'read' | 'revision'>, command: R
   return encodeReply({ revision: machine.revision, answer });
 }
 
-/** The keys of a lease can have 40 MB together. @throws RpcError `KV_TOO_LARGE` */
+/** The keys of a lease can total 40 MB. @throws RpcError `KV_TOO_LARGE` */
 function checkKeys(keys: readonly string[]): void {
   const bytes = keys.reduce((sum, key) => sum + key.length, 0);
   if (bytes > LIMITS.kvReplyBytesMax)
@@ -447,7 +455,7 @@ export class BatchedReplies {
         this.settleIfDone();
       },
       reject: (error) => {
-        // An error that says "not executed" must not speak for other commands that may have been executed.
+        // A "not executed" error must not be reported for a batch in which other commands may have been executed.
         if (this.error === undefined || error.maybeExecuted) this.error = error;
         this.isExecuted ||= error.maybeExecuted;
         this.settleIfDone();

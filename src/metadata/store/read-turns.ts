@@ -1,21 +1,21 @@
 import { type Clock, FixedQueue, type LoopBudget, loopBudget, RpcError } from '../../base/index.js';
 
 /**
- * Lets reads take turns, so that they leave time for everything else a director does. Reads that wait for the same
- * contact with the leader all become possible at once, and each may take some milliseconds. Those for which there is no
- * time wait for the next turns of the event loop, in which the users take turns.
+ * Schedules reads so that they leave time for a director's other work. Reads that wait for the same read barrier all
+ * become ready together, and each may take a few milliseconds. Reads that exceed the time slice wait for later
+ * event-loop iterations, in which users are served round-robin.
  */
 export class ReadTurns {
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly waiting = new UserQueues();
-  /** Parts of long reads. Each has a turn of the event loop of its own. */
+  /** Parts of large reads. At most one runs per event-loop iteration. */
   private readonly parts = new UserQueues();
   private isScheduled = false;
-  /** The time that reads have taken lately. Time in which there was none reduces it. */
+  /** Time recently spent on reads. Idle time reduces it. */
   private spentMs = 0;
   private lastEndMs = 0;
-  /** The time since the last turn that went to reads which did not wait. */
+  /** Time spent since the last round on reads that skipped the queue. */
   private firstMs = 0;
 
   constructor(clock: Clock) {
@@ -24,12 +24,12 @@ export class ReadTurns {
   }
 
   /**
-   * Runs `read` now if there is time, and otherwise later.
+   * Runs `read` now if the time slice allows, and otherwise later.
    *
-   * @param user whose turn it is
-   * @param timeoutMs after which nobody waits for the result any more
-   * @param afterMs about how long the caller will be busy with the result right afterwards. Replies take longer to encode,
-   * compress and send than to read. Default: no time
+   * @param user the user to charge
+   * @param timeoutMs how long the caller waits for the result
+   * @param afterMs estimates the time that the caller spends on the result right afterwards. Encoding, compressing and
+   *   sending a reply takes longer than reading it. Default 0
    * @throws RpcError `DEADLINE`; what `read` throws
    */
   run<Result>(
@@ -56,8 +56,8 @@ export class ReadTurns {
   }
 
   /**
-   * Runs a part of a long read in one of the next turns of the event loop, in which no other such part runs. So there is
-   * time to encode, compress and send the result, which takes longer than to read it.
+   * Runs one part of a large read in a later event-loop iteration in which no other part runs. That leaves time to
+   * encode, compress and send the result, which takes longer than reading it.
    */
   runPart<Result>(user: string, read: () => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
@@ -72,7 +72,7 @@ export class ReadTurns {
     });
   }
 
-  /** Resolves when the user may do something that takes about `ms` right afterwards. */
+  /** Resolves when the user may run about `ms` of synchronous work. */
   async take(user: string, ms: number): Promise<void> {
     await this.run(
       user,
@@ -87,7 +87,7 @@ export class ReadTurns {
     return this.spentMs < this.budget.sliceMs('metadataReads');
   }
 
-  /** A user with nothing else to read need not wait behind those who read all the time, as long as that takes little time. */
+  /** A user with no queued reads skips ahead of heavy readers, within a small time budget. */
   private goFirst<Result>(read: () => Result, afterMs: ((result: Result) => number) | undefined): Result {
     const spentMs = this.spentMs;
     try {
@@ -122,18 +122,18 @@ export class ReadTurns {
     this.spentMs = 0;
     this.parts.serveNext(() => false);
     while (this.spentMs < this.budget.sliceMs('metadataReads') && !this.waiting.isEmpty) {
-      // Short reads take a fraction of the time that a long one takes, so a user may have several of them.
+      // Small reads are much faster than large ones, so a user may run several per round.
       const endMs = this.spentMs + SHARE_MS;
       this.waiting.serveNext(() => this.spentMs < endMs);
     }
     this.firstMs = 0;
     if (this.waiting.isEmpty && this.parts.isEmpty) return;
-    // Calls of others need several turns, and long replies in each of them would add up.
+    // Other calls need several event-loop iterations, and large replies in each of them would add up.
     this.schedule(this.spentMs > LONG_MS ? this.spentMs * PAUSE_SHARE : 0);
   }
 }
 
-/** Queues of reads, one for each user. The users take turns. */
+/** One queue of reads per user, served round-robin. */
 class UserQueues {
   /** The first user is next. */
   private readonly queues = new Map<string, FixedQueue<WaitingRead>>();
@@ -155,13 +155,15 @@ class UserQueues {
     queue.push(read);
   }
 
-  /** Runs a read of the next user, and more of his as long as `mayGoOn` says so. Then he is behind all others. */
-  serveNext(mayGoOn: () => boolean): void {
+  /**
+   * Runs the next user's reads, at least one, while `shouldContinue` returns true. Then moves that user to the back.
+   */
+  serveNext(shouldContinue: () => boolean): void {
     const [next] = this.queues;
     if (next === undefined) return;
     const [user, queue] = next;
     do queue.shift()?.();
-    while (queue.length > 0 && mayGoOn());
+    while (queue.length > 0 && shouldContinue());
     this.queues.delete(user);
     if (queue.length > 0) this.queues.set(user, queue);
   }
@@ -169,10 +171,10 @@ class UserQueues {
 
 type WaitingRead = () => void;
 
-/** After a turn with such long reads there is a pause, which is this part of the time that they took. */
+/** A round that takes longer than this is followed by a pause of `PAUSE_SHARE` times its duration. */
 const LONG_MS = 5;
 const PAUSE_SHARE = 0.25;
-/** How long reads that need not wait may take beside those that do. */
+/** Time budget per round for reads that skip the queue. */
 const FIRST_MS = 1;
-/** How long the reads of one user may take before others have their turn. One read may take longer. */
+/** Time slice per user. A single read may exceed it. */
 const SHARE_MS = 0.5;

@@ -1,31 +1,34 @@
 import { type Clock, FixedQueue, Quota, RpcError } from '../../base/index.js';
 
-/** Who waits for a reply. */
+/** The recipient of a reply. */
 export interface ReplyReader {
   /** All connections with one certificate are one user. */
   readonly user: string;
-  /** Bytes of earlier replies that the user's connection has not taken yet. */
+  /** Bytes of earlier replies that the user's connection has not sent yet. */
   readonly unsentBytes: number;
 }
 
 /**
- * Limits the memory and the time for long replies. A request of 60 bytes can ask for 2 MiB, and commands of many clients
- * share an entry of the log, whose replies are all made at once: a thousand of them would take gigabytes, and seconds in
- * which the director does nothing else.
+ * Limits the memory and time spent on large replies. A 60-byte request can ask for 2 MiB, and commands of many clients
+ * share a log entry whose replies are all built together: a thousand of them would use gigabytes and block the director
+ * for seconds.
  *
- * So long replies wait until there is room for them, and until the client has taken those before. Each user has a queue,
- * and nobody gets more room than is left for the others. Room is free again after a time that depends on its size, so that
- * the director has time for other work however fast the replies are made.
+ * Large replies therefore wait for budget, and until the client has consumed its earlier replies. Each user has a
+ * queue, and no user gets more budget than remains for the others. Budget is released after a delay proportional to its
+ * size, so the director has time for other work however fast the replies are built.
  */
 export class ReplyRoom {
   private readonly clock: Clock;
-  /** Bytes of replies that are being made. */
+  /** Bytes of replies that are being built. */
   private readonly made = new Quota(MADE_BYTES_MAX);
-  /** Bytes of requests that wait. */
+  /** Bytes of queued requests. */
   private readonly kept = new Quota(KEPT_BYTES_MAX);
   /** The first user is next. */
   private readonly queues = new Map<string, FixedQueue<Waiting>>();
-  /** Requests whose connection has not taken its replies. They wait apart, because others may have the same certificate. */
+  /**
+   * Requests whose connection has a backlog of unsent replies. They wait separately, because other connections may use
+   * the same certificate.
+   */
   private stalled: Waiting[] = [];
   private isScheduled = false;
 
@@ -33,17 +36,16 @@ export class ReplyRoom {
     this.clock = clock;
   }
 
-  /** Whether a reply may be made at once, as far as the reader has taken those before. */
+  /** Whether the reader has consumed enough of its earlier replies for another one to be built immediately. */
   static isTaken({ unsentBytes }: ReplyReader): boolean {
     return unsentBytes <= UNSENT_BYTES_MAX;
   }
 
   /**
-   * Waits until there is room for a reply, and takes it. The function that it returns gives the room back, when the reply
-   * is made.
+   * Waits for reply budget and acquires it. Call the returned function to release it once the reply is built.
    *
-   * @param bytes length of the reply; more if it takes long to make
-   * @param requestBytes length of the request, which is kept meanwhile
+   * @param bytes size of the reply; more if it is slow to build
+   * @param requestBytes size of the request, which is retained meanwhile
    * @throws RpcError `DEADLINE`, `OVERLOADED`
    */
   enter(reader: ReplyReader, bytes: number, requestBytes: number, timeoutMs: number): Promise<() => void> {
@@ -59,14 +61,17 @@ export class ReplyRoom {
     });
   }
 
-  /** Like {@link enter}, if there is room and nobody waits. So commands that need not wait keep their order. */
+  /**
+   * Like {@link enter}, but only if budget is available and the queues are empty. Commands that need not wait thus keep
+   * their order.
+   */
   enterNow(reader: ReplyReader, bytes: number): (() => void) | undefined {
     return this.queues.size === 0 ? this.take(reader, bytes) : undefined;
   }
 
   /**
-   * Waits for as long as it takes until there is room for a long message of a stream, and runs `make` in it. The caller has to send
-   * the message at once. Resolves with `undefined` if `signal` was aborted meanwhile.
+   * Waits without a timeout for budget for a large stream message, and runs `make` while holding it. The caller must
+   * send the message immediately. Resolves with `undefined` if `signal` was aborted meanwhile.
    */
   async within<Made>(
     reader: ReplyReader,
@@ -94,7 +99,7 @@ export class ReplyRoom {
     queue.push(waiting);
   }
 
-  /** Lets in as many as there is room for. Users whose turn it was are behind the others. */
+  /** Admits as many requests as the budget allows. Users that were served move to the back. */
   private serve(): void {
     for (const [user, queue] of [...this.queues]) {
       let served = 0;
@@ -102,15 +107,15 @@ export class ReplyRoom {
         queue.shift();
         served += 1;
       }
-      // Who has nothing yet must not wait for ever behind those who need less room.
+      // A user that holds no budget must not be starved by users with smaller requests.
       if (queue.length > 0 && this.made.of(user) === 0) break;
       if (served > 0 || queue.length === 0) this.queues.delete(user);
       if (served > 0 && queue.length > 0) this.queues.set(user, queue);
     }
     if (this.queues.size + this.stalled.length === 0 || this.isScheduled) return;
     this.isScheduled = true;
-    // Nobody says when a client has taken its replies.
-    this.clock.setTimer(LOOK_MS, () => {
+    // There is no event for a client consuming its replies, so poll.
+    this.clock.setTimer(POLL_MS, () => {
       this.isScheduled = false;
       const { stalled } = this;
       const nowMs = this.clock.nowMs();
@@ -123,7 +128,7 @@ export class ReplyRoom {
     });
   }
 
-  /** Returns whether the request leaves its queue: there is room for its reply, its time is over, or its connection is stalled. */
+  /** Returns whether the request leaves its queue: it got budget, it timed out, or its connection is stalled. */
   private admit(waiting: Waiting): boolean {
     const { reader, bytes, requestBytes, endMs, resolve, reject } = waiting;
     const { user } = reader;
@@ -167,11 +172,11 @@ interface Waiting {
 }
 
 const BYTES_PER_MS = 100 * 1024;
-/** To make so many bytes of replies takes some 10 ms. */
+/** Building this many bytes of replies takes about 10 ms. */
 const MADE_BYTES_MAX = 16 * 1024 * 1024;
 const KEPT_BYTES_MAX = 64 * 1024 * 1024;
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
-const LOOK_MS = 5;
+const POLL_MS = 5;
 const RETRY_MS = 100;
-/** How often a stream that waits for room looks whether it was aborted. */
+/** How often a stream that waits for budget checks its abort signal. */
 const SIGNAL_MS = 1_000;

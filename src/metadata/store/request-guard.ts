@@ -32,18 +32,18 @@ export interface RequestGuardDependencies {
     KvMachine,
     'hasOwnedLeases' | 'level' | 'countKeys' | 'leaseKeyCount' | 'hasRoomForLease' | 'range' | 'read'
   >;
-  /** Draws the ids of leases, so nobody may be able to predict it. */
+  /** Generates lease ids, so it must be unpredictable. */
   readonly random: Random;
   /**
-   * Whether all directors know the commands of a feature level to which the cluster has not been raised yet. A new cluster begins
-   * with level 1, and its first sessions need owners too. Default: they do not.
+   * Whether all directors support the commands of a feature level to which the cluster has not been raised yet. A new
+   * cluster starts at level 1, and its first sessions need owners too. Default: they do not.
    */
   readonly allKnow?: ((level: number) => boolean) | undefined;
-  /** How much some keys may take. Default: no limits. */
+  /** Quotas for key prefixes. Default: none. */
   readonly limits?: Pick<KeyLimits, 'isEmpty' | 'check'> | undefined;
 }
 
-/** The sender of a request, known by the certificate of the connection on which it came. */
+/** The sender of a request, identified by the certificate of its connection. */
 export interface MetadataUser {
   readonly role: NodeRole;
   readonly id: NodeId;
@@ -53,12 +53,13 @@ export interface MetadataUser {
 }
 
 /**
- * Checks users' encoded requests before a director executes them. The user needs the rights to read and write the keys
- * (`requiredRights`), and only the identity that opened a session or a lease may use it. With the numbers of another client's
- * session somebody could run commands of his own, and the next writes of that client would be taken for repetitions:
- * acknowledged, and never executed. Leases of clients of etcd have no owner, so their keys count (`leaseKeysCheck`).
+ * Authorises users' encoded requests before a director executes them. The user needs permission to read and write the
+ * keys (`requiredRights`), and only the identity that opened a session or lease may use it. Otherwise an attacker could
+ * run commands with the sequence numbers of another client's session, whose next writes would then be treated as
+ * duplicates: acknowledged, but never executed. Leases of etcd clients have no owner, so access depends on their keys
+ * (`leaseKeysCheck`).
  *
- * Malformed requests pass, because the state machine refuses them.
+ * Malformed requests pass, because the state machine rejects them.
  */
 export class RequestGuard {
   private readonly deps: RequestGuardDependencies;
@@ -77,7 +78,7 @@ export class RequestGuard {
     const keys = this.checkCost(command);
     if (command.type !== 'grantLease' && command.type !== 'openLease') {
       const check = leaseKeysCheck(this.deps.machine, [command], user);
-      // Reads that wait for their turn are not limited by their length, so long ones go through the log.
+      // The read queue is not limited by request size, so large requests go through the log.
       if (request.length <= SHORT_BYTES && isRead(command)) return { request, replyBytes: 0, read: command, check };
       return { request, replyBytes: this.replyBytesOf(command, keys), check };
     }
@@ -124,7 +125,7 @@ export class RequestGuard {
   admitAll(requests: Uint8Array, user: MetadataUser): (() => void) | undefined {
     const list = asBuffer(requests);
     const count = countPuts(list);
-    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return undefined; // The store refuses such a list.
+    if (count === undefined || count > LIMITS.kvSessionCommandsMax) return undefined; // The store rejects such a list.
     const commands: KvCommand[] = [];
     let at = BYTE_LIST_HEAD_BYTES;
     for (let left = count; left > 0; left -= 1) {
@@ -168,7 +169,7 @@ export class RequestGuard {
     return request;
   }
 
-  /** All directors have to give the same answer to a command, so it waits until the last one is upgraded. */
+  /** All directors have to give the same answer to a command, so it is rejected until all are upgraded. */
   private checkLevel(command: KvCommand): void {
     const level = levelOf(command);
     if (level < 3 || level <= this.deps.machine.level) return;
@@ -203,7 +204,7 @@ export class RequestGuard {
     return { type: 'openLease', lease: drawLeaseId(owner, random), ttlMs, nowMs: 0 };
   }
 
-  /** Without leases nobody else could write or lock anything. @throws RpcError `KV_FULL` */
+  /** A user that held all leases would keep others from writing and locking. @throws RpcError `KV_FULL` */
   private checkLeases(owner: LeaseOwner | undefined): void {
     if (this.deps.machine.hasRoomForLease(owner)) return;
     throw RpcError.of(
@@ -257,18 +258,19 @@ function decode(bytes: Uint8Array): KvRequest | undefined {
 /** The feature level that has `openLease`. */
 const OWNERS_LEVEL = 2;
 const PLAIN = { replyBytes: 0 } as const;
-/** To look up 10,000 keys takes as long as to make a reply of 2.4 MB. */
+/** Looking up 10,000 keys takes as long as building a 2.4 MB reply. */
 const KEY_BYTES = 240;
 const FEW_KEYS = 500;
 /** Replies up to this size cost no more than the request. */
 const SHORT_BYTES = 8_192;
 
 /**
- * Returns a function that checks the keys of the leases which the commands use and which belong to nobody, such as those of
- * clients of etcd. The user needs the right to write all of them: they are deleted when the lease is revoked, and stay as long as
- * it is kept alive. A key that is added could keep the others' writers from both. Listing the keys needs the right to read them.
+ * Returns a function that checks the keys of the ownerless leases that the commands use, such as those of etcd clients.
+ * The user needs write permission for all of these keys, because revoking the lease deletes them and renewing it keeps
+ * them. Attaching another key could prevent the writers of the existing keys from doing either. Listing the keys needs
+ * read permission for them.
  *
- * The function has to run on the latest state. It throws an RpcError `FORBIDDEN` or `KV_TOO_LARGE`.
+ * The function must run on the latest state. It throws an RpcError `FORBIDDEN` or `KV_TOO_LARGE`.
  *
  * @returns `undefined` when there is nothing to check
  */
@@ -315,13 +317,13 @@ function leasesOfStep(step: TxnStep): readonly number[] {
   return step.type === 'put' ? [step.lease] : [];
 }
 
-/** The keys of a user's lease in their order. */
+/** The keys of a user's lease in key order. */
 function keysOf(machine: Pick<KvMachine, 'read'>, lease: number): readonly string[] {
   try {
     const answer = machine.read({ type: 'timeToLive', lease, withKeys: true });
     return answer.type === 'lease' ? answer.keys : [];
   } catch (error) {
-    if (error instanceof RpcError) return []; // There is no such lease, so the state machine refuses the command.
+    if (error instanceof RpcError) return []; // There is no such lease, so the state machine rejects the command.
     throw error;
   }
 }
@@ -329,7 +331,7 @@ function keysOf(machine: Pick<KvMachine, 'read'>, lease: number): readonly strin
 function mayUseKeys(kind: 'read' | 'write', keys: readonly string[], user: MetadataUser): boolean {
   const [first, last] = [keys[0], keys.at(-1)];
   if (first === undefined || last === undefined) return true;
-  // Most leases have keys of one prefix, which takes one question. A few prefixes take a few more.
+  // The keys of most leases share a prefix, which needs one permission check. A few prefixes need a few more.
   const range = { from: first, to: `${last}\0` };
   if (user.may(rangeRight(kind, range)) || user.may(exactRight(kind, range))) return true;
   const half = keys.length >>> 1;

@@ -3,7 +3,7 @@ import { type KeyValue, prefixRange, singleKey } from '../protocol/key-value.js'
 
 import type { MetadataStore } from './metadata-store.js';
 
-/** The decoded records below a prefix, as they are in this director's copy. Each change reads all of them again. */
+/** The decoded records under a prefix in this director's replica. Every change reloads all of them. */
 export class WatchedRecords<T> {
   private readonly metadata: Pick<MetadataStore, 'machine' | 'watch'>;
   private readonly prefix: string;
@@ -32,10 +32,7 @@ export class WatchedRecords<T> {
     this.kvWatch = this.watch();
   }
 
-  /**
-   * The records by the rest of their keys after the prefix, in key order. A record that was not written again stays the
-   * same object.
-   */
+  /** The records in key order, indexed by the key without the prefix. An unchanged record keeps its object identity. */
   get records(): ReadonlyMap<string, T> {
     return this.byName;
   }
@@ -109,8 +106,8 @@ export interface RecordWriter extends Pick<MetadataStore, 'execute'> {
 }
 
 /**
- * Writes a record as JSON, or deletes it without `content`. Resolves when this director's own copy has the change, which a follower
- * gets later than the leader's answer.
+ * Writes a record as JSON, or deletes it without `content`. Resolves when this director's replica has the change, which
+ * on a follower is later than the leader's reply.
  *
  * @throws RpcError as `MetadataStore.execute` and `ReplicatedGroup.readBarrier`
  */

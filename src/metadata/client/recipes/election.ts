@@ -5,7 +5,7 @@ import { acquire, lostSignal } from './lock.js';
 import { LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
 
 export interface CampaignOptions {
-  /** After how many milliseconds a leader that has died is replaced. Default 10,000. */
+  /** Time until a dead leader is replaced, in milliseconds. Default 10,000. */
   readonly ttlMs?: number | undefined;
   /** Maximum time to wait, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number | undefined;
@@ -14,8 +14,8 @@ export interface CampaignOptions {
 }
 
 /**
- * Elects one of many processes as the leader, and another one when it is gone. It is for processes of the application,
- * and has nothing to do with which director leads.
+ * Elects one of several application processes as leader, and another when that one is gone. It is unrelated to the Raft
+ * leader of the directors.
  */
 export class MetadataElection {
   readonly name: string;
@@ -34,8 +34,8 @@ export class MetadataElection {
   /**
    * Waits until this process is elected.
    *
-   * @param value what others can see of the leader, for example its address
-   * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST`, `CANCELLED_BY_CALLER`, and as writes do
+   * @param value the value that the leader publishes, for example its address
+   * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST`, `CANCELLED_BY_CALLER`, or any write error
    */
   async campaign(value: MetadataValue, options: CampaignOptions = {}): Promise<MetadataLeadership> {
     const place = await acquire(this.queue, { ...options, value }, this.clock);
@@ -50,7 +50,7 @@ export class MetadataElection {
 
   /**
    * Yields the leader, and again after every change of the leader or of its value; `undefined` while there is none.
-   * Ends when the loop is left or the signal is aborted. A leader that is replaced quickly may be skipped.
+   * Ends when the loop exits or the signal is aborted. A leader that is replaced quickly may be skipped.
    */
   async *observe(
     options: { readonly signal?: AbortSignal | undefined } = {},
@@ -67,13 +67,13 @@ export class MetadataElection {
         }
         return;
       } catch (thrown) {
-        // The history no longer has the changes that are due, so the state is read again.
+        // The missed changes have been compacted, so read the state again.
         if (RpcError.from(thrown).reason !== 'KV_COMPACTED') throw thrown;
       }
     }
   }
 
-  /** Ends the leadership that {@link campaign} of this object won last, if it still lasts. */
+  /** Ends the leadership last won through {@link campaign} on this object, if it is still held. */
   async resign(): Promise<void> {
     await this.leadership?.resign();
   }
@@ -102,11 +102,14 @@ export class MetadataElection {
 export class MetadataLeadership implements AsyncDisposable {
   /** Larger than that of every earlier leader; see `MetadataLock.fencingToken`. */
   readonly fencingToken: number;
-  /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can be elected, also by a drain, but not by {@link resign}. */
+  /**
+   * Aborted with an `RpcError` `LOCK_LOST` before anyone else can be elected, including on drain, but not by
+   * {@link resign}.
+   */
   readonly lost: AbortSignal;
   /**
-   * The leader's key in the store. During the leadership its `createRevision` equals `fencingToken`: compare them in
-   * transactions that only the leader may make.
+   * The leader's key in the store. During the leadership its `createRevision` equals `fencingToken`: compare the two to
+   * restrict a transaction to the leader.
    */
   readonly key: string;
   private readonly metadata: MetadataApi;
@@ -123,13 +126,14 @@ export class MetadataLeadership implements AsyncDisposable {
   }
 
   /**
-   * Whether this process certainly leads now. It is computed from the clock, so it is right even if timers are late.
+   * Whether this process is guaranteed to be the leader. Computed from the clock, so it is correct even if timers fire
+   * late.
    */
   get isHeld(): boolean {
     return this.place.lease.isHeld;
   }
 
-  /** Changes the value that others can see. @throws RpcError `LOCK_LOST` when this process no longer leads */
+  /** Updates the published value. @throws RpcError `LOCK_LOST` when this process is no longer the leader */
   async proclaim(value: MetadataValue): Promise<void> {
     const { key, revision, lease } = this.place;
     const { succeeded } = await this.metadata.txn({
@@ -155,5 +159,5 @@ function oldest(entries: Iterable<MetadataEntry>): MetadataEntry | undefined {
   return found;
 }
 
-/** Stands for the revision of a leader before the first one was yielded. */
+/** Sentinel revision used until the first leader has been yielded. */
 const NOTHING_YIELDED = -1;

@@ -28,5 +28,5 @@ export class HeldLeases {
   }
 }
 
-/** Longer than the election of a director, and short enough for a shutdown without any director. */
+/** Longer than a Raft election, but short enough for a shutdown while no director is reachable. */
 const SURRENDER_TIMEOUT_MS = 3_000;

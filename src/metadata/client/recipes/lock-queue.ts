@@ -12,9 +12,9 @@ export interface QueuePlace {
 }
 
 /**
- * A queue of processes that want something that only one can have. Each has a key under a common prefix, with a lease
- * of its own, and the one with the oldest key is the holder. Each waits only for the one before it, so that a release
- * wakes one process.
+ * A queue of processes that compete for an exclusive resource. Each has a key with its own lease under a common prefix,
+ * and the owner of the oldest key is the holder. Each waiter watches only its predecessor, so a release wakes one
+ * process.
  */
 export class LockQueue {
   readonly prefix: string;
@@ -28,7 +28,7 @@ export class LockQueue {
   /**
    * Joins the end of the queue.
    *
-   * @throws RpcError as writes do
+   * @throws RpcError any write error
    */
   async join(value: MetadataValue, ttlMs: number, signal: AbortSignal | undefined): Promise<QueuePlace> {
     const lease = await this.metadata.lease(ttlMs, { signal, priority: 'high' }).catch(this.explain(TO_JOIN));
@@ -43,7 +43,7 @@ export class LockQueue {
     }
   }
 
-  /** All places, that of the holder first, and the revision at which they were read. */
+  /** All queue entries, the holder's first, and the revision at which they were read. */
   async places(
     signal?: AbortSignal,
     needs: readonly string[] = TO_FOLLOW,
@@ -58,11 +58,11 @@ export class LockQueue {
   }
 
   /**
-   * Resolves when the place is the first one.
+   * Resolves when the entry reaches the head of the queue.
    *
-   * @throws RpcError `LOCK_LOST` when its lease has ended meanwhile; the signal's reason when that is aborted
+   * @throws RpcError `LOCK_LOST` when its lease ends while waiting; the signal's reason when that is aborted
    */
-  async waitForTurn(place: QueuePlace, signal: AbortSignal): Promise<void> {
+  async waitUntilFirst(place: QueuePlace, signal: AbortSignal): Promise<void> {
     const either = AbortSignal.any([signal, place.lease.lost]);
     for (;;) {
       const before = await this.placeBefore(place, either).catch((error: unknown) => {
@@ -75,7 +75,7 @@ export class LockQueue {
     }
   }
 
-  /** The place directly before this one; `undefined` for the first. */
+  /** The predecessor of this entry; `undefined` at the head of the queue. */
   async placeBefore(
     { key, revision: own }: QueuePlace,
     signal: AbortSignal,
@@ -87,7 +87,7 @@ export class LockQueue {
     return before === undefined ? undefined : { key: before.key, revision };
   }
 
-  /** Resolves when a key that existed at `revision` was deleted, or when the history no longer has that event. */
+  /** Resolves when a key that existed at `revision` was deleted, or when that event has been compacted. */
   private async waitForDeletion(key: string, revision: number, signal: AbortSignal): Promise<void> {
     try {
       for await (const event of this.metadata.watch(key, { fromRevision: revision + 1, signal, waitForRoom: true })) {
@@ -98,7 +98,10 @@ export class LockQueue {
     }
   }
 
-  /** The result rethrows an error. A `FORBIDDEN` then names all that the operation `needs`, not only what one step needs. */
+  /**
+   * Returns a function that rethrows an error. A `FORBIDDEN` then lists all permissions that the operation `needs`, not
+   * only those of one step.
+   */
   private explain(needs: readonly string[]): (error: unknown) => never {
     return (error) => {
       throw withNeededRights(error, () => needs.map((kind) => `${kind}:${this.prefix}*`));

@@ -5,7 +5,7 @@ import { type LockQueue, leaseLost, type QueuePlace } from './lock-queue.js';
 export interface LockOptions {
   /**
    * How long the lock outlives a holder that has died, in milliseconds. Default 10,000. A smaller value frees it
-   * sooner, but the lock is lost when the holder or the cluster is slow for that long.
+   * sooner, but the lock is lost when the holder or the cluster stalls for that long.
    */
   readonly ttlMs?: number | undefined;
   /** Maximum time to wait, in milliseconds. Default: no limit. */
@@ -20,16 +20,19 @@ export interface LockOptions {
 export class MetadataLock implements AsyncDisposable {
   readonly name: string;
   /**
-   * Larger than that of every earlier holder. Send it with each request to what the lock protects, which has to refuse
-   * tokens smaller than the largest one it has seen. That protects even from a holder that was suspended and does not
-   * know yet that it has lost the lock.
+   * Larger than that of every earlier holder. Send it with each request to the protected resource, which must reject
+   * tokens smaller than the largest it has seen. This also guards against a holder that was suspended and has not yet
+   * detected the loss of the lock.
    */
   readonly fencingToken: number;
-  /** Aborted with an `RpcError` `LOCK_LOST` before anyone else can have the lock, also by a drain, but not by {@link release}. */
+  /**
+   * Aborted with an `RpcError` `LOCK_LOST` before anyone else can acquire the lock, including on drain, but not by
+   * {@link release}.
+   */
   readonly lost: AbortSignal;
   /**
-   * The lock's key in the store. While the lock is held, its `createRevision` equals `fencingToken`: compare them in
-   * transactions that only the holder may make.
+   * The lock's key in the store. While the lock is held, its `createRevision` equals `fencingToken`: compare the two to
+   * restrict a transaction to the holder.
    */
   readonly key: string;
   private readonly place: QueuePlace;
@@ -42,13 +45,13 @@ export class MetadataLock implements AsyncDisposable {
     this.lost = lostSignal(place, `lock ${JSON.stringify(name)}`);
   }
 
-  /** Whether the lock is certainly held now. It is computed from the clock, so it is right even if timers are late. */
+  /** Whether the lock is guaranteed to be held. Computed from the clock, so it is correct even if timers fire late. */
   get isHeld(): boolean {
     return this.place.lease.isHeld;
   }
 
   /**
-   * Releases the lock to the next one in the queue. Idempotent.
+   * Releases the lock to the next waiter. Idempotent.
    *
    * @throws RpcError when the cluster cannot be reached; then the lock is free once its lease expires
    */
@@ -62,9 +65,9 @@ export class MetadataLock implements AsyncDisposable {
 }
 
 /**
- * Joins the queue and waits until the place is the first one.
+ * Joins the queue and waits until the entry reaches its head.
  *
- * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST`, `CANCELLED_BY_CALLER`, and as writes do
+ * @throws RpcError `DEADLINE` after `timeoutMs`, `LOCK_LOST`, `CANCELLED_BY_CALLER`, or any write error
  */
 export async function acquire(queue: LockQueue, options: LockOptions, clock: Clock): Promise<QueuePlace> {
   const { ttlMs = LOCK_TTL_MS, timeoutMs, signal, value = '' } = OPTIONS.read(options);
@@ -80,7 +83,7 @@ export async function acquire(queue: LockQueue, options: LockOptions, clock: Clo
   try {
     const place = await queue.join(bytes, ttlMs, ending);
     try {
-      await queue.waitForTurn(place, ending);
+      await queue.waitUntilFirst(place, ending);
       return place;
     } catch (error) {
       void place.lease.revoke().catch(() => undefined);
@@ -94,7 +97,7 @@ export async function acquire(queue: LockQueue, options: LockOptions, clock: Clo
   }
 }
 
-/** Joins the queue, and leaves it at once unless the place is the first one. */
+/** Joins the queue, and leaves immediately unless the entry is at its head. */
 export async function tryAcquire(queue: LockQueue, options: LockOptions): Promise<QueuePlace | undefined> {
   const { ttlMs = LOCK_TTL_MS, signal, value = '' } = OPTIONS.read(options);
   const place = await queue.join(bytesOfValue(value), ttlMs, signal);

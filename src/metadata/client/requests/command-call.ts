@@ -22,23 +22,23 @@ import type { AskedConsistency } from '../../read-policy.js';
 import { ANSWERS, COMMAND_RETRIES, type ReplyTo } from './command-reply.js';
 import type { ClientSession, SessionManager, SessionUser } from './session-manager.js';
 
-/** What all calls of one `Metadata` share. */
+/** State shared by all calls of one `Metadata`. */
 export interface CommandHost {
   readonly backend: MetadataBackend;
   readonly clock: Clock;
   readonly random: Random;
   readonly sessions: SessionManager;
-  /** Commands of low priority have a session of their own, because a session has only so many commands in progress. */
+  /** Low-priority commands use a separate session, because a session limits its in-flight commands. */
   readonly lowSessions: SessionManager;
 }
 
 export interface CommandRequest<Command extends KvCommand = KvCommand> {
   readonly command: Command;
   /**
-   * Whether the command may be sent again after an attempt without an answer:
+   * Whether the command may be retried after an attempt that got no reply:
    *
-   * - `inSession`: yes, because it carries the stamp of a session, so the store executes it once
-   * - `idempotent`: yes, because executing it twice does no harm
+   * - `inSession`: yes, because it carries a session stamp, so the store executes it once
+   * - `idempotent`: yes, because executing it twice is harmless
    * - `ifNotExecuted`: only while it is certain that no attempt was executed
    */
   readonly retry: 'inSession' | 'idempotent' | 'ifNotExecuted';
@@ -50,17 +50,17 @@ export interface CommandRequest<Command extends KvCommand = KvCommand> {
 }
 
 /**
- * Runs a command until it is answered, its timeout is over, or another attempt might execute it twice.
+ * Runs a command until it gets a reply, times out, or a retry might execute it twice.
  *
- * @throws RpcError the reason of an error answer; `PROPOSAL_UNKNOWN` or `KV_SESSION_EXPIRED` when there is no answer
- * and the command may have been executed; `PEER_VIOLATION` when the answer does not fit the command;
- * `CANCELLED_BY_CALLER`; otherwise the error of the last attempt
+ * @throws RpcError the reason of an error reply; `PROPOSAL_UNKNOWN` or `KV_SESSION_EXPIRED` when there is no reply and
+ *   the command may have been executed; `PEER_VIOLATION` when the reply does not match the command;
+ *   `CANCELLED_BY_CALLER`; otherwise the error of the last attempt
  */
 export function runCommand<Command extends KvCommand>(
   host: CommandHost,
   request: CommandRequest<Command>,
 ): Promise<ReplyTo<Command>>;
-/** @param resultOf makes the result of the call from the reply */
+/** @param resultOf converts the reply to the result */
 export function runCommand<Command extends KvCommand, Result>(
   host: CommandHost,
   request: CommandRequest<Command>,
@@ -79,7 +79,7 @@ export function runCommand(
   });
 }
 
-/** A command on its way, with all its attempts. */
+/** An in-flight command, across all its attempts. */
 export class CommandCall implements SharedPut, SessionUser {
   ended = false;
   private readonly host: CommandHost;
@@ -92,7 +92,7 @@ export class CommandCall implements SharedPut, SessionUser {
   private sequence = 0;
   private bytes: Uint8Array | undefined;
   private wasSent = false;
-  /** Exists from the first failure on. */
+  /** Created on the first failure. */
   private attempts: Attempts | undefined;
   private lastError: RpcError | undefined;
   private timer: Timer | undefined;
@@ -297,7 +297,7 @@ export class CommandCall implements SharedPut, SessionUser {
   }
 }
 
-/** The last attempt was refused, but an earlier one may have been executed. */
+/** The last attempt was rejected, but an earlier one may have been executed. */
 function outcomeUnknown(error: RpcError): RpcError {
   const message = `the command may have been executed, but no reply arrived in time; the last attempt: ${error.message}`;
   return RpcError.of('PROPOSAL_UNKNOWN', message, { cause: error });
@@ -305,7 +305,7 @@ function outcomeUnknown(error: RpcError): RpcError {
 
 /** The answer to a put that returns no previous value. */
 const PUT = { type: 'put', previous: undefined } as const;
-/** Upper bound for what an encoded put has beside key and value. */
+/** Upper bound for the size of an encoded put, excluding key and value. */
 const STAMP_BYTES = 64;
-/** Timeout of one attempt, after which another director may be asked. */
+/** Timeout of one attempt, after which another director may be tried. */
 const ATTEMPT_MS = 5_000;

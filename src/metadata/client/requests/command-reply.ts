@@ -2,7 +2,7 @@ import type { RetryPolicy } from '../../../base/index.js';
 import type { KvCommand } from '../../protocol/command.js';
 import type { KvAnswer, KvReply } from '../../protocol/reply.js';
 
-/** The type of the answer to each command, unless the command is refused. */
+/** The type of the answer to each command, unless the command is rejected. */
 export const ANSWERS = {
   put: 'put',
   delete: 'delete',
@@ -18,12 +18,12 @@ export const ANSWERS = {
   compact: 'compacted',
 } as const satisfies Record<KvCommand['type'], KvAnswer['type']>;
 
-/** The reply to a command that was not refused. */
+/** The reply to a command that was not rejected. */
 export type ReplyTo<Command extends KvCommand> = KvReply & {
   readonly answer: Extract<KvAnswer, { readonly type: (typeof ANSWERS)[Command['type']] }>;
 };
 
-/** Runs a command that may be repeated any number of times. */
+/** Runs a command that may be retried any number of times. */
 export type RunCommand = <Command extends KvCommand>(command: Command, timeoutMs: number) => Promise<ReplyTo<Command>>;
 
 /** `DEADLINE` ends one attempt of a command, which may have time left. */

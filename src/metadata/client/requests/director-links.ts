@@ -9,22 +9,22 @@ import {
 } from '../../../base/index.js';
 import type { ChannelLease, ChannelPool, ChannelTarget, NodeChannel } from '../../../rpc/index.js';
 
-/** A call that waits for the answer of a director. */
+/** A call that is waiting for a director's reply. */
 export interface PendingCall {
   readonly startedMs: number;
-  /** Whether only the leader can answer well. Otherwise the director was chosen for another reason. */
+  /** Whether the call was sent to this director because it is the leader. */
   readonly isForLeader: boolean;
   /** Ends the call with an error after which its command can be retried. */
   giveUp(why: string): void;
 }
 
-/** One director, with the attempts that wait for its answers. Its channel is acquired when it is first needed. */
+/** One director and the attempts that are waiting for its replies. The channel is acquired lazily. */
 export class DirectorLink {
   readonly address: string;
   readonly pending = new Set<PendingCall>();
-  /** Until this time the director is not taken for the leader, because it could not be reached. */
+  /** Until this time the director is not considered the leader, because it was unreachable. */
   avoidedUntilMs = 0;
-  /** It was asked whether it is alive, and has not answered yet. */
+  /** A liveness probe is in flight. */
   isAsked = false;
   private readonly channels: ChannelPool;
   private readonly target: ChannelTarget;
@@ -50,19 +50,19 @@ export class DirectorLink {
     return this.lease === undefined || this.lease.channel.state !== 'unavailable';
   }
 
-  /** Gives up all attempts that wait for an answer, so that their commands can be repeated. */
+  /** Abandons all pending attempts, so that their commands can be retried. */
   giveUp(why: string): void {
     for (const attempt of [...this.pending]) attempt.giveUp(why);
   }
 
-  /** Gives up what was sent here because this director led. Reads that any director can answer go on. */
+  /** Abandons the attempts that were sent here because this director was the leader. Stale reads continue. */
   giveUpAsLeader(why: string): void {
     for (const attempt of [...this.pending]) if (attempt.isForLeader) attempt.giveUp(why);
   }
 
   /**
-   * Gives up all attempts, and the connection too if nothing has come over it since `sinceMs`. A connection may be dead
-   * without any sign: when the process at its other end was killed, only the idle timeout would show it.
+   * Abandons all attempts, and the connection too if nothing has been received since `sinceMs`. A connection can die
+   * silently: if the peer process is killed, only the idle timeout would reveal it.
    */
   onSilence(why: string, sinceMs: number): void {
     this.giveUp(why);
@@ -74,13 +74,15 @@ export class DirectorLink {
   }
 }
 
-/** Who names directors: the rest of the client, which also knows those that the user has given, or a director. */
+/**
+ * A source of director addresses: the rest of the client (which includes those configured by the user), or a director.
+ */
 export type DirectorSource = 'client' | 'director';
 
 /**
- * All directors that a client knows. Two of them are chosen: `leader` gets everything that only the leader can do.
- * `near` gets the reads and watches that any director can serve. It is a director that this process is connected to
- * already, or else one chosen at random, so that clients spread over the directors.
+ * All directors known to a client. Two are selected: `leader` receives everything that only the leader can do, and
+ * `near` receives the reads and watches that any director can serve. `near` is a director that this process is already
+ * connected to, or else a random one, which spreads clients across the directors.
  */
 export class DirectorLinks {
   leader: DirectorLink;
@@ -88,9 +90,9 @@ export class DirectorLinks {
   private readonly channels: ChannelPool;
   private readonly clock: Clock;
   private readonly links = new Map<string, DirectorLink>();
-  /** The addresses that each source has named last. */
+  /** The addresses that each source last reported. */
   private readonly named = new Map<DirectorSource, readonly string[]>();
-  /** The newest term in which the client has heard of a leader. */
+  /** The highest term for which the client has learned of a leader. */
   private term = 0;
 
   constructor(directors: readonly SocketAddress[], channels: ChannelPool, clock: Clock, random: Random) {
@@ -115,8 +117,8 @@ export class DirectorLinks {
   }
 
   /**
-   * Replaces what the source has named before. Addresses that no source names any longer are forgotten unless they are in use.
-   * Otherwise a client would look for the leader at every address that a director has ever had.
+   * Replaces the addresses from this source. Addresses that no source reports are dropped unless they are in use.
+   * Otherwise a client would look for the leader at every address that any director ever had.
    */
   learn(source: DirectorSource, addresses: readonly string[]): void {
     this.named.set(
@@ -133,10 +135,10 @@ export class DirectorLinks {
   }
 
   /**
-   * Applies what a director says about the leader: its address, and its term if that is known. News from an older term
-   * is ignored.
+   * Applies a leader hint from a director: the leader's address, and its term if known. Hints from an older term are
+   * ignored.
    *
-   * @returns whether commands go to another director now
+   * @returns whether the leader changed
    */
   follow(address: string, term = this.term): boolean {
     const link = this.find(address);
@@ -147,18 +149,18 @@ export class DirectorLinks {
     return true;
   }
 
-  /** Chooses other directors than `link`, and does not take it for the leader for a while. */
+  /** Switches away from `link`, and ignores leader hints that point to it for a while. */
   avoidAsLeader(link: DirectorLink): void {
     link.avoidedUntilMs = this.clock.nowMs() + AVOID_MS;
     this.leave(link);
   }
 
-  /** Called when an attempt at `link` has failed. Chooses another director if that may help. */
+  /** Called when an attempt on `link` has failed. Switches to another director if that may help. */
   onFailure(link: DirectorLink, error: RpcError): void {
-    if (isBetterElsewhere(error)) this.leave(link);
+    if (shouldSwitchDirector(error)) this.leave(link);
   }
 
-  /** Chooses other directors than `link`. */
+  /** Switches away from `link`. */
   leave(link: DirectorLink): void {
     if (this.leader === link) this.leader = this.after(link);
     if (this.near === link) this.near = this.after(link);
@@ -197,10 +199,10 @@ export class DirectorLinks {
 }
 
 /**
- * Whether another director may do better: this one may be broken, refused the request before a handler saw it (it is
- * full, or older than the client), or knows no leader, perhaps because it is cut off.
+ * Whether another director may do better: this one may be broken, have rejected the request before a handler saw it (it
+ * is at capacity, or older than the client), or know no leader, perhaps because it is partitioned.
  */
-function isBetterElsewhere({ reason }: RpcError): boolean {
+function shouldSwitchDirector({ reason }: RpcError): boolean {
   const { arrived, againstPeer } = REASONS[reason];
   return againstPeer || arrived === 'no' || arrived === 'atNode' || reason === 'NO_LEADER';
 }

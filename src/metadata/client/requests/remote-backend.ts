@@ -31,9 +31,9 @@ import { RemoteWatches } from '../watches/remote-watches.js';
 import { type DirectorLink, DirectorLinks, type PendingCall } from './director-links.js';
 
 export interface RemoteBackendDependencies {
-  /** The directors that the rest of the client knows. Those that are asked name the others. */
+  /** The directors known to the rest of the client. These report the others on request. */
   readonly directors: () => readonly SocketAddress[];
-  /** The channels to the directors. Others may use them too, and their owner closes them. */
+  /** The channels to the directors. They may be shared, and their owner closes them. */
   readonly channels: ChannelPool;
   readonly clock: Clock;
   readonly random: Random;
@@ -41,17 +41,17 @@ export interface RemoteBackendDependencies {
 }
 
 /**
- * Sends commands, reads and watches to the directors. Commands go to the leader, which the client finds in two ways. A
- * director that does not lead names the leader in its replies. And when an answer takes long, the client asks another
- * director who leads. If the leader has changed, the calls that wait for the old one are given up, so that they are
- * repeated at the new one at once instead of after their timeout.
+ * Sends commands, reads and watches to the directors. Commands go to the leader, which the client finds in two ways:
+ * followers name the leader in their replies, and when a reply is slow, the client asks another director for the
+ * leader. If the leader has changed, calls pending on the old one are abandoned and retried on the new one immediately,
+ * instead of after their timeout.
  */
 export class RemoteBackend implements MetadataBackend {
   private readonly deps: RemoteBackendDependencies;
   private readonly links: DirectorLinks;
   private readonly ended = new AbortController();
   private readonly batchers: Readonly<Record<WritePriority, CommandBatcher>>;
-  /** The options of calls with the usual timeout, which share them. That saves an allocation for each call. */
+  /** Options shared by all calls with the default timeout, which saves an allocation per call. */
   private readonly usual: Readonly<Record<WritePriority, CallOptions>>;
   private readonly onHeaders = (headers: Headers): void => {
     const leader = headers[LEADER_HEADER];
@@ -74,12 +74,12 @@ export class RemoteBackend implements MetadataBackend {
     });
     this.knownDirectors = deps.directors();
     this.links = new DirectorLinks(this.knownDirectors, deps.channels, deps.clock, deps.random);
-    const usual = (priority: WritePriority) => this.optionsOf(priority, USUAL_TIMEOUT_MS);
+    const usual = (priority: WritePriority) => this.optionsOf(priority, DEFAULT_TIMEOUT_MS);
     this.usual = { high: usual('high'), normal: usual('normal'), low: usual('low') };
     this.batchers = { high: this.newBatcher('high'), normal: this.newBatcher('normal'), low: this.newBatcher('low') };
   }
 
-  /** `HOST:PORT` of the director that the client believes to lead. */
+  /** `HOST:PORT` of the director that the client considers the leader. */
   get leader(): string {
     return this.links.leader.address;
   }
@@ -157,7 +157,7 @@ export class RemoteBackend implements MetadataBackend {
       settle.reject(RpcError.of('CLOSED', 'the metadata client was closed'));
       return;
     }
-    const options = timeoutMs === USUAL_TIMEOUT_MS ? this.usual[priority] : this.optionsOf(priority, timeoutMs);
+    const options = timeoutMs === DEFAULT_TIMEOUT_MS ? this.usual[priority] : this.optionsOf(priority, timeoutMs);
     const nowMs = this.deps.clock.nowMs();
     const attempt = new Attempt(this, link, nowMs, isForLeader, settle);
     link.channel.begin(method, input, options, attempt);
@@ -178,7 +178,7 @@ export class RemoteBackend implements MetadataBackend {
     link.channel.begin(LEADER, {}, ASK_OPTIONS, settle);
   }
 
-  /** Runs while calls wait for answers, and checks the directors that have not answered for long. */
+  /** Runs while calls are pending, and checks the directors whose replies are overdue. */
   private checkPending(): void {
     this.checkTimer = undefined;
     this.addKnownDirectors();
@@ -189,18 +189,18 @@ export class RemoteBackend implements MetadataBackend {
       if (oldest === undefined) continue;
       isBusy = true;
       if (nowMs - oldest.startedMs < ASK_AFTER_MS) continue;
-      this.askIfAlive(link);
+      this.probeLiveness(link);
       if (link === this.links.leader) this.askForLeader(link);
     }
     if (isBusy) this.checkTimer = this.deps.clock.setTimer(CHECK_MS, () => this.checkPending(), { unref: true });
   }
 
   /**
-   * Asks a director that has not answered for long whether it is alive. If it replies and leads, it is only slow. If another one
-   * leads, that one is asked instead. Without a reply, the connection or the process is gone, and the next call makes a new
-   * connection.
+   * Probes a director whose reply is overdue. If it responds and is the leader, it is merely slow. If another director
+   * is the leader, calls move there. If it does not respond, the connection or the process is gone, and the next call
+   * reconnects.
    */
-  private askIfAlive(silent: DirectorLink): void {
+  private probeLiveness(silent: DirectorLink): void {
     if (silent.isAsked) return;
     silent.isAsked = true;
     const askedMs = this.deps.clock.nowMs();
@@ -208,7 +208,7 @@ export class RemoteBackend implements MetadataBackend {
       resolve: (reply: unknown) => {
         silent.isAsked = false;
         this.onLeaderReply(silent, reply);
-        // It lives, but lags behind the leader, for example because its disk is full. What waits there need not wait longer.
+        // It is alive but lags behind the leader, for example because its disk is full. Retry its calls on the leader.
         const { leader } = this.links;
         if (silent !== leader && leader.isReachable) silent.giveUpAsLeader(`${leader.address} is used instead`);
       },
@@ -230,7 +230,7 @@ export class RemoteBackend implements MetadataBackend {
     this.links.learn('client', known.map(formatAddress));
   }
 
-  /** Asks a director other than `silent` who leads. */
+  /** Asks a director other than `silent` for the leader. */
   private askForLeader(silent: DirectorLink): void {
     if (this.isAskingForLeader || this.links.size < 2) return;
     const next = this.links.after(this.lastAsked ?? silent);
@@ -252,7 +252,7 @@ export class RemoteBackend implements MetadataBackend {
     asked.channel.begin(LEADER, { waitMs: LEADER_WAIT_MS, former: silent.address }, ASK_OPTIONS, settle);
   }
 
-  /** Applies what a director says about the leader and the other directors. What is malformed is ignored. */
+  /** Applies a director's report of the leader and the other directors. Malformed fields are ignored. */
   private onLeaderReply(link: DirectorLink, reply: unknown): void {
     const { leader, term, directors } = (reply ?? {}) as Partial<LeaderReply>;
     if (Array.isArray(directors)) {
@@ -318,23 +318,23 @@ class Attempt implements Settle, PendingCall {
   }
 }
 
-/** Sends the gathered puts: one as a request, several as a list of requests, which is answered with a list. */
+/** Sends a batch of puts: a single put as a request, several as a list of requests that gets a list of replies. */
 interface BatcherOwner {
   sendOne(request: Uint8Array, timeoutMs: number, settle: CommandSettle): void;
   sendList(requests: Uint8Array, timeoutMs: number, settle: CommandSettle): void;
 }
 
 /**
- * Gathers the puts of one turn of the event loop into one call, because a call costs the client and the leader several
- * times as much as another put in a list. No put waits for that: the call is sent in a microtask, as soon as the code
- * that makes the puts has run.
+ * Batches the puts of one event-loop iteration into one call, because a call costs the client and the leader several
+ * times as much as an additional put in a batch. This adds no delay: the call is sent in a microtask, right after the
+ * code that issued the puts.
  */
 export class CommandBatcher {
   private readonly owner: BatcherOwner;
   private puts: SharedPut[] = [];
-  /** The list of their requests (`encodeByteList`). The number at its beginning is filled in when it is sent. */
+  /** The encoded requests (`encodeByteList`). The leading count is filled in when the batch is sent. */
   private readonly list = new ByteWriter(LIMITS.laneFrameBytesMax);
-  /** The shortest and the longest timeout of the gathered puts. The call gets the shortest. */
+  /** The shortest and the longest timeout of the batched puts. The call gets the shortest. */
   private timeoutMs = 0;
   private longestMs = 0;
 
@@ -358,7 +358,7 @@ export class CommandBatcher {
     const { puts, list } = this;
     if (puts.length === 0) return true;
     if (puts.length === COMMANDS_MAX || list.length + LIST_LENGTH_BYTES + bytesMax > BYTES_MAX) return false;
-    // The call has the shortest timeout. A put with a much longer one would be repeated too early in the same call.
+    // The call has the shortest timeout. A put with a much longer one would be retried too early.
     return Math.max(timeoutMs, this.longestMs) <= TIMEOUT_RATIO_MAX * Math.min(timeoutMs, this.timeoutMs);
   }
 
@@ -379,7 +379,7 @@ export class CommandBatcher {
     }
   }
 
-  /** Sends what was gathered. */
+  /** Sends the current batch. */
   readonly send = (): void => {
     const { puts, timeoutMs, list } = this;
     const [first] = puts;
@@ -441,23 +441,23 @@ const EXECUTE_ALL = methodRef(MetadataService, 'executeAll');
 const RANGE = methodRef(MetadataService, 'range');
 const LEADER = methodRef(MetadataService, 'leader');
 
-/** A larger put gets a call of its own. */
+/** A larger put is sent in a separate call. */
 const SHARED_BYTES_MAX = 8 * 1024;
 /** Timeout of an attempt, unless its command has less time left. */
-const USUAL_TIMEOUT_MS = 5_000;
+const DEFAULT_TIMEOUT_MS = 5_000;
 const ASK_OPTIONS: CallOptions = { timeoutMs: 500, priority: 'control' };
-/** A director that knows no other leader answers as soon as there is one, or after this time. */
+/** A director that knows of no other leader replies as soon as one is elected, or after this time. */
 const LEADER_WAIT_MS = 400;
-/** Timeout of the question whether a director is alive. A busy director replies sooner. */
+/** Timeout of a liveness probe. Even a busy director replies sooner. */
 const ALIVE_OPTIONS: CallOptions = { timeoutMs: 1_000, priority: 'control' };
 const CHECK_MS = 100;
 const ASK_FOR_DIRECTORS_MS = 5_000;
-/** When an answer takes longer, the client asks whether the director is alive, and another director who leads. */
+/** When a reply takes longer, the client probes the director and asks another one for the leader. */
 const ASK_AFTER_MS = 250;
-/** More directors than any cluster has. What a director names beyond them is ignored. */
+/** More directors than any cluster has. Further addresses in a reply are ignored. */
 const NAMED_MAX = 32;
 
-/** A longer list would need a stream of its own, as a transfer. Its encoding as a message adds up to 5 bytes. */
+/** A larger batch would be sent as a transfer on a dedicated stream. Encoding it as a message adds up to 5 bytes. */
 const BYTES_MAX = LANE_PAYLOAD_MAX - 5;
 const COMMANDS_MAX = 256;
 const TIMEOUT_RATIO_MAX = 2;

@@ -19,18 +19,18 @@ export interface SessionManagerDependencies {
 
 /** A command that needs a session. */
 export interface SessionUser {
-  /** The command no longer waits. */
+  /** The command has stopped waiting. */
   readonly ended: boolean;
   /** The session has a slot for the command. */
   admitted(session: ClientSession, sequence: number): void;
-  /** There is no session for the command. */
+  /** No session could be obtained for the command. */
   refused(error: RpcError): void;
 }
 
 /**
- * Manages the session of a client, in which each write is executed once however often it is sent (Raft dissertation,
+ * Manages the session of a client, in which each write is executed exactly once despite retries (Raft dissertation,
  * section 6.3). The session is granted with the first write, kept alive while there are writes, and revoked after a
- * long pause.
+ * long idle period.
  */
 export class SessionManager {
   private readonly deps: SessionManagerDependencies;
@@ -45,7 +45,7 @@ export class SessionManager {
     this.deps = deps;
   }
 
-  /** Admits `user` as soon as there is a session with room for it, if possible at once. */
+  /** Admits `user` as soon as a session has a free slot, synchronously if possible. */
   enter(user: SessionUser): void {
     const { current } = this;
     if (this.closed) user.refused(RpcError.of('CLOSED', 'the metadata client was closed'));
@@ -55,13 +55,13 @@ export class SessionManager {
     } else user.admitted(current, current.allocateSequence());
   }
 
-  /** Ends a command, because it has its answer or nobody waits for it any more. */
+  /** Ends a command that has received its reply or has been abandoned. */
   leave(session: ClientSession, sequence: number): void {
     session.finish(sequence);
     if (this.waiting.length > 0) this.admit();
   }
 
-  /** Drops a session that the cluster does not know any more. Later writes get another one. */
+  /** Drops a session that has expired in the cluster. Later writes get a new one. */
   expired(session: ClientSession): void {
     if (this.current !== session) return;
     this.current = undefined;
@@ -70,12 +70,12 @@ export class SessionManager {
     if (this.waiting.length > 0) void this.grant();
   }
 
-  /** Refuses all waiting commands and revokes the session, which takes `timeoutMs` at most. */
+  /** Rejects all waiting commands and revokes the session, which takes `timeoutMs` at most. */
   async close(timeoutMs: number): Promise<void> {
     if (this.closed) return;
     this.closed = true;
     this.timer?.cancel();
-    this.refuseAll(RpcError.of('CLOSED', 'the metadata client was closed'));
+    this.rejectAll(RpcError.of('CLOSED', 'the metadata client was closed'));
     await this.revoke(timeoutMs);
   }
 
@@ -100,8 +100,8 @@ export class SessionManager {
     } catch (thrown) {
       const error = RpcError.from(thrown);
       this.dropEnded();
-      // Commands that have time left go on waiting. The others have ended by themselves.
-      if (!isTransient(error, COMMAND_RETRIES.exceptions)) this.refuseAll(error);
+      // Commands with time left keep waiting. The others have already timed out.
+      if (!isTransient(error, COMMAND_RETRIES.exceptions)) this.rejectAll(error);
     }
   }
 
@@ -118,7 +118,7 @@ export class SessionManager {
     while (this.waiting.peek()?.ended === true) this.waiting.shift();
   }
 
-  private refuseAll(error: RpcError): void {
+  private rejectAll(error: RpcError): void {
     for (let user = this.waiting.shift(); user !== undefined; user = this.waiting.shift()) {
       if (!user.ended) user.refused(error);
     }
@@ -153,7 +153,7 @@ export class SessionManager {
   }
 }
 
-/** One session. It numbers the commands, and knows up to which number all of them have ended. */
+/** One session. It assigns sequence numbers to commands and tracks the number up to which all have ended. */
 export class ClientSession {
   readonly id: number;
   /** All commands up to this one have ended. */
@@ -198,10 +198,10 @@ export class ClientSession {
   }
 }
 
-/** A client that is cut off for longer cannot find out any more whether its unanswered writes were executed. */
+/** A client that is disconnected for longer can no longer find out whether its unanswered writes were executed. */
 const TTL_MS = 60_000;
 const GRANT_TIMEOUT_MS = 10_000;
 const IDLE_MS = 600_000;
 
-/** Maximum number of unfinished commands. The store accepts no more beyond what is acknowledged. */
+/** Maximum number of in-flight commands. The store accepts no more unacknowledged ones. */
 const WINDOW = LIMITS.kvSessionCommandsMax;

@@ -6,7 +6,7 @@ import { decodeWatchDeliveries, type WatchDelivery } from '../../protocol/shared
 import { decodeWatchMessage, type WatchMessage } from '../../protocol/watch-codec.js';
 import { MetadataService } from '../../service.js';
 import type { DirectorLink } from '../requests/director-links.js';
-import { isRefusedForRoom } from '../watch-limit.js';
+import { isAtWatchLimit } from '../watch-limit.js';
 import { SharedStream } from './shared-stream.js';
 
 export interface RemoteWatchesDependencies {
@@ -17,13 +17,16 @@ export interface RemoteWatchesDependencies {
   onDirectorFailed(link: DirectorLink, error: RpcError): void;
 }
 
-/** Makes the calls that carry the watches of a client: one for each director, or one for each watch where they cannot share it. */
+/**
+ * Makes the calls that carry the watches of a client: one per director, or one per watch if multiplexing is not
+ * possible.
+ */
 export class RemoteWatches {
   private readonly deps: RemoteWatchesDependencies;
   private readonly silence: WatchSilence;
   private readonly streams = new Map<DirectorLink, SharedStream>();
-  /** Until when new watches at a director get streams of their own. It may have been upgraded by then. */
-  private readonly apartUntilMs = new WeakMap<DirectorLink, number>();
+  /** Until this time, new watches on a director use separate streams. It may have been upgraded by then. */
+  private readonly separateUntilMs = new WeakMap<DirectorLink, number>();
   private warnedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: RemoteWatchesDependencies) {
@@ -31,15 +34,18 @@ export class RemoteWatches {
     this.silence = new WatchSilence(deps.clock);
   }
 
-  /** The messages of a watch at one director. Ask for the first one at once. @throws RpcError `KV_RESERVED`, `KV_TOO_LARGE` */
+  /**
+   * The messages of a watch on one director. Start iterating immediately. @throws RpcError `KV_RESERVED`,
+   * `KV_TOO_LARGE`
+   */
   watch(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal): AsyncIterable<WatchMessage> {
-    // A request that is too long would end the stream for all watches.
+    // An oversized request would end the stream for all watches.
     checkWatchedRange(request.range);
-    const isApart = this.deps.clock.nowMs() < (this.apartUntilMs.get(link) ?? Number.NEGATIVE_INFINITY);
-    return isApart ? this.watchApart(link, request, signal) : this.streamTo(link).watch(request, signal);
+    const isSeparate = this.deps.clock.nowMs() < (this.separateUntilMs.get(link) ?? Number.NEGATIVE_INFINITY);
+    return isSeparate ? this.watchSeparately(link, request, signal) : this.streamTo(link).watch(request, signal);
   }
 
-  private async *watchApart(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal) {
+  private async *watchSeparately(link: DirectorLink, request: MetadataWatchRequest, signal: AbortSignal) {
     const { range, fromRevision, withPrevious } = request;
     const start = {
       from: range.from,
@@ -78,13 +84,13 @@ export class RemoteWatches {
       yield* this.call(link, signal, open, decodeWatchDeliveries);
     } catch (error) {
       if (!forbidsSharing(RpcError.from(error))) throw error;
-      this.apartUntilMs.set(link, this.deps.clock.nowMs() + APART_MS);
-      // After this error each watch begins again, with the revision that it has reached.
+      this.separateUntilMs.set(link, this.deps.clock.nowMs() + SEPARATE_MS);
+      // After this error each watch restarts from the revision that it has reached.
       throw RpcError.of('CONNECTION_LOST', `watches cannot share a stream to ${link.address}`, { cause: error });
     }
   }
 
-  /** Makes a call and yields its decoded messages. Throws when the call ends or the director falls silent. */
+  /** Makes a call and yields its decoded messages. Throws when the call ends or the director stops responding. */
   private async *call<Delivery extends Pick<WatchDelivery, 'message'>>(
     link: DirectorLink,
     signal: AbortSignal,
@@ -96,7 +102,8 @@ export class RemoteWatches {
       silent.abort(RpcError.of('CONNECTION_LOST', `director ${link.address} has stopped responding`));
       link.onSilence('it has stopped responding', sinceMs);
     };
-    // All that the director sends shows that it is alive. Without that, a busy director would be left by its watches.
+    // Any traffic from the director proves that it is alive. Otherwise watches would abandon a director that is merely
+    // busy.
     let carrier: Carrier = link.channel;
     const onCarrier = (own: Carrier): void => {
       carrier = own;
@@ -131,11 +138,13 @@ export class RemoteWatches {
   }
 
   private onFailure(link: DirectorLink, error: RpcError): void {
-    if (isRefusedForRoom(error)) this.warn(link, error);
+    if (isAtWatchLimit(error)) this.warn(link, error);
     this.deps.onDirectorFailed(link, error);
   }
 
-  /** Watches that have begun, and those of locks and elections, wait for room without an error. So the log has to tell. */
+  /**
+   * Started watches, and those of locks and elections, wait for a slot without an error, so the condition is logged.
+   */
   private warn(link: DirectorLink, { reason, message }: RpcError): void {
     const nowMs = this.deps.clock.nowMs();
     if (nowMs - this.warnedAtMs < WARN_MS) return;
@@ -145,8 +154,8 @@ export class RemoteWatches {
 }
 
 /**
- * Whether the error of a shared stream says that watches need streams of their own: the director is of an earlier version, or a
- * message is longer than `rpc.messageBytesMax`, which must end only the watch that it is for.
+ * Whether the error of a shared stream means that watches need separate streams: the director runs an older version, or
+ * a message exceeds `rpc.messageBytesMax`, which must end only the affected watch.
  */
 function forbidsSharing({ reason }: RpcError): boolean {
   return reason === 'METHOD_UNKNOWN' || reason === 'MESSAGE_TOO_LARGE';
@@ -158,14 +167,14 @@ function bytesOf(message: unknown): Uint8Array {
   throw RpcError.of('PEER_VIOLATION', 'a director’s watch message is not made of bytes');
 }
 
-/** A watch that has to hear of it when its director falls silent. */
+/** A watch that must be notified when its director stops responding. */
 interface SilenceListener {
-  /** Since when the watch waits for its next message; `Infinity` while its reader is busy with the last one. */
+  /** When the watch started waiting for its next message; `Infinity` while its reader is busy with the last one. */
   waitingSinceMs: number;
   onSilence(sinceMs: number): void;
 }
 
-/** Notices connections on which nothing arrives any more. The watches of a connection share one timer, however many they are. */
+/** Detects connections that have stopped receiving. All watches on a connection share one timer. */
 export class WatchSilence {
   private readonly clock: Clock;
   private readonly groups = new Map<Carrier, Group>();
@@ -191,7 +200,7 @@ export class WatchSilence {
       const group = this.groups.get(carrier);
       if (group === undefined) return;
       group.timer = this.arm(carrier, timeoutMs);
-      // A reader that was busy may have been the cause of the silence. Its watch is judged the next time.
+      // A busy reader may have caused the silence through backpressure. Its watch is checked next time.
       const latestMs = this.clock.nowMs() - timeoutMs / 2;
       for (const listener of [...group.listeners]) if (listener.waitingSinceMs <= latestMs) listener.onSilence(sinceMs);
     };
@@ -206,6 +215,6 @@ interface Group {
 
 const WATCH = methodRef(MetadataService, 'watch');
 const WATCH_MANY = methodRef(MetadataService, 'watchMany');
-const APART_MS = 60_000;
+const SEPARATE_MS = 60_000;
 const WARN_MS = 60_000;
 const CONNECT_TIMEOUT_MS = 3_000;

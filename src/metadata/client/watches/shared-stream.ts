@@ -7,20 +7,20 @@ import { eventBytesOf } from '../../protocol/watch-event.js';
 export interface SharedStreamOptions {
   /** Makes the call. The result ends only with an error, unless `signal` is aborted. */
   call(requests: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncIterable<readonly WatchDelivery[]>;
-  /** The director has refused or ended a watch, and goes on with the others. */
+  /** The director has rejected or ended one watch. The others continue. */
   onWatchFailed(error: RpcError): void;
   /** Called once, when the call has failed or its last watch has ended. No watch may be added then. */
   onEnd(): void;
 }
 
 /**
- * The client's side of a stream that carries all its watches at one director. The stream is always read, and each watch has a queue
- * for its reader. The director sends a watch's events only as far as the reader has taken those before, so the queue stays short, and
- * a slow reader holds up nobody else.
+ * The client side of a stream that multiplexes all its watches on one director. The stream is always read, and each
+ * watch has a queue for its reader. Credit-based flow control per watch keeps the queues short, so a slow reader blocks
+ * no other.
  */
 export class SharedStream {
   private readonly options: SharedStreamOptions;
-  /** The watches that the director knows, or will know. */
+  /** The watches that have been or will be registered with the director. */
   private readonly inboxes = new Map<number, Inbox>();
   private readonly ended = new AbortController();
   private readonly unsent: WatchRequest[] = [];
@@ -31,7 +31,7 @@ export class SharedStream {
     this.options = options;
   }
 
-  /** Yields the messages of a watch. Ask for the first one at once, which starts the watch. */
+  /** Yields the messages of a watch. Start iterating immediately; that starts the watch. */
   async *watch(request: MetadataWatchRequest, signal: AbortSignal): AsyncGenerator<WatchMessage, void, undefined> {
     const id = ++this.lastId;
     const inbox = new Inbox();
@@ -82,7 +82,7 @@ export class SharedStream {
   private deliver({ ids, message }: WatchDelivery): void {
     if (message.type === 'failed') this.options.onWatchFailed(message.error);
     for (const id of ids) {
-      // A watch that was cancelled still gets what was on its way.
+      // A cancelled watch may still receive messages that were in flight.
       this.inboxes.get(id)?.push(message);
       if (message.type === 'failed' || message.type === 'compacted') this.remove(id);
     }
@@ -105,7 +105,7 @@ export class SharedStream {
     this.resumeSending = undefined;
   }
 
-  /** Requests that are made together share a message. */
+  /** Requests issued together share a message. */
   private async *requests(): AsyncGenerator<Uint8Array, void, undefined> {
     while (!this.ended.signal.aborted) {
       if (this.unsent.length > 0) yield* encodeWatchRequests(this.unsent.splice(0));
@@ -118,14 +118,15 @@ export class SharedStream {
   }
 }
 
-/** The messages of one watch that its reader has not taken yet. */
+/** The messages of one watch that its reader has not consumed yet. */
 class Inbox {
   private readonly messages: WatchDelivery['message'][] = [];
   private resume: (() => void) | undefined;
 
   push(message: WatchDelivery['message']): void {
     const last = this.messages.at(-1);
-    // Messages without events take no credit, so they must not pile up. The next one has a revision that is at least as new.
+    // Messages without events consume no credit, so they must not pile up. The next one has a revision that is at least
+    // as new.
     if (message.type === 'events' && last?.type === 'events' && last.events.length === 0) this.messages.pop();
     this.messages.push(message);
     this.wake();
@@ -148,5 +149,5 @@ class Inbox {
   }
 }
 
-/** Events that may be on their way to a reader or wait for it, as `eventBytesOf` counts them. The last message may exceed it. */
+/** Flow-control window of a watch, as counted by `eventBytesOf`. The last message may exceed it. */
 const CREDIT_BYTES = 256 * 1024;

@@ -1,17 +1,17 @@
 import { NO_ROW } from './row-pages.js';
 
 /**
- * Finds numbers by a hash of 32 bits, in typed arrays: with a million strings as keys, a JavaScript map takes several
- * times as long, and stops the event loop for 100 ms when it grows. The caller compares what the numbers stand for,
- * because different things may have the same hash.
+ * An open-addressing hash index from 32-bit hashes to numbers, stored in typed arrays. With a million string keys, a
+ * JavaScript `Map` is several times slower and blocks the event loop for 100 ms when it grows. Hashes can collide, so
+ * the caller compares the items that the numbers identify.
  *
  * ```
- *   part     hash >>> 26; each grows by itself
- *   pairs    hash and number of each place, one after the other; a number is below 0 in a free place
- *   place    the first free one from hash & mask on
+ *   part     hash >>> 26; each grows independently
+ *   pairs    hash and number of each slot, interleaved; the number is negative in a free slot
+ *   slot     linear probing from hash & mask
  * ```
  *
- * Somebody can choose names with the same hash. So a search ends after some places, and then the index is not sure.
+ * An attacker can choose colliding names, so a search stops after a fixed number of probes and is then inconclusive.
  */
 export class HashIndex {
   /** Whether the last search that returned `NO_ROW` has seen all numbers with its hash. */
@@ -32,7 +32,7 @@ export class HashIndex {
     this.isWhole = part.isWhole;
     this.hash = hash;
     this.at = hash & this.mask;
-    this.left = PLACES_MAX;
+    this.left = PROBES_MAX;
     return this.next();
   }
 
@@ -40,15 +40,15 @@ export class HashIndex {
   next(): number {
     const { pairs, mask, hash } = this;
     while (this.left > 0) {
-      const place = this.at * 2;
-      const number = pairs[place + 1] as number;
+      const slot = this.at * 2;
+      const number = pairs[slot + 1] as number;
       this.left -= 1;
       this.at = (this.at + 1) & mask;
       if (number === NO_ROW) {
         this.isSure = this.isWhole;
         return NO_ROW;
       }
-      if (pairs[place] === hash && number !== DELETED) return number;
+      if (pairs[slot] === hash && number !== DELETED) return number;
     }
     this.isSure = false;
     return NO_ROW;
@@ -64,7 +64,7 @@ export class HashIndex {
   delete(hash: number, number: number): void {
     const { pairs } = this.parts[hash >>> PART_SHIFT] as Part;
     const mask = pairs.length / 2 - 1;
-    for (let left = PLACES_MAX, at = hash & mask; left > 0; left -= 1, at = (at + 1) & mask) {
+    for (let left = PROBES_MAX, at = hash & mask; left > 0; left -= 1, at = (at + 1) & mask) {
       if (pairs[at * 2 + 1] !== number) continue;
       pairs[at * 2 + 1] = DELETED;
       return;
@@ -74,9 +74,11 @@ export class HashIndex {
 
 interface Part {
   pairs: Int32Array;
-  /** The places with a number or a deleted one. At least half of the places are free, so that searches are short. */
+  /**
+   * Number of occupied slots, including tombstones. At least half of the slots are free, which keeps searches short.
+   */
   used: number;
-  /** False when a number found no place. Searches in this part are never sure then. */
+  /** False once a number could not be inserted. Misses in this part are then always inconclusive. */
   isWhole: boolean;
 }
 
@@ -87,7 +89,7 @@ function newPart(): Part {
 function put(part: Part, hash: number, number: number): void {
   const { pairs } = part;
   const mask = pairs.length / 2 - 1;
-  for (let left = PLACES_MAX, at = hash & mask; left > 0; left -= 1, at = (at + 1) & mask) {
+  for (let left = PROBES_MAX, at = hash & mask; left > 0; left -= 1, at = (at + 1) & mask) {
     const present = pairs[at * 2 + 1] as number;
     if (present >= 0) continue;
     if (present === NO_ROW) part.used += 1;
@@ -98,7 +100,7 @@ function put(part: Part, hash: number, number: number): void {
   part.isWhole = false;
 }
 
-/** Makes room in a part: for twice as many numbers, or by leaving out those that were deleted. */
+/** Rehashes a part, doubling its size or only dropping its tombstones. */
 function grow(part: Part): void {
   const { pairs } = part;
   let count = 0;
@@ -112,10 +114,10 @@ function grow(part: Part): void {
 
 const PART_BITS = 6;
 const PART_SHIFT = 32 - PART_BITS;
-const PLACES_MIN = 16;
-/** A search looks at this many places at most. If the hashes are not chosen by somebody, none needs as many. */
-const PLACES_MAX = 64;
+const SLOTS_MIN = 16;
+/** Maximum number of probes per search. Only deliberately colliding hashes need that many. */
+const PROBES_MAX = 64;
 const DELETED = -2;
 const NOTHING = new Int32Array(0);
-/** All parts share these places until their first number is added. Nothing is written to them. */
-const EMPTY = new Int32Array(PLACES_MIN * 2).fill(NO_ROW);
+/** Shared by all parts until their first insertion. Never written to. */
+const EMPTY = new Int32Array(SLOTS_MIN * 2).fill(NO_ROW);

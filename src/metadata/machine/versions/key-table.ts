@@ -27,8 +27,8 @@ export class KeyTable {
   }
 
   /**
-   * The number of an ASCII key in `bytes` from `from` up to `to`, which is added if it has none. A put of an existing key
-   * needs no string.
+   * The number of an ASCII key in `bytes`, from offset `from` to `to`; adds the key if it is new. A put of an existing
+   * key allocates no string.
    *
    * @param hash as `hashOfName` computes it
    */
@@ -76,12 +76,12 @@ export class KeyTable {
     return this.rows.end;
   }
 
-  /** Memory outside of the heap. */
+  /** Off-heap memory in bytes. */
   get bytes(): number {
     return this.rows.bytes;
   }
 
-  /** About what the names take in the heap, with their places in the indexes. */
+  /** Approximate heap size of the names, including their index entries. */
   get heapBytes(): number {
     return this.nameBytes + this.ordered.size * NAME_HEAP_BYTES;
   }
@@ -131,9 +131,7 @@ export class KeyTable {
     } else if (range.to === undefined || range.from < range.to) this.ordered.visit(range.from, range.to, visit);
   }
 
-  /**
-   * A copy for reading, which later changes do not reach. It supports {@link entries}, and versions and bytes of keys.
-   */
+  /** A read-only point-in-time copy. It supports {@link entries}, and versions and bytes of keys. */
   copy(): KeyTable {
     const copy = new KeyTable();
     copy.rows = this.rows.copy();
@@ -141,13 +139,14 @@ export class KeyTable {
     return copy;
   }
 
-  /** Whether `key` has the ASCII name that lies in `bytes` from `from` up to `to`. A deleted key has no name. */
+  /** Whether `key` has the ASCII name in `bytes`, from offset `from` to `to`. A deleted key has no name. */
   private isName(key: number, bytes: Buffer, from: number, to: number): boolean {
     const page = this.rows.page(key);
     const size = page.ints[intsAt(key) + NAME_BYTES] as number;
     if (size === 0) return isText(this.names[key] as string, bytes, from, to);
     if (size !== to - from) return false;
-    // Compares with the name in the row, whose memory is needed for the versions anyway. The string is elsewhere.
+    // Compare with the name in the row, which is loaded for the versions anyway. The string would be another cache
+    // miss.
     const start = bytesAt(key) + NAME;
     for (let at = 0; at < size; at += 1) if (page.bytes[start + at] !== bytes[from + at]) return false;
     return true;

@@ -1,7 +1,6 @@
 /**
- * Allocates rows of 64 bytes, which small whole numbers identify, in pages of typed arrays. The garbage collector
- * neither visits nor moves them, so hundreds of thousands of rows cost it nothing. What a row contains is up to the
- * owner.
+ * Allocates 64-byte rows, identified by small integers, in pages of typed arrays. The garbage collector neither visits
+ * nor moves them, so hundreds of thousands of rows cost it nothing. The owner defines the row layout.
  *
  * ```
  *   row n      page n / 512, cells (n % 512) * 8 ... + 7, the same memory as ints (n % 512) * 16 ... + 15
@@ -13,16 +12,14 @@
  */
 export class RowPages {
   private pages: RowPage[] = [];
-  /** Raised by `copy`. A page with an older epoch is shared with a copy. */
+  /** Incremented by `copy`. A page with an older epoch is shared with a copy. */
   private epoch = 0;
   private readonly usage: PageUsage[] = [];
-  /** The number of pages that have memory. */
+  /** The number of pages that are allocated. */
   private held = 0;
   /** The page in which rows are allocated. */
   private current = NO_ROW;
-  /**
-   * A list of the other pages with free rows. Those that joined it first come first, because they have most free rows.
-   */
+  /** A FIFO list of the other pages with free rows. The oldest tend to have the most free rows. */
   private firstPartial = NO_ROW;
   private lastPartial = NO_ROW;
 
@@ -57,7 +54,7 @@ export class RowPages {
     return row;
   }
 
-  /** Frees a row. When all rows of a page are free, its memory is given back. */
+  /** Frees a row. When all rows of a page are free, its memory is released. */
   release(row: number): void {
     const index = row >>> PAGE_BITS;
     const usage = this.usage[index] as PageUsage;
@@ -72,7 +69,7 @@ export class RowPages {
     usage.free = row;
   }
 
-  /** A copy for reading, which later changes do not reach. */
+  /** A read-only point-in-time copy. */
   copy(): RowPages {
     const copy = new RowPages();
     copy.pages = this.pages.slice();
@@ -157,12 +154,12 @@ function newPage(epoch: number, firstRow = NO_ROW): RowPage {
   return { epoch, cells, ints, bytes: new Uint8Array(cells.buffer) };
 }
 
-/** Stands for a row that does not exist. */
+/** Sentinel for a missing row. */
 export const NO_ROW = -1;
 const PAGE_BITS = 9;
 const PAGE_ROWS = 1 << PAGE_BITS;
 const PAGE_BYTES = PAGE_ROWS * 64;
 const NEXT_FREE = 15;
-/** Stands for a page whose memory was given back. All cells of its rows are -1. */
+/** Placeholder for a released page. All cells of its rows are -1. */
 const NO_PAGE: RowPage = newPage(-1);
 NO_PAGE.cells.fill(-1);

@@ -7,8 +7,8 @@ const BTree = sortedBtree.default ?? sortedBtree;
 export type Pair<K, V> = readonly [K, V];
 
 /**
- * A map in key order, which can be copied in O(1); everything else takes O(log n). It has the few methods of the B+
- * tree of `sorted-btree` that the store needs, so that another tree could take its place.
+ * A sorted map, which can be copied in O(1); everything else takes O(log n). It wraps the few methods of the
+ * `sorted-btree` B+ tree that the store needs, so the tree can be replaced.
  */
 export class SortedMap<K, V> {
   private readonly tree: Tree<K, V>;
@@ -44,7 +44,10 @@ export class SortedMap<K, V> {
     return this.tree.entries(from);
   }
 
-  /** Calls `visit` for the values from `from` up to `to`, without that, while it returns true. Faster than `entries`. */
+  /**
+   * Calls `visit` for the values from `from` (inclusive) to `to` (exclusive) while it returns true. Faster than
+   * `entries`.
+   */
   visit(from: K, to: K | undefined, visit: (value: V) => boolean): void {
     const end = to ?? this.tree.maxKey();
     if (end === undefined) return;
@@ -61,7 +64,7 @@ export class SortedMap<K, V> {
     return key === undefined ? undefined : [key, this.tree.get(key) as V];
   }
 
-  /** A copy that later changes of this map do not reach. Both share their nodes until one of them changes. */
+  /** A point-in-time copy. Nodes are shared copy-on-write. */
   copy(): SortedMap<K, V> {
     return new SortedMap(compareNothing, this.tree.clone());
   }

@@ -1,14 +1,14 @@
 import { assert } from '../../../base/index.js';
 
-/** The table whose rows have the values. The arena tells it when it moves a value to another place. */
+/** The table whose rows own the values. The arena notifies it when it moves a value. */
 export interface ValueOwner {
   sizeOf(row: number): number;
   onMoved(row: number, place: number): void;
 }
 
 /**
- * Keeps copies of values next to each other in large blocks, because memory of its own for each value costs several
- * times as much to allocate and to collect.
+ * Packs copies of values into large blocks, because a separate buffer per value costs several times as much to allocate
+ * and to collect.
  *
  * ```
  *   block   ... row (4 bytes), value (begins at a multiple of 8) ...
@@ -16,34 +16,38 @@ export interface ValueOwner {
  *   place   index of the block * BLOCK_BYTES + offset of the value
  * ```
  *
- * When at most a quarter of what was written to a block is still in use, the rest moves to the open block. So values
- * take at most about four times their size, however long some of them live. That is three quarters where memory is short, so that
- * deletions free some. Emptied blocks are used again, unless a copy of the arena may read them. A large value has a block of its own.
+ * When at most 25 % of what was written to a block is still in use, the rest moves to the open block. So values take at
+ * most about four times their size, even if some are long-lived. Under memory pressure the threshold is 75 %, so that
+ * deletions free some. Emptied blocks are reused, unless a copy of the arena may read them. A large value has a
+ * dedicated block.
  */
 export class ValueArena {
   private blocks: Block[] = [];
   private open: Block = NO_BLOCK;
   private openIndex = 0;
-  /** Raised by `copy`. A block with an older epoch is shared with a copy. */
+  /** Incremented by `copy`. A block with an older epoch is shared with a copy. */
   private epoch = 0;
   private readonly owner: ValueOwner;
-  /** Indexes in `blocks` that have no block. */
+  /** Unused indexes in `blocks`. */
   private readonly free: number[] = [];
   private readonly spare: Block[] = [];
   private readonly sparse: number[] = [];
   private isEmptying = false;
-  /** The array that `add` has last copied from. The puts of an entry share one, and its two getters cost as much as the copy. */
+  /**
+   * The array that `add` has last copied from. The puts of an entry share one, and its `buffer` and `byteOffset`
+   * getters cost as much as the copy.
+   */
   private source: { readonly bytes: Uint8Array; readonly buffer: ArrayBufferLike; readonly offset: number } | undefined;
-  /** Memory is short when the blocks have more bytes. */
+  /** The arena is under memory pressure above this size. */
   ampleBytes = Number.POSITIVE_INFINITY;
-  /** Size of the blocks with values. Those that wait to be used again are not counted. */
+  /** Size of the blocks that hold values, excluding spare blocks. */
   heldBytes = 0;
 
   constructor(owner: ValueOwner) {
     this.owner = owner;
   }
 
-  /** Copies the value that lies in `bytes` from `from` up to `to` and belongs to `row`. Returns its place. */
+  /** Copies the value of `row` from offsets `from` to `to` of `bytes`. Returns its place in the arena. */
   add(row: number, bytes: Uint8Array, from: number, to: number): number {
     const size = to - from;
     if (size > SHARED_BYTES_MAX) return this.addLarge(bytes.subarray(from, to));
@@ -80,7 +84,8 @@ export class ValueArena {
     block.held -= weightOf(size);
     const isSparse = this.hasLittle(block) && block !== this.open && !block.isSparse;
     if (isSparse) this.markSparse(index, block);
-    // A compaction frees values in the order in which they were written, so the rest of this block probably follows at once.
+    // A compaction frees values in the order in which they were written, so the rest of this block is probably freed
+    // next.
     const isDraining = this.sparse.length === 1 && this.sparse[0] === index && block.held > 0;
     if (this.sparse.length > 0 && !isDraining) this.emptySparse();
   }
@@ -105,7 +110,7 @@ export class ValueArena {
     return this.heldBytes + this.spare.length * BLOCK_BYTES;
   }
 
-  /** A copy for {@link view} and {@link read} only, which later changes do not reach. */
+  /** A point-in-time copy that supports only {@link view} and {@link read}. */
   copy(): ValueArena {
     const copy = new ValueArena(this.owner);
     copy.blocks = this.blocks.slice();
@@ -196,7 +201,7 @@ interface Block {
   readonly ints: Int32Array;
   /** One bit for every 8 bytes: set where a value in use begins. */
   readonly starts: Int32Array;
-  /** Up to where the block is filled, in bytes. */
+  /** Fill offset in bytes. */
   used: number;
   /** Weight (see `weightOf`) of all values that were written to the block, and of those that are still in use. */
   filled: number;
@@ -212,20 +217,20 @@ function newBlock(epoch: number): Block {
   return { epoch, bytes, ints, starts, used: 0, filled: 0, held: 0, isSparse: false };
 }
 
-/** Bytes that a value takes in a block, with its row and its alignment. */
+/** Bytes that a value occupies in a block, including its row number and padding. */
 function weightOf(size: number): number {
   return (HEAD_BYTES + size + 7) & ~7;
 }
 
-/** Stands for the place of a value that does not exist. */
+/** Sentinel place for a missing value. */
 export const NO_PLACE = -1;
 const BLOCK_BYTES = 64 * 1024;
 const HEAD_BYTES = 4;
 const SHARED_BYTES_MAX = BLOCK_BYTES / 8;
-/** A block is sparse when what is in use, times this number, is not more than what was written to it. */
+/** A block is sparse when at most 1 / SPARSE of the bytes written to it are still in use. */
 const SPARSE = 4;
 const SPARSE_WHEN_SHORT = 4 / 3;
-/** Emptied blocks that are kept in any case. Above that number, half as many are kept as there are blocks in use. */
+/** Number of spare blocks that are always kept. Beyond that, one is kept for every two blocks in use. */
 const SPARE_MIN = 16;
 const NO_BLOCK: Block = {
   epoch: -1,

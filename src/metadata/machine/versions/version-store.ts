@@ -22,7 +22,7 @@ import { VersionTable } from './version-table.js';
  * snapshot or hash may depend on them.
  */
 export class VersionStore {
-  /** The last committed revision. Every command that changes something raises it by one. */
+  /** The last committed revision. Every command that changes something increments it. */
   revision = 0;
   /** The oldest revision that can be read. */
   compactRevision = 0;
@@ -34,13 +34,13 @@ export class VersionStore {
   liveBytes = 0;
   /** Number of keys in the latest state. */
   keyCount = 0;
-  /** Set between the steps of a large command. Reads of the latest state then do not see the revision that has begun. */
+  /** Set between the steps of a large command. Reads of the latest state then do not see the open revision. */
   isPaused = false;
   /** The changes of all revisions after `reclaimedRevision`. */
   readonly changes: ChangeLog;
   private keys = new KeyTable();
   private versions = new VersionTable();
-  /** The changes of the revision that has begun: the first one and, if there are several, the list of all. */
+  /** The changes of the open revision: the first one and, if there are several, the list of all. */
   private firstChange = NO_ROW;
   private allChanges: number[] | undefined;
   /** The value of `allChanges` if {@link sortChanges} has put it in key order. */
@@ -50,12 +50,12 @@ export class VersionStore {
     this.changes = changes;
   }
 
-  /** The memory of keys, values and history, nearly exactly. The first part is in the JavaScript heap. */
+  /** A close estimate of the memory used by keys, values and history, on and off the JavaScript heap. */
   get memory(): { readonly heapBytes: number; readonly otherBytes: number } {
     return { heapBytes: this.keys.heapBytes, otherBytes: this.keys.bytes + this.versions.bytes };
   }
 
-  /** Above this size, memory of deleted values is freed sooner, which takes more time. */
+  /** Above this size, the memory of deleted values is freed more aggressively, which costs CPU time. */
   set ampleBytes(bytes: number) {
     this.versions.ampleBytes = bytes;
   }
@@ -66,15 +66,15 @@ export class VersionStore {
     return version === NO_ROW ? undefined : this.item(name, version);
   }
 
-  /** The lease that a key is deleted with; 0 for none. */
+  /** The lease that a key is attached to; 0 for none. */
   leaseOf(name: string): number {
     const version = this.liveOf(this.keys.find(name));
     return version === NO_ROW ? 0 : this.versions.leaseOf(version);
   }
 
   /**
-   * Sets a key. The value is copied, because it may be part of a larger buffer. Returns the lease that the key was to
-   * be deleted with before; 0 for none.
+   * Sets a key. The value is copied, because it may be part of a larger buffer. Returns the lease that the key was
+   * previously attached to; 0 for none.
    */
   put(name: string, value: Uint8Array, lease: number): number {
     const found = this.keys.find(name);
@@ -116,7 +116,10 @@ export class VersionStore {
     return allChanges.length;
   }
 
-  /** Does in steps what would make `commit` slow after very many changes. No further change may precede `commit`. */
+  /**
+   * Sorts the changes incrementally, so that `commit` stays fast for a huge revision. No further change may precede
+   * `commit`.
+   */
   *sortChanges(): Steps {
     if (this.allChanges === undefined) return;
     this.sortedChanges = yield* sortInSteps(this.allChanges, this.byName);
@@ -139,7 +142,7 @@ export class VersionStore {
     return this.versions.modRevisionOf(version);
   }
 
-  /** Bytes that a version counts for in the size of the store. */
+  /** Bytes that a version contributes to the size of the store. */
   bytesOf(version: number): number {
     return this.keys.bytesOf(this.versions.keyOf(version)) + this.versions.sizeOf(version);
   }
@@ -155,7 +158,7 @@ export class VersionStore {
     return this.itemOf(this.versions.olderThan(version));
   }
 
-  /** The position in `changes` at which those of `revision` begin, from the key `name` on, and then those of later revisions. */
+  /** The position in `changes` of the first change at or after `revision` and key `name`. */
   changesFrom(revision: number, name = ''): number {
     let [low, high] = [0, this.changes.length];
     while (low < high) {
@@ -262,7 +265,7 @@ export class VersionStore {
     return { found, skipped, last, next };
   }
 
-  /** The keys of a range. Stops after `max + 1` of them, by which the caller sees that there are too many. */
+  /** The keys of a range. Stops after `max + 1` of them, so the caller can detect that there are too many. */
   keyNames(range: KeyRange, max: number): string[] {
     const names: string[] = [];
     this.visit(range, 0, (version) => names.push(this.nameOf(version)) <= max);
@@ -304,7 +307,7 @@ export class VersionStore {
 
   /**
    * Reclaims memory of compacted states: that of `changesMax` changes, and of the others in the last one's revision.
-   * Each command does a part of it, so that no command takes long and all members have the same history.
+   * The work is spread over commands, so that none is slow and all members have the same history.
    */
   reclaimSome(changesMax: number): void {
     if (this.reclaimedRevision >= this.compactRevision) return;
@@ -325,8 +328,8 @@ export class VersionStore {
   }
 
   /**
-   * Like {@link reclaimSome}, but leaves to {@link reclaimInSteps} the revisions with very many changes, and the last two: the compacted
-   * one, whose events stay, and the one before it, by which all members know that there is work left.
+   * Like {@link reclaimSome}, but leaves to {@link reclaimInSteps} the revisions with very many changes, and the last
+   * two: the compacted one, whose events stay, and the one before it, which signals to all members that work is left.
    */
   reclaimSmall(changesMax: number): void {
     const { changes } = this;
@@ -365,7 +368,7 @@ export class VersionStore {
     return at < this.changes.length && this.revisionOf(this.changes.at(at)) === revision;
   }
 
-  /** A copy from which a snapshot is written: entries, changes, versions and numbers. Later changes do not reach it. */
+  /** A point-in-time copy for writing a snapshot: entries, changes, versions and counters. */
   copy(): VersionStore {
     assert(this.firstChange === NO_ROW || this.isPaused, 'a copy between two revisions or two steps');
     const copy = new VersionStore(this.changes.copy());
@@ -426,7 +429,7 @@ export class VersionStore {
 
   /**
    * Removes the version before `change`, which only older revisions can see. If `change` is a deletion, it is removed
-   * as well, because it says no more than the absence of a version.
+   * as well, because it is then equivalent to having no version.
    */
   private reclaimReplaced(change: number): void {
     const key = this.versions.keyOf(change);
@@ -511,7 +514,7 @@ function versionAt(
   const [oldest, newest] = [keys.oldestOf(key), keys.newestOf(key)];
   const [first, last] = [versions.modRevisionOf(oldest), versions.modRevisionOf(newest)];
   if (first > revision) return NO_ROW;
-  // A key may have as many versions as the history has revisions: the search begins at the end that is likely nearer.
+  // A key may have one version per revision, so search from the end that is probably closer.
   let version = newest;
   if (revision < last && revision - first < last - revision) {
     for (version = oldest; versions.modRevisionOf(versions.newerThan(version)) <= revision; search.skipped += 1) {
@@ -521,7 +524,7 @@ function versionAt(
   return versions.isLive(version) ? version : NO_ROW;
 }
 
-/** The versions that a key has got in a revision and after it, including deletions. */
+/** The versions of a key at or after a revision, including deletions. */
 export interface VersionsFrom {
   /** The oldest of them; `NO_ROW` when there are none. */
   readonly first: number;
@@ -597,7 +600,7 @@ export class ChangeLog {
     return oldest;
   }
 
-  /** A copy for reading, which later changes do not reach. */
+  /** A read-only point-in-time copy. */
   copy(): ChangeLog {
     const copy = new ChangeLog();
     copy.pages = this.pages.slice();

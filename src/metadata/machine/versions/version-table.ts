@@ -3,9 +3,9 @@ import { cellsAt, intsAt, NO_ROW, RowPages } from './row-pages.js';
 import { NO_PLACE, ValueArena, type ValueOwner } from './value-arena.js';
 
 /**
- * The versions of all keys. A version is what a revision made of a key: a value, or a deletion (`isLive` is false, and
- * all its numbers except the revision are 0). It is a row, which never changes except for the links to the previous and
- * the next version of the same key.
+ * The versions of all keys. A version is the state of a key at a revision: a value, or a deletion (`isLive` is false,
+ * and all its numbers except the revision are 0). It is a row, which never changes except for the links to the previous
+ * and the next version of the same key.
  *
  * ```
  *   cells   0 create revision · 1 revision · 2 version · 3 lease · 4 place of the value
@@ -17,8 +17,8 @@ export class VersionTable implements ValueOwner {
   private values = new ValueArena(this);
 
   /**
-   * Adds the version that `modRevision` made of `key`. It is a deletion until it gets a value. `older` is the key's
-   * previous version; `NO_ROW` for none.
+   * Adds the version of `key` at `modRevision`. It is a deletion until it gets a value. `older` is the key's previous
+   * version; `NO_ROW` for none.
    */
   add(key: number, older: number, modRevision: number): number {
     const row = this.rows.allocate();
@@ -120,7 +120,7 @@ export class VersionTable implements ValueOwner {
     writer.data(this.values.view(place, ints[intsAt(row) + SIZE] as number));
   }
 
-  /** A copy for reading, which later changes do not reach. */
+  /** A read-only point-in-time copy. */
   copy(): VersionTable {
     const copy = new VersionTable();
     copy.rows = this.rows.copy();
@@ -133,7 +133,7 @@ export class VersionTable implements ValueOwner {
     return this.rows.bytes + this.values.heldBytes;
   }
 
-  /** Above this size, memory of deleted values is freed sooner, which takes more time. */
+  /** Above this size, the memory of deleted values is freed more aggressively, which costs CPU time. */
   set ampleBytes(bytes: number) {
     this.values.ampleBytes = bytes;
   }

@@ -5,11 +5,12 @@ import { TooManyKeys } from '../../protocol/refusal.js';
 import { REPLY_ITEMS_MAX, type VersionStore } from './version-store.js';
 
 /**
- * Limits the time that the ranges of one command of a user take, before it changes anything. A range skips deleted keys until their
- * history is compacted, and a transaction of some kilobytes can have the same range a thousand times.
+ * Limits the time that the ranges of one user command may take, before it changes anything. A range scans past deleted
+ * keys until their history is compacted, and a transaction of a few kilobytes can contain the same range a thousand
+ * times.
  *
- * What is skipped in the two ranges that skip most is free, so that a lock or a queue still works when many of its keys were deleted.
- * All members have the same history, so they refuse the same commands.
+ * Skipped entries are not charged for the two ranges that skip the most, so a lock or queue still works after many of
+ * its keys were deleted. All members have the same history, so they reject the same commands.
  */
 export class VisitBudget {
   private readonly store: Pick<VersionStore, 'count'>;
@@ -18,13 +19,16 @@ export class VisitBudget {
   private mostSkipped = 0;
   private secondMostSkipped = 0;
 
-  /** @param skippedMax the limit for each range, where a command that exceeds it is executed in steps. Default: none */
+  /** @param skippedMax per-range limit above which the command is executed incrementally. Default: none */
   constructor(store: Pick<VersionStore, 'count'>, skippedMax = Number.POSITIVE_INFINITY) {
     this.store = store;
     this.skippedMax = skippedMax;
   }
 
-  /** Pays for the way to the first `keysMax` keys of a range, and returns how many there are. @throws Refusal `KV_TOO_LARGE` */
+  /**
+   * Charges for scanning to the first `keysMax` keys of a range, and returns how many there are. @throws Refusal
+   * `KV_TOO_LARGE`
+   */
   spend(range: KeyRange, keysMax: number, revision = 0): number {
     const { found, skipped } = this.store.count(withoutReserved(range), keysMax, revision, this.skippedMax);
     if (skipped >= this.skippedMax) throw tooManyVisits();
@@ -35,7 +39,7 @@ export class VisitBudget {
     throw tooManyVisits();
   }
 
-  /** Pays for operations that are executed in this order. @throws Refusal `KV_TOO_LARGE` */
+  /** Charges for operations that are executed in this order. @throws Refusal `KV_TOO_LARGE` */
   spendOn(ops: readonly TxnOp[]): void {
     const deletes: { readonly range: KeyRange; readonly keys: number }[] = [];
     for (const op of ops) {
@@ -43,7 +47,7 @@ export class VisitBudget {
       const { range } = op;
       if (op.type === 'delete') deletes.push({ range, keys: this.spend(range, LIMITS.kvDeletedKeysMax + 1) });
       else if (op.revision !== 0 || !isSingleKey(range)) {
-        // The read goes on past the keys that are deleted before it.
+        // The read also scans past the keys that earlier operations delete.
         const gone = deletes.reduce((sum, other) => sum + (overlap(other.range, range) ? other.keys : 0), 0);
         this.spend(range, keysWanted(op) + gone + 1, op.revision);
       }
@@ -64,5 +68,5 @@ function keysWanted({ limit, countOnly, countsAll }: RangeOp): number {
 /** Deleted keys and old versions that one range may skip in an event-loop iteration. */
 export const SKIPPED_PER_STEP = 35_000;
 
-/** Before this feature level, some directors would execute what the others refuse as too costly. */
+/** Below this feature level, some directors would execute commands that others reject as too expensive. */
 export const BUDGET_LEVEL = 4;

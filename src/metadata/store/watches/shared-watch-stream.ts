@@ -6,16 +6,16 @@ import { decodeWatchRequests, type WatchDelivery, type WatchRequest } from '../.
 import { WatchSet, type WatchSetOptions } from './watch-set.js';
 
 export interface SharedWatchStreamOptions extends WatchSetOptions {
-  /** Messages of `encodeWatchRequests`. The watches go on after the last one. */
+  /** Messages of `encodeWatchRequests`. The watches continue after the last one. */
   readonly requests: AsyncIterable<unknown>;
   readonly peer: Pick<CallPeer, 'may' | 'demand'>;
-  /** The `LIMITS.kvWatchesMax` places of this director. */
+  /** This director's `LIMITS.kvWatchesMax` watch slots. */
   readonly places: Quota;
 }
 
 /**
- * Starts and cancels watches as the requests say, and yields what these have to tell. A request is taken only when the caller asks for
- * more, so a client that reads nothing cannot pile up refusals.
+ * Starts and cancels watches as requested, and yields their messages. Requests are read only when the caller pulls, so
+ * a client that reads nothing cannot pile up rejections.
  *
  * @throws RpcError `NO_LEADER`, `INPUT_INVALID`
  */
@@ -48,9 +48,9 @@ export async function* sharedWatchStream(
   }
 }
 
-/** Returns the refusals. @throws RpcError `INPUT_INVALID` */
+/** Returns the rejections. @throws RpcError `INPUT_INVALID` */
 function apply(options: SharedWatchStreamOptions, set: WatchSet, bytes: Uint8Array): WatchDelivery[] {
-  const refusals: WatchDelivery[] = [];
+  const rejections: WatchDelivery[] = [];
   for (const request of decodeWatchRequests(bytes)) {
     const { id } = request;
     if (request.type === 'cancel') set.remove(id);
@@ -60,11 +60,11 @@ function apply(options: SharedWatchStreamOptions, set: WatchSet, bytes: Uint8Arr
       try {
         start(options, set, request);
       } catch (error) {
-        refusals.push({ ids: [id], message: { type: 'failed', error: RpcError.from(error) } });
+        rejections.push({ ids: [id], message: { type: 'failed', error: RpcError.from(error) } });
       }
     }
   }
-  return refusals;
+  return rejections;
 }
 
 /** @throws RpcError `FORBIDDEN`, `KV_RESERVED`, `KV_TOO_LARGE`, `OVERLOADED` */
@@ -74,21 +74,24 @@ function start(
   request: WatchRequest & { readonly type: 'start' },
 ): void {
   const { id, range, creditBytes } = request;
-  const checkRight = (): void => demandRange(peer, 'watch', range);
-  checkRight();
+  const checkPermission = (): void => demandRange(peer, 'watch', range);
+  checkPermission();
   checkWatchedRange(range);
-  const count = placesOf(withoutReserved(range));
+  const count = slotsOf(withoutReserved(range));
   if (!places.take(user, count)) {
     const message = `this certificate has used its share of the director’s ${LIMITS.kvWatchesMax} places for watches`;
     throw RpcError.of('OVERLOADED', message);
   }
-  set.add({ id, request, creditBytes, checkRight, onEnd: () => places.give(user, count) });
+  set.add({ id, request, creditBytes, checkPermission, onEnd: () => places.give(user, count) });
 }
 
-/** Every log entry is compared with every watch of a range, and long keys take memory. */
-function placesOf(range: KeyRange): number {
+/**
+ * Range watches cost more slots because every log entry is compared with each of them. Long keys cost more because they
+ * use memory.
+ */
+function slotsOf(range: KeyRange): number {
   return (isSingleKey(range) ? 1 : 4) + Math.floor((range.from.length + (range.to?.length ?? 0)) / 256);
 }
 
-/** A message of this length starts some dozens of watches at most. */
+/** A message of this size starts a few dozen watches at most. */
 const FEW_REQUESTS_BYTES = 256;

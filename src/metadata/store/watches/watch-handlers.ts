@@ -14,13 +14,16 @@ import { watchStream } from './watch-set.js';
 export interface WatchHandlersDependencies {
   readonly store: MetadataStore;
   readonly clock: Clock;
-  /** Hears of watches on a shared stream that lack a right. The server reports only the errors of whole calls. */
+  /**
+   * Notified of watches on a shared stream that lack a permission. The server itself reports only errors of whole
+   * calls.
+   */
   readonly access: Pick<AccessPolicy, 'onForbidden'>;
-  /** Aborted when the director begins to drain. That ends the watches, which clients continue at another director. */
+  /** Aborted when the director begins to drain. That ends the watches, which clients resume on another director. */
   readonly ending: AbortSignal;
   /**
-   * The longest time in which the client of a watch hears nothing from this director, in milliseconds. Default 1,000.
-   * Clients give up according to `silenceLimitMs`.
+   * Maximum interval between messages to the client of a watch, in milliseconds. Default 1,000. Clients time out
+   * according to `silenceLimitMs`.
    */
   readonly heartbeatMs?: number | undefined;
 }
@@ -44,11 +47,11 @@ export class WatchHandlers {
     try {
       for await (const deliveries of sharedWatchStream({ ...options, requests, peer, places: this.places })) {
         const messages = deliveries.map(({ message }) => message);
-        const bytes = roomFor(messages);
-        if (bytes > LONG_BYTES) await options.store.replies.within(options.receiver, bytes, options.signal);
+        const bytes = budgetFor(messages);
+        if (bytes > LARGE_BYTES) await options.store.replies.within(options.receiver, bytes, options.signal);
         if (options.signal.aborted) return;
-        const told = deliveries.map((delivery) => this.forClient(delivery, context));
-        const encoded = encodeWatchDeliveries(told, MESSAGE_BYTES);
+        const outgoing = deliveries.map((delivery) => this.forClient(delivery, context));
+        const encoded = encodeWatchDeliveries(outgoing, MESSAGE_BYTES);
         dropEvents(messages);
         yield* encoded;
       }
@@ -61,14 +64,14 @@ export class WatchHandlers {
 
   async *watch({ from, to, fromRevision, withPrevious }: WatchStart, context: CallContext): AsyncGenerator<Uint8Array> {
     const request = { range: { from, to }, fromRevision, withPrevious };
-    const checkRight = (): void => demandRange(context.peer, 'watch', request.range);
+    const checkPermission = (): void => demandRange(context.peer, 'watch', request.range);
     const { unlink, ...options } = this.open(context);
     try {
-      for await (const message of watchStream({ ...options, request, checkRight })) {
-        const bytes = roomFor([message]);
-        // Hundreds of streams of one client may have the same long value to send.
-        if (bytes > LONG_BYTES) await options.store.replies.within(options.receiver, bytes, options.signal);
-        // When their client is gone, all of them stop waiting at once.
+      for await (const message of watchStream({ ...options, request, checkPermission })) {
+        const bytes = budgetFor([message]);
+        // Hundreds of streams of one client may have the same large value to send.
+        if (bytes > LARGE_BYTES) await options.store.replies.within(options.receiver, bytes, options.signal);
+        // When their client is gone, all of them stop waiting together.
         if (options.signal.aborted) return;
         yield* encodeWatchMessage(message, MESSAGE_BYTES);
         dropEvents([message]);
@@ -103,8 +106,11 @@ export class WatchHandlers {
   }
 }
 
-/** The room that messages need. Many events had theirs when they were read, and would take much memory while they waited again. */
-function roomFor(messages: readonly WatchDelivery['message'][]): number {
+/**
+ * The reply budget that messages need. Messages with many events were charged when they were read, and would hold much
+ * memory while waiting again.
+ */
+function budgetFor(messages: readonly WatchDelivery['message'][]): number {
   let bytes = 0;
   for (const message of messages) {
     if (message.type === 'events' && message.events.length <= MANY_EVENTS) bytes += eventBytesOf(message.events);
@@ -112,16 +118,16 @@ function roomFor(messages: readonly WatchDelivery['message'][]): number {
   return bytes;
 }
 
-/** The loops refer to their messages until the next ones, and hundreds of streams may wait for those. */
+/** The loops keep their messages referenced until the next ones arrive, and hundreds of streams may be idle. */
 function dropEvents(messages: readonly WatchDelivery['message'][]): void {
   for (const message of messages) if (message.type === 'events') (message.events as WatchEvent[]).length = 0;
 }
 
 const HEARTBEAT_MS = 1_000;
 const MANY_EVENTS = 256;
-const LONG_BYTES = 64 * 1024;
+const LARGE_BYTES = 64 * 1024;
 /**
- * A message ends with the event that reaches this size. Even if that is the longest event (a value, the previous one
- * and their key), the message stays below the default limit.
+ * A message ends with the event that reaches this size. Even if that is the largest possible event (a value, the
+ * previous one and their key), the message stays below the default limit.
  */
 const MESSAGE_BYTES = 1024 * 1024;

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from '../../../base/index.js';
 
-/** Calls all watches of a director in regular intervals, so that thousands of them need one timer. */
+/** Ticks all watches of a director at a regular interval, so that thousands of them share one timer. */
 export class WatchPulse {
   private readonly clock: Clock;
   private readonly everyMs: number;
   private readonly listeners = new Set<() => void>();
   private timer: Timer | undefined;
-  /** The watches whose turn comes later in this interval. */
+  /** The watches still to be called in this interval. */
   private rest: Iterator<() => void> | undefined;
   /** How many of them may still be called. `rest` includes watches that are added meanwhile, and so might never end. */
   private restCount = 0;
@@ -16,7 +16,7 @@ export class WatchPulse {
     this.everyMs = everyMs;
   }
 
-  /** Calls `listener` in every interval. Returns a function that ends this. */
+  /** Calls `listener` in every interval. Returns a function that removes it. */
   add(listener: () => void): () => void {
     this.listeners.add(listener);
     this.timer ??= this.arm();
@@ -40,9 +40,9 @@ export class WatchPulse {
     this.callSome();
   }
 
-  /** Thousands of watches take tens of milliseconds, so some are called in each turn of the event loop. */
+  /** Thousands of watches take tens of milliseconds, so they are spread over several event-loop iterations. */
   private readonly callSome = (): void => {
-    for (let called = 0; called < CALLED_PER_TURN; called += 1) {
+    for (let called = 0; called < CALLS_PER_ITERATION; called += 1) {
       const next = this.restCount-- > 0 ? this.rest?.next() : undefined;
       if (next === undefined || next.done === true) {
         this.rest = undefined;
@@ -54,4 +54,4 @@ export class WatchPulse {
   };
 }
 
-const CALLED_PER_TURN = 200;
+const CALLS_PER_ITERATION = 200;

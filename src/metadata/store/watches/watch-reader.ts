@@ -10,15 +10,15 @@ export interface WatchReaderOptions {
   readonly request: MetadataWatchRequest;
   /** Events are read while this is above 0, and reduce it by their `eventBytesOf`. Default: no limit. */
   readonly creditBytes?: number;
-  /** Throws when the caller must not watch these keys any more. It is asked before each message and in every pulse. */
-  readonly checkRight?: (() => void) | undefined;
+  /** Throws if the caller has lost permission to watch these keys. Called before each message and on every pulse. */
+  readonly checkPermission?: (() => void) | undefined;
   /** Called once, when the watch has ended for any reason. */
   readonly onEnd?: () => void;
 }
 
 /**
- * One watch of a user. It holds no events, but reads them from the history when it is asked to. So a slow caller costs no memory, and
- * gets `compacted` when the history no longer has the events that it needs.
+ * One watch of a user. It holds no events, but reads them from the history on demand. A slow caller therefore costs no
+ * memory, and gets `compacted` when the history no longer has the events that it needs.
  */
 export class WatchReader {
   readonly id: number;
@@ -30,11 +30,11 @@ export class WatchReader {
   private creditBytes: number;
   /** The history may have events that were not read yet. */
   private hasNews = true;
-  /** The caller has to be told the present revision, even if there are no events. */
+  /** The caller must be sent the current revision, even if there are no events. */
   private isReportDue = false;
   private hasSent = false;
-  /** The revision that the caller was told last. */
-  private toldRevision = 0;
+  /** The last revision sent to the caller. */
+  private sentRevision = 0;
   private failure: RpcError | undefined;
 
   /** @param onDue called when {@link isDue} may have become true. That may be while an entry is applied. */
@@ -51,7 +51,7 @@ export class WatchReader {
     return this.failure !== undefined || (this.creditBytes > 0 && (this.hasNews || this.isReportDue));
   }
 
-  /** How many changes {@link read} has yet to look at. */
+  /** How many changes {@link read} has yet to scan. */
   get backlog(): number {
     return this.failure === undefined ? (this.watch?.backlog ?? 0) : 0;
   }
@@ -67,9 +67,9 @@ export class WatchReader {
     this.onDue(this);
   }
 
-  /** Returns the next message, if there is something to say. The first call begins the watch. */
+  /** Returns the next message, if any. The first call starts the watch. */
   read(heartbeatMs: number): WatchDelivery['message'] | undefined {
-    this.checkRight();
+    this.checkPermission();
     if (this.failure !== undefined) return { type: 'failed', error: this.failure };
     if (this.watch === undefined) return this.begin(heartbeatMs);
     const answer = this.watch.poll(EVENTS_PER_MESSAGE, BYTES_PER_MESSAGE);
@@ -78,14 +78,14 @@ export class WatchReader {
     this.hasNews = more;
     if (events.length === 0 && !this.isReportDue) return undefined;
     this.creditBytes -= eventBytesOf(events);
-    this.onTold(revision);
+    this.onSent(revision);
     return { type: 'events', events, revision, isPartial: (events.at(-1)?.revision ?? 0) > revision };
   }
 
-  /** @param sendsHeartbeats whether the watch has to say something in every second pulse */
+  /** @param sendsHeartbeats whether the watch must send a message at least every second pulse */
   onPulse(sendsHeartbeats: boolean): void {
     if (this.watch === undefined) return;
-    this.checkRight();
+    this.checkPermission();
     this.isReportDue = sendsHeartbeats ? !this.hasSent : this.isAging();
     this.hasSent = false;
     this.report();
@@ -105,7 +105,7 @@ export class WatchReader {
       this.report();
     };
     this.watch = this.store.watch({ range, fromRevision, withPrevious, splitsRevisions: true }, onNews, 'user');
-    this.onTold(fromRevision - 1);
+    this.onSent(fromRevision - 1);
     return { type: 'started', revision: fromRevision - 1, heartbeatMs };
   }
 
@@ -113,27 +113,27 @@ export class WatchReader {
     if (this.watch !== undefined && this.isDue) this.onDue(this);
   }
 
-  private checkRight(): void {
+  private checkPermission(): void {
     try {
-      if (this.failure === undefined) this.options.checkRight?.();
+      if (this.failure === undefined) this.options.checkPermission?.();
     } catch (error) {
       this.failure = RpcError.from(error);
     }
   }
 
-  private onTold(revision: number): void {
+  private onSent(revision: number): void {
     this.hasSent = true;
     this.isReportDue = false;
-    this.toldRevision = revision;
+    this.sentRevision = revision;
   }
 
   /**
-   * Whether the caller knows no revision of the newest quarter of the history. If its connection broke much later, the
-   * history might no longer reach back to the last revision that it knows.
+   * Whether the caller's last revision is older than the newest 25 % of the history. If its connection broke much
+   * later, that revision might have been compacted by then.
    */
   private isAging(): boolean {
     const { revision, compactRevision } = this.store.machine;
-    const behind = revision - this.toldRevision;
+    const behind = revision - this.sentRevision;
     return behind > 0 && behind >= (revision - compactRevision) / 4;
   }
 }

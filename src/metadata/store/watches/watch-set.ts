@@ -11,33 +11,37 @@ import { BYTES_PER_MESSAGE, EVENTS_PER_MESSAGE, WatchReader, type WatchReaderOpt
 
 export interface WatchSetOptions {
   readonly store: MetadataStore;
-  /** Identifies the user. Users take turns when there is much to read. */
+  /** Identifies the user. Under load, users are served round-robin. */
   readonly user: string;
   /** Ends the wait of `next`. */
   readonly signal: AbortSignal;
   /** Half of `heartbeatMs`. All watches may share it. */
   readonly pulse: WatchPulse;
-  /** The longest time, in milliseconds, in which the caller hears nothing from this director. */
+  /** Maximum interval between messages to the caller, in milliseconds. */
   readonly heartbeatMs: number;
   /**
-   * Whether each watch itself has to send something in this time. Otherwise it is silent as long as nothing changes, and
-   * only reports its revision before the history could pass it.
+   * Whether each watch must send its own heartbeats. Otherwise it sends nothing while its keys are unchanged, except to
+   * report its revision before compaction could overtake it.
    */
   readonly sendsHeartbeats: boolean;
-  /** The caller, if it is on another node. Many events are only read when it has taken most of those before. */
+  /**
+   * The caller, if it is on another node. Large batches are read only after it has consumed most of the earlier ones.
+   */
   readonly receiver?: ReplyReader | undefined;
 }
 
-/** The watches of one stream. They are read in turn, some at a time, and only when the stream asks for more. */
+/** The watches of one stream. They are read round-robin in batches, and only when the stream pulls. */
 export class WatchSet {
   private readonly options: WatchSetOptions;
   private readonly watches = new Map<number, { readonly reader: WatchReader; readonly stopPulse: () => void }>();
-  /** Watches that may have something to say. The first is next. */
+  /** Watches that may have a message to send. The first is next. */
   private readonly due = new Set<WatchReader>();
-  /** Those that have many changes to read. They wait apart, so that the others need not wait for all of them. */
+  /** Watches with a large backlog. They are queued separately, so that they do not delay the others. */
   private readonly behind = new Set<WatchReader>();
-  private isTurnOfBehind = false;
-  /** Watches without a revision, which wait for the next contact with the leader, and for the one in progress. */
+  private servesBacklog = false;
+  /**
+   * Watches without a start revision, which wait for the next read barrier (`beginning`) or the current one (`asked`).
+   */
   private beginning = new Set<WatchReader>();
   private asked = new Set<WatchReader>();
   private isAskingLeader = false;
@@ -55,7 +59,7 @@ export class WatchSet {
     return this.watches.has(id);
   }
 
-  /** Adds a watch whose id no other one has. */
+  /** Adds a watch. Its id must be unique in this set. */
   add(options: WatchReaderOptions): void {
     const { store, pulse, sendsHeartbeats } = this.options;
     const reader = new WatchReader(store, options, this.onDue);
@@ -82,9 +86,11 @@ export class WatchSet {
   }
 
   /**
-   * Waits until a watch has something to say or {@link wake} is called, and reads some of the watches. The result may be empty.
+   * Waits until a watch has a message or {@link wake} is called, and reads some of the watches. The result may be
+   * empty.
    *
-   * @throws RpcError `NO_LEADER` when this director has lost contact to the leader, because others may know more
+   * @throws RpcError `NO_LEADER` when this director has lost contact with the leader, because others may be more up to
+   *   date
    */
   async next(): Promise<readonly WatchDelivery[]> {
     const { due, behind } = this;
@@ -96,13 +102,16 @@ export class WatchSet {
     if (this.leaderlessPulses >= LEADERLESS_PULSES_MAX) {
       throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader; others may be more up to date');
     }
-    this.isTurnOfBehind = behind.size > 0 && (due.size === 0 || !this.isTurnOfBehind);
-    if (this.isTurnOfBehind) return await this.readBehind();
+    this.servesBacklog = behind.size > 0 && (due.size === 0 || !this.servesBacklog);
+    if (this.servesBacklog) return await this.readBehind();
     if (due.size <= 1) return this.read(due);
     return await this.inTurn(due.size > FEW_WATCHES, () => this.read(due));
   }
 
-  /** Runs work of these watches when it is their user's turn. Long work does not use up the time for the short reads of others. */
+  /**
+   * Runs work for these watches through the read scheduler. Long work does not consume the time slice for other users'
+   * small reads.
+   */
   async inTurn<Result>(isLong: boolean, work: () => Result): Promise<Result> {
     const { store, user } = this.options;
     return await (isLong ? store.reads.runPart(user, work) : store.reads.run(user, Number.POSITIVE_INFINITY, work));
@@ -125,7 +134,7 @@ export class WatchSet {
     this.wake();
   };
 
-  /** A watch without a revision begins after everything that was acknowledged before, at any director. */
+  /** A watch without a start revision begins after all writes acknowledged so far, by any director. */
   private async askLeader(): Promise<void> {
     this.isAskingLeader = true;
     while (this.beginning.size > 0) {
@@ -145,12 +154,15 @@ export class WatchSet {
     this.isAskingLeader = false;
   }
 
-  /** Thousands of watches can have a long history to read, or one revision with thousands of changes. So they wait for a turn. */
+  /**
+   * Thousands of watches can have a long history to read, or one revision with thousands of changes. They therefore go
+   * through the read scheduler.
+   */
   private async readBehind(): Promise<readonly WatchDelivery[]> {
     const { store, signal, receiver } = this.options;
     const [first] = this.behind;
     const ofFirst = first?.backlog ?? 0;
-    // Only one batch is read. Room for more would be taken for longer, and the watches would fall further behind.
+    // Only one batch is read. A larger budget would be held for longer, and the watches would fall further behind.
     const backlog = Math.max(ofFirst, Math.min(ofFirst * this.behind.size, CHANGES_PER_BATCH));
     const inTurn = () => this.inTurn(backlog > EVENTS_PER_MESSAGE, () => this.read(this.behind));
     if (receiver === undefined) return await inTurn();
@@ -158,7 +170,7 @@ export class WatchSet {
     return (await store.replies.within(receiver, bytes, signal, inTurn)) ?? [];
   }
 
-  /** Reads the first watches of a queue, for some milliseconds at most. */
+  /** Reads the first watches of a queue, for a few milliseconds at most. */
   private read(queue: Set<WatchReader>): readonly WatchDelivery[] {
     if (this.options.signal.aborted) return [];
     const batch = new DeliveryBatch();
@@ -191,8 +203,8 @@ export class WatchSet {
 }
 
 /**
- * Collects what watches have read from one state of the store, at most one message of each. Equal messages become one delivery, so
- * that an event for thousands of watches is encoded and sent once.
+ * Collects what watches have read from one state of the store, at most one message each. Equal messages are merged into
+ * one delivery, so that an event for thousands of watches is encoded and sent once.
  */
 class DeliveryBatch {
   readonly deliveries: WatchDelivery[] = [];
@@ -219,7 +231,7 @@ class DeliveryBatch {
   }
 }
 
-/** Messages with the same summary can differ only in their events, of which they have equally many. */
+/** Messages with the same summary have the same number of events, and can differ only in those. */
 function summaryOf(message: WatchMessage): string {
   if (message.type !== 'events') return message.type === 'started' ? `started ${message.revision}` : message.type;
   const first = message.events[0];
@@ -238,23 +250,23 @@ function areEqual(some: readonly WatchEvent[], others: readonly WatchEvent[]): b
   });
 }
 
-interface WatchStreamOptions extends WatchSetOptions, Pick<WatchReaderOptions, 'checkRight'> {
+interface WatchStreamOptions extends WatchSetOptions, Pick<WatchReaderOptions, 'checkPermission'> {
   readonly request: MetadataWatchRequest;
 }
 
 /**
- * Yields the messages of a watch that has a stream of its own. It needs no credit, because events are read only when the caller asks
- * for more.
+ * Yields the messages of a watch on a dedicated stream. It needs no credit, because events are read only when the
+ * caller pulls.
  *
- * @throws RpcError `NO_LEADER`, `KV_RESERVED`, `KV_TOO_LARGE`; whatever `checkRight` throws
+ * @throws RpcError `NO_LEADER`, `KV_RESERVED`, `KV_TOO_LARGE`; whatever `checkPermission` throws
  */
 export async function* watchStream(options: WatchStreamOptions): AsyncGenerator<WatchMessage, void, undefined> {
-  const { request, checkRight, signal } = options;
-  checkRight?.();
+  const { request, checkPermission, signal } = options;
+  checkPermission?.();
   checkWatchedRange(request.range);
   const set = new WatchSet(options);
   try {
-    set.add({ id: 0, request, checkRight });
+    set.add({ id: 0, request, checkPermission });
     while (set.has(0) && !signal.aborted) {
       for (const { message } of await set.next()) {
         if (message.type === 'failed') throw message.error;
@@ -266,12 +278,12 @@ export async function* watchStream(options: WatchStreamOptions): AsyncGenerator<
   }
 }
 
-/** To read so many changes takes about as long as to send a message. */
+/** Reading this many changes takes about as long as sending a message. */
 const FEW_CHANGES = 32;
 const FEW_WATCHES = 32;
-/** A batch takes no further watch when its watches have looked at so many changes. Each of them counts as one more. */
+/** A batch is full once its watches have scanned this many changes. Each watch counts as one additional change. */
 const CHANGES_PER_BATCH = 2_000;
-/** What a short event takes until it is sent. */
+/** Memory that a small event uses until it is sent. */
 const EVENT_BYTES = 256;
 /** Number of pulses without a leader after which the watches end. An election is usually over sooner. */
 const LEADERLESS_PULSES_MAX = 6;
