@@ -43,13 +43,13 @@ export {
 } from './client/index.js';
 export type { EtcdTlsOptions } from './etcd/index.js';
 export { type HttpOption, VERSION } from './node/index.js';
-// Metrics of nodes and clients for Prometheus.
+// Prometheus metrics of nodes and clients.
 export { formatMetrics, type MeasuredNode, type Metric, type Sample as MetricSample } from './observability/index.js';
 
 // Workers as clients see them.
 export type { WorkerMethod, WorkerRecord, WorkerState } from './registry/index.js';
 
-// Who belongs to the cluster, by gossip: `director.membership()`, `worker.membership()`.
+// Gossip membership: `director.membership()`, `worker.membership()`.
 export type {
   ClusterMember as GossipMember,
   ClusterMemberEvent as GossipMemberEvent,
@@ -140,7 +140,7 @@ export {
   type SocketAddress,
 } from './base/index.js';
 
-// Custom Raft groups: what a replicated state machine implements, and what its users hold.
+// Custom Raft groups: the state machine interface, and the handle for using a group.
 export type {
   CommandSettle,
   GroupId,
@@ -151,13 +151,13 @@ export type {
   StateMachine,
 } from './raft/index.js';
 
-// Types that options and results mention.
+// Types used by options and results.
 export { type Clock, type Logger, type Random, silentLogger, type Timer } from './base/index.js';
 export type { TrafficClass } from './transport/index.js';
 export type { WorkerRegistration } from './registry/index.js';
 
-// Deprecated aliases. Editors read the tag only from single names, so `.ci/package/types.mjs` copies the comment of each statement
-// to its names.
+// Deprecated aliases. Editors read the tag only on individual names, so `.ci/package/types.mjs` copies each statement's
+// comment to its names.
 /** @deprecated Import it from `flotilla-rpc/admin`. */
 export {
   type AccessRule,

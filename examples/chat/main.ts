@@ -1,5 +1,6 @@
 /**
- * A chat with rooms, until Ctrl-C. Each worker process that ends is replaced, so try `kill` and `kill -9` while you chat.
+ * A chat with rooms that runs until Ctrl-C. Worker processes that exit are replaced, so try `kill` and `kill -9` while
+ * you chat.
  *
  * Usage: `node dist/examples/chat/main.js [PORT]`
  */
@@ -17,7 +18,7 @@ import { Room } from './room.js';
 const pathOf = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
 const cluster = await Cluster.local({ workers: 0, services: [] });
 const client = await cluster.client();
-// The cluster grants these only to workers that it starts itself, as `flotilla up` does.
+// `Cluster.local`, like `flotilla up`, grants these permissions automatically only for workers that it starts.
 await client.admin.setAccess('worker:*', ['read:flotilla/*', 'write:flotilla/*', 'watch:flotilla/*', 'call:room.*']);
 
 let workerCount = 0;
@@ -33,7 +34,7 @@ const { post, follow } = Room.methods;
 const gateway = createGateway(client, {
   services: [{ name: Room.name, methods: { post, follow } }], // Browsers may not prune.
   prefix: '/rpc',
-  // This believes any name. A real application checks a session cookie or a token here.
+  // This trusts any name. A real application checks a session cookie or a token here.
   authenticate: ({ headers }) => /^[\w-]{1,20}$/.exec(headers.get('x-name') ?? '')?.[0],
 });
 

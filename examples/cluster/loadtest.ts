@@ -1,5 +1,5 @@
 /**
- * Keeps a number of calls in progress for a while. Kill and restart workers meanwhile: no call fails. The command
+ * Keeps a fixed number of calls in flight for a while. Kill and restart workers meanwhile: no call fails. The command
  * `flotilla loadtest` has more options.
  *
  * Usage: `node dist/examples/cluster/loadtest.js [--director HOST:PORT] [--filter FILTER] [--concurrency N] [--seconds

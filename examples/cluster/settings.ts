@@ -29,7 +29,7 @@ export function settings<Name extends string>(flags: Readonly<Record<Name, Flag>
   return Object.fromEntries(names.map((name) => [name, textOf(name)])) as Record<Name, string>;
 }
 
-/** Parses a whole number above 0. For anything else it prints an error and ends the program with exit code 2. */
+/** Parses a positive integer. For anything else it prints an error and exits with code 2. */
 export function positive(name: string, text: string): number {
   const value = Number(text);
   if (Number.isSafeInteger(value) && value > 0) return value;

@@ -9,7 +9,7 @@ export interface Tick {
 }
 
 export const Ticks = defineService('ticks', {
-  /** Sends ticks without end, beginning with the first one or with the one after `resumeToken`. */
+  /** Sends ticks indefinitely, starting with the first one or with the one after `resumeToken`. */
   follow: serverStream<{ resumeToken?: string | undefined }, Tick>({ idempotent: true }),
   /** Returns the id of the worker. */
   ask: unary<Record<string, never>, string>({ idempotent: true }),

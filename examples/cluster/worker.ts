@@ -27,7 +27,7 @@ await using worker = await Worker.start({
 
 console.log(`worker ${label} is listening on ${formatAddress(worker.address)} and is registered with ${director}`);
 await untilStopped();
-// The worker tells the director that it is leaving, refuses new calls, which clients then send to others, and finishes
-// its own.
+// The worker notifies the director, rejects new calls (clients send them to other workers), and finishes its in-flight
+// calls.
 await worker.drain({ timeoutMs: 5_000 });
 console.log(`worker ${label} answered ${worker.stats().server.callsSucceeded} calls`);

@@ -1,6 +1,4 @@
-/**
- * The checks of the demo. Each takes the observed results and returns a text that says what is wrong, or `undefined`.
- */
+/** The demo's checks. Each takes the observed results and returns a description of what is wrong, or `undefined`. */
 
 export interface IndexSums {
   readonly terms: ReadonlyMap<string, number>;
@@ -50,9 +48,9 @@ export interface RestartOutcome extends LoadOutcome {
   readonly worker: string;
   /** The signal that ended the worker, or its exit code. */
   readonly endedBy: string | undefined;
-  /** Number of answers between the end of the worker and its return. */
+  /** Number of answers between the worker's exit and its return. */
   readonly callsWhileGone: number;
-  /** Number of answers of the killed process after its end, which must be 0. */
+  /** Number of answers from the killed process after its exit, which must be 0. */
   readonly callsAfterDeath: number;
   readonly callsAfterReturn: number;
 }
@@ -85,8 +83,7 @@ export interface FailoverOutcome {
 }
 
 /**
- * Checks that the leading director was killed, another one took over, writes continued, and no acknowledged one is
- * lost.
+ * Checks that the leader was killed, another director took over, writes continued, and no acknowledged write was lost.
  */
 export function checkFailover(
   outcome: FailoverOutcome,
@@ -111,5 +108,5 @@ export function checkExits(exits: ReadonlyMap<string, string>): string | undefin
   return wrong.length === 0 ? undefined : `not every node exited with code 0: ${wrong.join(', ')}`;
 }
 
-/** With fewer parts for each worker than this, it is no error when a worker gets none. */
+/** With fewer parts per worker than this, an idle worker is not an error. */
 const PARTS_PER_WORKER_MIN = 4;

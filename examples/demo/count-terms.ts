@@ -7,7 +7,7 @@ import { type TermCounts, Terms } from './term-service.js';
 import type { Text } from './texts.js';
 
 /**
- * Lets the workers count the terms of the texts, merges their results, and compares them with a count in this process.
+ * Has the workers count the terms of the texts, merges their results, and compares them with a count in this process.
  */
 export async function countTerms(cluster: DemoCluster, texts: readonly Text[], screen: Screen): Promise<void> {
   const parts = texts.flatMap(({ name, bytes }) => cutIntoParts(name, bytes, PART_BYTES));
@@ -55,6 +55,6 @@ function mostFrequent(index: ReadonlyMap<string, number>): string {
 
 const PART_BYTES = 256 * 1024;
 const CHUNK_BYTES = 16 * 1024;
-/** Number of streams in progress. */
+/** Number of concurrent streams. */
 const STREAMS = 12;
 const TOP = 6;

@@ -45,7 +45,7 @@ export class DemoCluster {
   /**
    * Starts all nodes on free ports. Resolves when the client is connected to every worker.
    *
-   * @param onEnd called with an error when a process ends by itself
+   * @param onEnd called with an error when a process exits unexpectedly
    */
   static async start(options: DemoClusterOptions, onEnd: (error: unknown) => void): Promise<DemoCluster> {
     const { cli, certs } = options;
@@ -57,7 +57,7 @@ export class DemoCluster {
     const commands = ids.map((id, index) => workerCommand(options, seed, id, `127.0.0.1:${ports[index]}`));
     const workers = await Promise.all(commands.map((command) => NodeProcess.start(cli, command)));
     const tls = await ensureNodeCertificate({ dir: certs, role: 'client', id: 'client' });
-    const client = await ClusterClient.connect({ directors: seed, tls, connectTimeoutMs: PATIENCE_MS });
+    const client = await ClusterClient.connect({ directors: seed, tls, connectTimeoutMs: TIMEOUT_MS });
     const cluster = new DemoCluster(options, onEnd, byId(directorCommands), directors, workers, client);
     await until('the client has a connection to every worker', () => cluster.connected() === ids.length);
     return cluster;
@@ -71,15 +71,15 @@ export class DemoCluster {
     return this.workers.map((worker) => worker.id);
   }
 
-  /** What the client's connections use. */
+  /** The protocol of the client's connections. */
   get protocol(): 'QUIC' | 'TCP' {
     const metric = this.client.metrics().find(({ name }) => name === 'tcp_connections');
     return metric?.samples.some(({ value }) => value > 0) === true ? 'TCP' : 'QUIC';
   }
 
-  /** The id of the director that leads. */
+  /** The id of the leader. */
   async leader(): Promise<string> {
-    const { groups } = await this.client.status({ timeoutMs: PATIENCE_MS });
+    const { groups } = await this.client.status({ timeoutMs: TIMEOUT_MS });
     const leader = groups[0]?.leader;
     if (leader === undefined) throw new Error('no director leads');
     return leader;
@@ -111,12 +111,12 @@ export class DemoCluster {
     return worker;
   }
 
-  /** Turns counts by process id into counts by worker id. */
+  /** Converts counts by process id to counts by worker id. */
   byWorker(byPid: ReadonlyMap<number, number>): Map<string, number> {
     return new Map(this.workers.map(({ id, pid }) => [id, byPid.get(pid) ?? 0]));
   }
 
-  /** Asks every node to end. Resolves to the exit code or signal of each. */
+  /** Drains every node. Resolves to the exit code or signal of each. */
   async stop(): Promise<Map<string, string>> {
     await this.client.close();
     const exits = new Map<string, string>();
@@ -174,5 +174,5 @@ function byId(commands: readonly NodeCommand[]): ReadonlyMap<string, NodeCommand
 }
 
 const dataDirectories = new Set<string>();
-/** Processes may get little processor time on a busy machine. */
-const PATIENCE_MS = 60_000;
+/** Processes may get little CPU time on a busy machine. */
+const TIMEOUT_MS = 60_000;

@@ -8,7 +8,7 @@ export async function freePorts(count: number): Promise<number[]> {
   const ports = new Set<number>();
   for (let tries = 0; ports.size < count; tries += 1) {
     if (tries === 1_000) throw new Error('no free port was found on 127.0.0.1');
-    // Outgoing connections get higher numbers, so none of them takes the port of a node that is being restarted.
+    // Ephemeral ports lie above this range, so no outgoing connection takes the port of a restarting node.
     const port = randomInt(10_000, 32_768);
     if (await isFree(port)) ports.add(port);
   }

@@ -6,7 +6,7 @@ import { RecordWrites } from './record-writes.js';
 import { count, duration, type Screen } from './screen.js';
 import { untilAsync } from './until.js';
 
-/** Kills the leading director under load, and restarts it. No call may fail, and no acknowledged write may be lost. */
+/** Kills the leader under load, and restarts it. No call may fail, and no acknowledged write may be lost. */
 export async function killLeader(cluster: DemoCluster, screen: Screen): Promise<void> {
   const load = startLoad(cluster);
   const writes = new RecordWrites(cluster.client.metadata, WRITERS);

@@ -30,7 +30,7 @@ export async function killWorker(cluster: DemoCluster, id: string, screen: Scree
 
   const callsAfterReturn = load.answeredBy(successor.pid);
   const after = cluster.client.stats();
-  // Rescues are calls whose worker did not answer any more; retries are calls whose connection was lost.
+  // Rescues are calls whose worker stopped responding; retries are calls whose connection was lost.
   const moved = after.rescues - before.rescues + (after.retries - before.retries);
   const others = cluster.workerIds.filter((other) => other !== id).join(' and ');
   screen.print(
@@ -57,14 +57,14 @@ export async function killWorker(cluster: DemoCluster, id: string, screen: Scree
 }
 
 /**
- * Waits until a number stops changing, and returns it. Replies that the worker sent before its end may still be on
- * their way, or in the buffer of the socket.
+ * Waits until a number stops changing, and returns it. Replies that the worker sent before it died may still be in
+ * transit, or in the socket buffer.
  */
 async function settled(value: () => number): Promise<number> {
   let before = -1;
   for (let round = 0; round < SETTLE_ROUNDS_MAX && value() !== before; round++) {
     before = value();
-    for (let turn = 0; turn < 10; turn++) await wait(10);
+    for (let step = 0; step < 10; step++) await wait(10);
   }
   return before;
 }

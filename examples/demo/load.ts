@@ -14,8 +14,8 @@ export interface LoadFigures {
 }
 
 /**
- * Keeps a fixed number of calls in progress until it is stopped. `call` must resolve to the process id of the worker
- * that answered.
+ * Keeps a fixed number of calls in flight until it is stopped. `call` must resolve to the process id of the worker that
+ * answered.
  */
 export class Load {
   /** Number of answers so far by process id. */
@@ -51,7 +51,7 @@ export class Load {
     return this.answers.get(pid) ?? 0;
   }
 
-  /** Stops making calls, and waits for those in progress. */
+  /** Stops making calls, and waits for those in flight. */
   async stop(): Promise<LoadFigures> {
     this.stopped = true;
     await this.callers;

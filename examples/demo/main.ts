@@ -1,7 +1,7 @@
 /**
  * Entry point of `npm run demo -- [FILE...]`. It starts a cluster of processes, counts the terms of text files on it,
- * puts it under load, and kills a worker and the leading director. The last line is `demo: ok` with exit code 0, or
- * `demo: failed: WHY` with exit code 1. Wrong arguments give exit code 2.
+ * puts it under load, and kills a worker and the leader. The last line is `demo: ok` with exit code 0, or `demo:
+ * failed: WHY` with exit code 1. Invalid arguments give exit code 2.
  */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -14,9 +14,12 @@ import { Screen } from './screen.js';
 import { defaultTexts, readTexts, UsageError } from './texts.js';
 import { waitingFor } from './until.js';
 
-/** After this time without news, the demo says what it waits for. It takes about 30 seconds on two cores, more on busy ones. */
+/**
+ * After this long without progress, the demo prints what it is waiting for. A whole run takes about 30 seconds on 2
+ * idle cores.
+ */
 const NOTICE_MS = 10_000;
-/** After this time without news it fails. */
+/** After this long without progress, it fails. */
 const STUCK_MS = 180_000;
 const LOAD_MS = 3_000;
 
@@ -90,7 +93,7 @@ function readArguments() {
   }
 }
 
-/** The top folder of the clone, whether this file runs from `examples` or from `dist/examples`. */
+/** The repository root, whether this file runs from `examples` or from `dist/examples`. */
 function projectRoot(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (!existsSync(join(folder, 'package-lock.json'))) folder = dirname(folder);

@@ -17,7 +17,7 @@ export class NodeProcess {
   private readonly errors: string[] = [];
   /** Resolves to the exit code or signal: `code 0`, `SIGKILL`. */
   private readonly exit: Promise<string>;
-  /** `end` or `drain` was called, so the end of the process is no error. */
+  /** `end` or `drain` was called, so the exit is expected. */
   private isEnding = false;
 
   private constructor(id: string, child: ChildProcess) {
@@ -73,7 +73,7 @@ export class NodeProcess {
     return await this.exit;
   }
 
-  /** Asks the process to drain, by a message because SIGTERM kills a process on Windows. Resolves like {@link end}. */
+  /** Asks the process to drain. It uses IPC, because SIGTERM kills a process on Windows. Resolves like {@link end}. */
   async drain(): Promise<string> {
     this.isEnding = true;
     // Sending fails if the process has already ended, which the result reports.

@@ -5,7 +5,7 @@ import { Load } from './load.js';
 import { count, duration, type Screen, shares } from './screen.js';
 import { Terms } from './term-service.js';
 
-/** Number of calls in progress. */
+/** Number of concurrent calls. */
 export const CONCURRENCY = 64;
 
 /** Makes as many calls as the cluster can answer, for `durationMs`. */
@@ -13,7 +13,9 @@ export async function putLoad(cluster: DemoCluster, durationMs: number, screen: 
   screen.print(`${CONCURRENCY} calls of ${PAYLOAD_BYTES} bytes in flight for ${duration(durationMs)}`);
   const load = startLoad(cluster);
   const startMs = performance.now();
-  /** The moments of the last second. A plain line, which is printed once a second, tells the rate since the line before. */
+  /**
+   * Samples from the last second. A plain line is printed once a second, so it shows the rate since the previous line.
+   */
   const marks = [{ elapsedMs: 0, answered: 0 }];
   for (let elapsedMs = 0; elapsedMs < durationMs; ) {
     await wait(Math.min(PROGRESS_MS, durationMs - elapsedMs));

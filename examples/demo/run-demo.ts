@@ -21,14 +21,14 @@ export interface DemoOptions {
   /** Directory of the certificates. Missing ones are created. */
   readonly certs: string;
   readonly loadMs: number;
-  /** Ends the demo at once; the demo then fails with the reason of the signal. */
+  /** Stops the demo immediately; it then fails with the signal's reason. */
   readonly signal: AbortSignal;
 }
 
 /**
- * Runs the whole demo. Resolves when all checks have succeeded. It always ends all its processes.
+ * Runs the whole demo. Resolves when all checks have passed. It always stops all its processes.
  *
- * @throws Error when a check fails, a process ends by itself, or the signal is aborted
+ * @throws Error when a check fails, a process exits unexpectedly, or the signal is aborted
  */
 export async function runDemo(options: DemoOptions, screen: Screen): Promise<void> {
   try {

@@ -9,7 +9,7 @@ export class Screen {
     this.out = out;
   }
 
-  /** How long nothing new was shown, in milliseconds. */
+  /** The time since the last progress was shown, in milliseconds. */
   get silentMs(): number {
     return performance.now() - this.shownAtMs;
   }
@@ -29,7 +29,7 @@ export class Screen {
     this.notice(text);
   }
 
-  /** Prints a line that is no news. */
+  /** Prints a line that does not count as progress. */
   notice(text: string): void {
     if (this.rewriting) this.out.write('\r\x1b[K');
     this.rewriting = false;
@@ -46,7 +46,7 @@ export class Screen {
       this.line(`  ${text}`);
       return;
     }
-    // A line that wraps cannot be redrawn, so it is cut. Some terminals report 0 columns.
+    // A line that wraps cannot be redrawn, so it is truncated. Some terminals report 0 columns.
     this.out.write(`\r\x1b[K${`  ${text}`.slice(0, (this.out.columns || 80) - 1)}`);
     this.rewriting = true;
   }

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 
-/** What the demo waits for at the moment, for its notices and errors. There is no limit but that of `main.ts`. */
+/** What the demo is currently waiting for, shown in its notices and errors. The only timeout is in `main.ts`. */
 export const waitingFor = new Set<string>();
 
 /** Waits until `holds` returns true. `what` completes the sentence "waiting until ...". */
@@ -21,7 +21,7 @@ export async function untilAsync<T>(what: string, find: () => Promise<T | undefi
   });
 }
 
-/** Runs `work`, for which the demo waits until `what`. */
+/** Runs `work`, and lists `what` in `waitingFor` meanwhile. */
 export async function during<T>(what: string, work: () => Promise<T>): Promise<T> {
   waitingFor.add(what);
   try {

@@ -1,5 +1,5 @@
 /**
- * Resizes an image to six sizes at a worker with two slots, and cancels a seventh job.
+ * Resizes an image to 6 sizes on a worker with 2 slots, and cancels a seventh job.
  *
  * Usage: `node dist/examples/image-service/main.js [FOLDER]`
  */

@@ -1,4 +1,4 @@
-/** The image processing. It knows nothing about Flotilla. */
+/** The image processing, which does not depend on Flotilla. */
 import { crc32, deflateSync } from 'node:zlib';
 import type { Image } from './service.js';
 

@@ -1,5 +1,6 @@
-# Certificates by cert-manager. `flotilla` is an Issuer with the authority of the cluster. Renewed files are read without a restart.
-# Create the token of the probes' address once: kubectl create secret generic flotilla-http --from-literal=token=$(openssl rand -hex 24)
+# Certificates issued by cert-manager. `flotilla` is an Issuer that holds the cluster's CA. Renewed files are reloaded
+# without a restart. Create the token for the HTTP endpoint once:
+#   kubectl create secret generic flotilla-http --from-literal=token=$(openssl rand -hex 24)
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

@@ -1,11 +1,11 @@
-# Three directors with disks of their own. Their certificates are in certificates.yaml.
+# Three directors, each with its own volume. Their certificates are in certificates.yaml.
 apiVersion: v1
 kind: Service
 metadata:
   name: directors
 spec:
   clusterIP: None
-  # Directors find each other before they are ready: a new cluster begins when all of them run.
+  # Directors must find each other before they are ready: a new cluster bootstraps only when all of them are running.
   publishNotReadyAddresses: true
   selector: { app: flotilla-director }
   ports:
@@ -60,7 +60,7 @@ spec:
             - { name: fallback, containerPort: 7401, protocol: TCP }
             - { name: bulk, containerPort: 7402, protocol: UDP }
             - { name: http, containerPort: 9100 }
-          # Probes need no token. A director that founds or joins a cluster is alive, but not ready.
+          # Probes need no token. A director that is bootstrapping or joining a cluster is live, but not ready.
           livenessProbe:
             httpGet: { path: /livez, port: http }
             periodSeconds: 10

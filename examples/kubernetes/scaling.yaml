@@ -1,5 +1,6 @@
-# Scales the workers from zero by the calls of one method that wait or run. It needs KEDA, and a Prometheus that scrapes the
-# directors. Waiting calls are in their callers' memory, so their deadlines must allow for the start of a pod.
+# Scales the workers from zero, based on the waiting and running calls of one method. It needs KEDA, and a Prometheus
+# that scrapes the directors. Waiting calls are held in their callers' memory, so their deadlines must allow for pod
+# startup.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

@@ -1,10 +1,10 @@
-# Workers that share the certificate of `thumbs`. Each pod is a worker of its own, with the name of the pod as its id.
+# Workers that share the `thumbs` certificate. Each pod is a separate worker, with the pod name as its id.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: thumbs
 spec:
-  # scaling.yaml takes over this number. Remove it then, or each `kubectl apply` resets it.
+  # Remove this when you use scaling.yaml, or each `kubectl apply` resets the replica count.
   replicas: 3
   selector:
     matchLabels: { app: thumbs }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { type Implementation, implement, RpcError } from 'flotilla-rpc';
 import { Bodies } from './service.js';
 
-/** Keeps bodies as files in `dir`. A body gets its name when all of it is on the disk. */
+/** Stores bodies as files in `dir`. A file gets its final name only after all of it is on disk. */
 export function bodyFiles(dir: string): Implementation {
   return implement(Bodies, {
     async write(chunks) {

@@ -2,14 +2,14 @@ import { createHash } from 'node:crypto';
 import { type ClusterClient, RpcError } from 'flotilla-rpc';
 import { Bodies, type Body } from './service.js';
 
-/** What the metadata knows of a body: 150 bytes, however long it is. */
+/** What the metadata stores about a body: 150 bytes, whatever its size. */
 interface Reference extends Body {
   readonly workers: readonly string[];
 }
 
 type Chunks = () => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
-/** Keeps long bodies at several workers, and a reference to each in the metadata. */
+/** Stores large bodies on several workers, and a reference to each in the metadata. */
 export class BodyStore {
   private readonly client: ClusterClient;
   private readonly copies: number;
@@ -20,7 +20,7 @@ export class BodyStore {
   }
 
   // ANCHOR: put
-  /** `chunks` is called once for each copy. The body exists for others when the reference is written, which comes last. */
+  /** `chunks` is called once per copy. The reference is written last, which makes the body visible to others. */
   async put(name: string, chunks: Chunks): Promise<Reference> {
     const workers = this.pick([], this.copies);
     const bodies = await Promise.all(workers.map((worker) => this.write(worker, chunks)));
@@ -33,7 +33,7 @@ export class BodyStore {
   // ANCHOR_END: put
 
   // ANCHOR: get
-  /** Goes on at another worker where one has failed, and checks the whole at the end. */
+  /** Resumes on another worker if one fails, and verifies the hash at the end. */
   async *get(name: string): AsyncGenerator<Uint8Array> {
     const { sha256, workers } = await this.reference(name);
     const hash = createHash('sha256');
@@ -67,7 +67,7 @@ export class BodyStore {
         if (left.length === 0 || left.length >= this.copies) continue;
         const added = this.pick(left, this.copies - left.length);
         await Promise.all(added.map((worker) => this.write(worker, () => this.get(key.slice('bodies/'.length)))));
-        // Somebody may have replaced or deleted the body meanwhile.
+        // Another client may have replaced or deleted the body meanwhile.
         const json = { ...body, workers: [...left, ...added] };
         await this.client.metadata.txn({ if: [{ key, modRevision }], do: [{ put: key, value: JSON.stringify(json) }] });
         made += added.length;
@@ -76,7 +76,7 @@ export class BodyStore {
     return made;
   }
 
-  /** Removes bodies without a reference. `ageMs` is longer than any upload takes. Returns how many. */
+  /** Removes bodies without a reference. `ageMs` must exceed the longest upload. Returns how many. */
   async removeOrphans(ageMs: number): Promise<number> {
     const lists = await this.client.callAllWorkers('bodies.list', { ageMs });
     const known = new Set<string>();

@@ -1,5 +1,6 @@
 /**
- * Keeps a body of 50 MB outside the log: at two of three workers, with a reference in the metadata. One of them fails.
+ * Stores a 50 MB body outside the Raft log: on 2 of 3 workers, with a reference in the metadata. One of the workers
+ * then fails.
  *
  * Usage: `node dist/examples/large-bodies/main.js`
  */

@@ -1,12 +1,12 @@
 /**
- * Shows membership by gossip: a worker that joins through another worker, one that leaves, a change of the gossip key,
- * and a worker that fails and comes back.
+ * Shows gossip membership: a worker that joins through another worker, one that leaves, a gossip key rotation, and a
+ * worker that fails and recovers.
  *
  * Usage: `node dist/examples/membership/main.js`
  */
 import { Cluster, formatAddress } from 'flotilla-rpc';
 
-// Short times keep the example short: a suspicion lasts 1.2 s, and a change of keys takes steps of two leases.
+// Short timeouts keep the example fast: a suspicion lasts 1.2 s, and each key rotation step takes 2 lease periods.
 await using cluster = await Cluster.local({
   directors: 1,
   workers: 2,

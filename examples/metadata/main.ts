@@ -73,7 +73,7 @@ function leaderOf(directors: readonly Director[]): Director | undefined {
   return directors.find((director) => director.status().groups[0]?.leader === director.id);
 }
 
-// The client repeats a write until the next leader accepts it. It takes effect only once.
+// The client retries a write until the next leader accepts it. It takes effect only once.
 const writing = increment(metadata, 'visits', 10);
 await leaderOf(cluster.directors)?.close();
 await writing;

@@ -65,7 +65,7 @@ export class ConfigCopy {
 }
 
 // ANCHOR: ledger
-/** A resource protected by a lock. It refuses every fencing token that is smaller than one that it has seen. */
+/** A resource protected by a lock. It rejects any fencing token lower than one that it has seen. */
 export class Ledger {
   readonly lines: string[] = [];
   private newest = 0;

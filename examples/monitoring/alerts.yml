@@ -1,5 +1,5 @@
-# Alerts for a cluster of Flotilla. The chapter "Runbook" of the book says for each what to do.
-# `promtool test rules alerts.test.yml` tests them.
+# Alerts for a Flotilla cluster. The book's "Runbook" page explains how to respond to each.
+# Test them with `promtool test rules alerts.test.yml`.
 groups:
   - name: flotilla
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} does not answer" }
-      # Without a director there is nothing that could say that no leader is there.
+      # Without any director, the metric that FlotillaNoLeader uses is absent.
       - alert: FlotillaNoDirector
         expr: absent(flotilla_raft_has_leader)
         for: 1m

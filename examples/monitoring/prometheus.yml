@@ -2,7 +2,7 @@
 rule_files: [alerts.yml]
 scrape_configs:
   - job_name: flotilla
-    # The file that the nodes have as --http-token.
+    # The same token that the nodes read from --http-token.
     authorization:
       credentials_file: token.txt
     static_configs:

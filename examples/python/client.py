@@ -1,7 +1,7 @@
-"""A client of a Flotilla cluster, written from the page "Wire protocol" of the book and from nothing else.
+"""A client of a Flotilla cluster, based only on the book's "Wire protocol" page.
 
-`Connection` makes calls to a director or a worker, `Registry` knows the workers, and `put` and `get` use the metadata. It does
-not reconnect: a program in production would go on at another director, or at another worker after GOING_AWAY.
+`Connection` makes calls to a director or a worker, `Registry` tracks the workers, and `put` and `get` use the metadata. It does
+not reconnect: a production client would fail over to another director, or to another worker after GOING_AWAY.
 """
 
 import argparse
@@ -24,13 +24,13 @@ REQUEST, REPLY, ERROR = 0x10, 0x11, 0x12
 OPEN, MESSAGE, END = 0x20, 0x21, 0x22
 NAMED, HEADERS = 0x01, 0x02  # Flags.
 CONTROL_LANE, DATA_LANE, CALL = b"\x01\x00", b"\x02\x01", b"\x03\x01"  # Kind and traffic class of a stream.
-PUT, RANGE, REFUSED = 0, 2, 8  # Commands for the metadata, and the answer when one is refused.
+PUT, RANGE, REFUSED = 0, 2, 8  # Metadata commands, and the reply to a rejected one.
 LANE_FRAME_BYTES_MAX = 65_536
-UNAUTHENTICATED, CANCELLED = 3, 6  # Codes for closing.
+UNAUTHENTICATED, CANCELLED = 3, 6  # Close codes.
 
 
 class RpcError(Exception):
-    """A call that failed. `reason` is a name from the page "Errors" of the book."""
+    """A call that failed. `reason` is a name from the book's "Errors" page."""
 
     def __init__(self, reason, message, maybe_executed=False):
         super().__init__(f"{reason}: {message}")
@@ -43,11 +43,11 @@ class Credentials:
     def __init__(self, directory, name):
         self.authority, self.certificate, self.key = (directory / file for file in ("ca.crt", f"{name}.crt", f"{name}.key"))
         self.identity = identity_in(x509.load_pem_x509_certificate(self.certificate.read_bytes()))
-        self.tickets, self.peers = {}, {}  # For the address of a node, its last ticket, and the identity in its certificate.
+        self.tickets, self.peers = {}, {}  # By node address: the last session ticket, and the certificate's identity.
 
 
 class Connection(QuicConnectionProtocol):
-    """A connection to one node, with unary calls on a lane and other calls on streams of their own."""
+    """A connection to one node, with unary calls on a lane and other calls on dedicated streams."""
 
     def __init__(self, credentials, address, quic, stream_handler):
         super().__init__(quic, lambda reader, _: self._start(self._read_reply(reader)))
@@ -69,7 +69,7 @@ class Connection(QuicConnectionProtocol):
             create_protocol=functools.partial(cls, credentials, address),
             session_ticket_handler=functools.partial(credentials.tickets.__setitem__, address),
         ) as connection:
-            await connection._say_hello(role, id)
+            await connection._exchange_hello(role, id)
             yield connection
 
     async def call(self, method, message, timeout_ms=5_000):
@@ -110,10 +110,10 @@ class Connection(QuicConnectionProtocol):
                 self._credentials.peers[self._address] = identity_in(event.peer_certificates[0])
         super().quic_event_received(event)
 
-    async def _say_hello(self, peer_role, peer_id):
+    async def _exchange_hello(self, peer_role, peer_id):
         role, id = self._credentials.identity
         hello = {"versions": [1], "features": [], "id": id, "role": role, "messageBytesMax": 4_194_304}
-        reader, self._control = await self.create_stream()  # asyncio ends a stream whose writer nobody keeps.
+        reader, self._control = await self.create_stream()  # asyncio closes a stream whose writer is garbage-collected.
         self._control.write(CONTROL_LANE + frame(HELLO, 0, 0, msgpack.packb(hello)))
         ack = unpack((await read_frame(reader))[3])
         known = self._credentials.peers[self._address]
@@ -126,7 +126,7 @@ class Connection(QuicConnectionProtocol):
 
     def _start(self, work):
         task = asyncio.create_task(work)
-        self._tasks.add(task)  # asyncio forgets a task that nobody keeps.
+        self._tasks.add(task)  # asyncio holds only weak references to tasks.
         task.add_done_callback(self._tasks.discard)
 
     async def _read_lane(self, reader):
@@ -139,7 +139,7 @@ class Connection(QuicConnectionProtocol):
                     answer.set_exception(RpcError("CONNECTION_LOST", "the connection has ended", maybe_executed=True))
 
     async def _read_reply(self, reader):
-        """A reply that is too long for the lane has a stream of its own, which begins with two bytes."""
+        """A reply that is too large for the lane arrives on a dedicated stream, after a 2-byte header."""
         await reader.readexactly(2)
         self._answer(*await read_frame(reader))
 
@@ -150,7 +150,7 @@ class Connection(QuicConnectionProtocol):
         if kind == ERROR:
             answer.set_exception(error_in(body))
         elif kind == REPLY:
-            start = 4 + int.from_bytes(body[2:4], "big") if flags & HEADERS else 2  # After the load, and perhaps headers.
+            start = 4 + int.from_bytes(body[2:4], "big") if flags & HEADERS else 2  # After the load and any headers.
             answer.set_result(unpack(body[start:]))
 
 
@@ -162,7 +162,7 @@ class Registry:
         self.workers, self._snapshot, self._suspected, self._failed = {}, [], [], []
 
     async def load(self):
-        """Reads the present state. After that, a program that runs for long calls `update` in a loop."""
+        """Reads the current state. A long-running program then calls `update` in a loop."""
         while await self.update() != "liveness":
             pass
 
@@ -184,7 +184,7 @@ class Registry:
         return message["type"]
 
     def select(self, method):
-        """Returns a worker that serves the method, if possible one that nobody suspects."""
+        """Returns a worker that serves the method, preferring those that are not suspected."""
         able = [worker for worker in self.workers.values() if worker["state"] == "active" and worker["id"] not in self._failed]
         able = [worker for worker in able if any(served["name"] == method for served in worker["methods"])]
         if not able:
@@ -203,7 +203,7 @@ async def get(director, key):
     one_key = data(key.encode()) + b"\x01" + data(key.encode() + b"\x00")
     fields = one_key + b"\x00\x00\x00"  # No limit; the latest revision; with values.
     answer = metadata_answer(await director.call("flotilla.metadata.range", bytes([0, 1, 0, RANGE]) + fields))
-    _, answer = read_uint(answer)  # The number of keys, and a byte that says whether there are more.
+    _, answer = read_uint(answer)  # The number of keys, and a flag that is set if more follow.
     items, answer = read_uint(answer[1:])
     return read_data(read_data(answer)[1])[0] if items else None
 
@@ -227,7 +227,7 @@ def identity_in(certificate):
 
 
 def certifies(identity, role, id):
-    """Workers may share a certificate: that of worker `thumbs` is good for `thumbs-1` too."""
+    """Workers may share a certificate: that of worker `thumbs` is valid for `thumbs-1` too."""
     return identity == (role, id) or (identity[0] == role == "worker" and id.startswith(f"{identity[1]}-"))
 
 

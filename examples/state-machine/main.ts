@@ -1,6 +1,6 @@
 /**
- * Replicates your own state machine, in a Raft group beside that of the metadata. Three directors keep the stock of a
- * shop. Nothing is sold twice, although orders go to all of them, and one is closed.
+ * Replicates a custom state machine, in a Raft group alongside the metadata group. Three directors track a shop's
+ * stock. Nothing is sold twice, although orders go to all of them and one is shut down.
  *
  * Usage: `node dist/examples/state-machine/main.js`
  */
@@ -26,7 +26,7 @@ async function execute(group: ReplicatedGroup, command: StockCommand): Promise<S
 const groups = cluster.directors.map((director) => director.group(STOCK));
 await execute(groups[0] as ReplicatedGroup, { type: 'arrive', item: 'anchor', pieces: 50 });
 
-// Sixty orders for one piece each go to all three directors at the same time. Ten must be refused.
+// 60 orders for one piece each go to all three directors concurrently. 10 must be rejected.
 const orders = Array.from({ length: 60 }, (_, number) => {
   const group = groups[number % groups.length] as ReplicatedGroup;
   return execute(group, { type: 'reserve', order: `order-${number}`, item: 'anchor', pieces: 1 });
@@ -36,9 +36,8 @@ console.log(
   `orders: ${replies.filter((reply) => reply.ok).length} accepted, ${replies.filter((reply) => !reply.ok).length} rejected`,
 );
 
-// One director is closed, and the other two go on. A command that is sent while the leader closes may fail with
-// PROPOSAL_UNKNOWN, and it must not be repeated, because the goods could arrive twice. So this waits for the next
-// leader first.
+// One director is closed, and the other two continue. A command sent while the leader closes may fail with
+// PROPOSAL_UNKNOWN. It must not be retried, because the goods could arrive twice, so wait for the next leader first.
 await cluster.directors[0]?.close();
 await groups[1]?.readBarrier('linearizable');
 const again = await execute(groups[1] as ReplicatedGroup, { type: 'arrive', item: 'anchor', pieces: 5 });

@@ -27,7 +27,7 @@ export class StockMachine implements StateMachine {
     return commands.map((bytes) => encode(this.execute(decode(bytes) as StockCommand)));
   }
 
-  /** Copies the state at once, because `apply` may change it while the chunks are read. */
+  /** Copies the state immediately, because `apply` may change it while the chunks are read. */
   snapshot(): AsyncIterable<Uint8Array> {
     const copy: Snapshot = { pieces: [...this.pieces], orders: [...this.orders] };
     return once(encode(copy));
@@ -41,7 +41,7 @@ export class StockMachine implements StateMachine {
     this.orders = new Set(orders);
   }
 
-  /** Reads the copy of this director. To see all acknowledged writes, await `group.readBarrier` before. */
+  /** Reads this director's replica. To see all acknowledged writes, await `group.readBarrier` first. */
   left(item: string): number {
     return this.pieces.get(item) ?? 0;
   }
@@ -49,7 +49,7 @@ export class StockMachine implements StateMachine {
   private execute(command: StockCommand): StockReply {
     const left = this.left(command.item);
     if (command.type === 'arrive') return this.set(command.item, left + command.pieces);
-    // A client may repeat an order, which counts only once.
+    // A client may retry an order, which counts only once.
     if (this.orders.has(command.order)) return { ok: true, left };
     if (left < command.pieces) return { ok: false, why: `only ${left} left`, left };
     this.orders.add(command.order);

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { type Implementation, implement } from 'flotilla-rpc';
 import { Archive } from './service.js';
 
-/** @param report called when a stream of pages has ended, with a text that says how */
+/** @param report called when a stream of pages ends, with a description of how it ended */
 export function archive(id: string, report: (text: string) => void): Implementation {
   // ANCHOR: handlers
   return implement(Archive, {

@@ -1,4 +1,4 @@
-/** An HTTP request whose trace contains the calls to workers, and what these call in turn. Prints the trace. */
+/** Traces an HTTP request, the worker calls that it makes and their nested calls, and prints the trace. */
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { context, propagation, SpanKind, trace } from '@opentelemetry/api';
@@ -31,7 +31,7 @@ const client = await cluster.client({ interceptors: [tracing()] });
 // ANCHOR_END: tracing
 await client.admin.setAccess('worker:*', ['call:prices.*']);
 
-// The package @opentelemetry/instrumentation-http makes such spans by itself.
+// The package @opentelemetry/instrumentation-http creates such spans automatically.
 const server = createServer(async (request, response) => {
   const caller = propagation.extract(context.active(), request.headers);
   await trace.getTracer('shop').startActiveSpan('GET /total', { kind: SpanKind.SERVER }, caller, async (span) => {

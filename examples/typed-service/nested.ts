@@ -1,4 +1,4 @@
-/** A service whose handlers call another service and keep something in the metadata. */
+/** A service whose handler calls another service and writes to the metadata. */
 import { Cluster, defineService, implement, unary } from 'flotilla-rpc';
 
 const Prices = defineService('prices', { get: unary<{ item: string }, number>({ idempotent: true }) });

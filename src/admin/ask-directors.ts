@@ -3,12 +3,12 @@ import type { ClusterStatus, GroupStatus } from './cluster-service.js';
 import type { DirectorAnswer, DirectorClient } from './director-client.js';
 
 export interface AnsweringDirector {
-  /** The address at which it was asked; `status.address` is the one that the director names itself. */
+  /** The address that was queried; `status.address` is the one that the director advertises. */
   readonly address: string;
   readonly status: ClusterStatus;
 }
 
-/** The answers of all directors to one question about their status. */
+/** The responses of all directors to one status request. */
 export interface Survey {
   /** Directors that answered, in the order of their ids. The list is never empty. */
   readonly answering: readonly AnsweringDirector[];
@@ -37,7 +37,7 @@ export async function askDirectors(directors: DirectorClient, graceMs: number): 
 }
 
 /**
- * The error to report when a question to the directors failed. The reasons that mean "could not be reached" become one
+ * The error to report when a request to the directors failed. The reasons that mean "unreachable" become one
  * `CONNECT_FAILED` that names the addresses tried; every other error is returned unchanged.
  */
 export function noDirectorAnswered(thrown: unknown, tried: readonly string[]): RpcError {
@@ -47,7 +47,7 @@ export function noDirectorAnswered(thrown: unknown, tried: readonly string[]): R
   return RpcError.of('CONNECT_FAILED', message, { cause: error });
 }
 
-/** Whether no director has answered. One that is not let in (`UNAUTHENTICATED`) has, and needs another certificate. */
+/** Whether no director answered. `UNAUTHENTICATED` is an answer: the caller needs another certificate. */
 function isSilence({ reason }: RpcError): boolean {
   const { arrived, againstPeer, passing } = REASONS[reason];
   return (arrived === 'no' || arrived === 'unknown') && againstPeer && passing !== 'no';
@@ -70,15 +70,15 @@ export function groupViews({ answering }: Survey): GroupView[] {
   });
 }
 
-/** What one director says about a group. */
+/** One director's view of a group. */
 export interface GroupReport<Answer> {
   readonly answer: Answer;
   readonly group: GroupStatus;
 }
 
 /**
- * The reports about each group, in the order of the groups' ids. The first one is that of the leader, or else the one with the highest
- * commit index. A leader that was cut off learns late that it was replaced, so the higher term counts.
+ * The reports about each group, ordered by group id. The leader's report comes first, or else the one with the highest
+ * commit index. A partitioned leader learns late that it was replaced, so the higher term wins.
  */
 export function reportsByGroup<Answer extends { readonly status: Pick<ClusterStatus, 'groups'> | undefined }>(
   answers: readonly Answer[],

@@ -23,25 +23,24 @@ import {
 import type { Reach } from './reach.js';
 
 export interface AdminOptions extends Pick<CallOptions, 'signal'> {
-  /** Default 60,000. A promotion waits that long for the learner to catch up. */
+  /** Default 60,000. A promotion waits at most this long for the learner to catch up. */
   readonly timeoutMs?: number | undefined;
-  /** Changes the members of this group only. Default: those of all groups. */
+  /** Changes the members of this group only. Default: all groups. */
   readonly group?: number | undefined;
 }
 
 type RequestOptions = Pick<AdminOptions, 'signal' | 'timeoutMs'>;
 
-/** The result for each group. `unchanged` says why there was nothing to change. */
+/** The result for each group. `unchanged` explains why there was nothing to change. */
 export type MembershipChange = MembershipReply['groups'];
 
 /**
- * Administers the directors of the cluster. Any director can be asked, because it passes each change on to the leader.
- * A change is complete when its promise resolves. Every request can be repeated: what has been done already is left as it
- * is. A `ClusterClient` does that itself when a director is lost before it has answered. Only `rotateGossipKeys` and
- * `backup` fail then.
+ * Administers the directors of the cluster. Any director accepts requests, and forwards changes to the leader. A change
+ * is complete when its promise resolves. Requests are idempotent, and a `ClusterClient` retries them automatically when
+ * a director fails before it has answered. Only `rotateGossipKeys` and `backup` fail in that case.
  *
  * All methods throw RpcError `MEMBERSHIP_INVALID`, `MEMBERSHIP_BUSY`, `NO_LEADER`, `FORBIDDEN`; `NOT_CONNECTED` when no
- * director could be reached in time; `CONNECTION_LOST` or `DEADLINE` when the result is not known; `CLOSED`.
+ * director could be reached in time; `CONNECTION_LOST` or `DEADLINE` when the outcome is unknown; `CLOSED`.
  */
 export class ClusterAdmin {
   private readonly director: DirectorCaller;
@@ -69,7 +68,7 @@ export class ClusterAdmin {
     return this.change({ action: 'demote', node: id as MembershipRequest['node'] }, options);
   }
 
-  /** Removes a director from the cluster, whether it runs or not. It cannot come back with its old data. */
+  /** Removes a director from the cluster, whether or not it is running. It cannot rejoin with its old data. */
   removeDirector(id: string, options?: AdminOptions): Promise<MembershipChange> {
     return this.change({ action: 'remove', node: id as MembershipRequest['node'] }, options);
   }
@@ -80,23 +79,23 @@ export class ClusterAdmin {
   }
 
   /**
-   * Begins to replace the key that seals gossip datagrams, without downtime: every node accepts the old and the new key
-   * until all nodes have the new one. Resolves when the replacement has begun. It takes several leases; `version`
-   * counts its steps.
+   * Starts rotating the key that encrypts gossip datagrams, without downtime: every node accepts the old and the new
+   * key until all nodes have the new one. Resolves when the rotation has started. It takes several lease periods;
+   * `version` counts its steps.
    *
-   * @throws RpcError `MEMBERSHIP_BUSY` while a replacement is in progress
+   * @throws RpcError `MEMBERSHIP_BUSY` during another rotation
    */
   async rotateGossipKeys(options: RequestOptions = {}): Promise<{ readonly version: number }> {
     const { timeoutMs = TIMEOUT_MS, signal } = OPTIONS.read(options);
-    // This is not repeatable: a second request would be refused because of the first one.
+    // Not safe to retry: the rotation started by the first request would make the second one fail.
     const reply = await this.director.unary(ROTATE, {}, { priority: 'control', timeoutMs, signal });
     return { version: Number((reply as { readonly version?: unknown } | undefined)?.version) };
   }
 
   /**
-   * Replaces the keys that seal TLS session tickets at once, for example after a certificate or a data directory was
-   * stolen. Sessions from before cannot be resumed, so the next connection of each client makes a full handshake.
-   * Workers get their new keys when they renew their leases.
+   * Immediately replaces the keys that encrypt TLS session tickets, for example after a certificate or a data directory
+   * was stolen. Existing sessions cannot be resumed, so each client's next connection makes a full handshake. Workers
+   * get their new keys when they renew their leases.
    */
   async rotateTicketKeys(options?: RequestOptions): Promise<void> {
     await this.ask(ROTATE_TICKETS, {}, options);
@@ -109,11 +108,11 @@ export class ClusterAdmin {
   }
 
   /**
-   * Changes options of all directors while they run, such as `{ 'raft.batch.timeThresholdMs': 5 }`. They override what the
-   * directors were started with, also after a restart, until they are reset with `null`. The options are `raft.batch.*`,
+   * Changes options of all directors at run time, such as `{ 'raft.batch.timeThresholdMs': 5 }`. The changes override
+   * the startup options and survive restarts, until they are reset with `null`. The tunable options are `raft.batch.*`,
    * `raft.read.sizeThreshold`, `raft.read.timeThresholdMs`, `raft.persistence.flushThreshold` and `.flushIntervalMs`.
    *
-   * @throws RpcError `INPUT_INVALID` for other options and for values that are not allowed
+   * @throws RpcError `INPUT_INVALID` for other options and for invalid values
    */
   async tune(
     changes: Readonly<Record<string, number | string | boolean | null>>,
@@ -122,39 +121,38 @@ export class ClusterAdmin {
     await this.ask(TUNE, { changes }, options);
   }
 
-  /** Which members the director that is asked reaches in each traffic class. It asks them now. */
+  /** Makes the director ping every member in each traffic class, and returns the results. */
   async reach(options?: RequestOptions): Promise<readonly Reach[]> {
     return ((await this.ask(REACH, {}, options)) as { readonly reaches: readonly Reach[] }).reaches;
   }
 
-  /** The rules that say who may do what, those of a new cluster included. */
+  /** The access rules, including the default rules of a new cluster. */
   async accessRules(options?: RequestOptions): Promise<AccessRules> {
     const reply = await this.ask(RULES, {}, options);
     return new AccessRules((reply as { readonly rules: readonly AccessRule[] }).rules);
   }
 
   /**
-   * Sets what the certificates that match `who` may do. It takes effect on all nodes within a second.
+   * Sets the permissions of the certificates that match `who`. Takes effect on all nodes within a second.
    *
-   * @param who `ROLE:ID`, such as `client:web`, `client:web-*` or `worker:*`. The rule that matches an id best is the only
-   * one that applies to it
+   * @param who `ROLE:ID`, such as `client:web`, `client:web-*` or `worker:*`. Only the most specific rule that matches
+   *   an id applies to it
    * @param rights such as `read:shop/*`, `call:text.count` or `administer`. `undefined` removes the rule
-   * @throws RpcError `INPUT_INVALID`, also when the caller could not administer the cluster afterwards
+   * @throws RpcError `INPUT_INVALID`, also when the caller would lose the permission to administer the cluster
    */
   async setAccess(who: string, rights: readonly string[] | undefined, options?: RequestOptions): Promise<void> {
     await this.ask(SET_RULE, { who, rights }, options);
   }
 
-  /** The limits for keys of the metadata, with what these keys have at the director that answers. */
+  /** The quotas for metadata key prefixes, with their usage at the director that answers. */
   async keyLimits(options?: RequestOptions): Promise<readonly KeyLimitUse[]> {
     return ((await this.ask(LIMITS, {}, options)) as { readonly limits: readonly KeyLimitUse[] }).limits;
   }
 
   /**
-   * Limits what the keys of the metadata that begin with `prefix` may have together. Writes that would exceed it fail with
-   * `KV_FULL`.
+   * Sets a quota for the metadata keys that begin with `prefix`. Writes that would exceed it fail with `KV_FULL`.
    *
-   * @param limit `bytesMax` is for the keys and their values, without their history. An empty one removes the limit
+   * @param limit `bytesMax` counts keys and values, excluding history. An empty object removes the quota
    * @throws RpcError `INPUT_INVALID`
    */
   async setKeyLimit(
@@ -165,17 +163,17 @@ export class ClusterAdmin {
     await this.ask(SET_LIMIT, { prefix, bytesMax, keysMax }, options);
   }
 
-  /** The certificates on the cluster's deny list. The lists in the files of single nodes are not included. */
+  /** The certificates on the cluster's deny list. The local deny list files of individual nodes are not included. */
   async deniedCertificates(options?: RequestOptions): Promise<readonly DeniedCertificate[]> {
     const reply = await this.ask(DENIED, {}, options);
     return (reply as { readonly certificates: readonly DeniedCertificate[] }).certificates;
   }
 
   /**
-   * Revokes a certificate on all nodes, which also close its connections, within a second.
+   * Revokes a certificate and closes its connections on all nodes, within a second.
    *
    * @param fingerprint SHA-256 in lower-case hexadecimal digits
-   * @param note whose it is, or why
+   * @param note the holder, or the reason
    */
   async denyCertificate(fingerprint: string, note = '', options?: RequestOptions): Promise<void> {
     await this.ask(DENY, { fingerprint, note }, options);
@@ -186,7 +184,7 @@ export class ClusterAdmin {
     await this.ask(READMIT, { fingerprint }, options);
   }
 
-  /** The bytes of a backup of the users' metadata; see `flotilla restore`. */
+  /** Streams a backup of the user metadata; see `flotilla restore`. */
   backup(options?: Pick<CallOptions, 'signal' | 'timeoutMs'>): AsyncIterable<Uint8Array> {
     try {
       return this.director.serverStream(BACKUP, {}, OPTIONS.read(options)) as AsyncIterable<Uint8Array>;
@@ -206,11 +204,11 @@ export class ClusterAdmin {
   }
 }
 
-/** How requests of operators reach a director. */
+/** Sends administrative requests to a director. */
 export interface DirectorCaller extends Pick<Caller, 'unary' | 'serverStream'> {
   /**
-   * Makes a unary call that may be executed twice without harm. When the director is lost before it has answered, the call
-   * is made again if another director can be asked.
+   * Makes an idempotent unary call. If the director fails before it has answered, the call is retried on another
+   * director, if one is available.
    */
   repeatable(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown>;
 }

@@ -3,7 +3,7 @@ import type { LongPacketsStatus, NodeActivity } from '../node/index.js';
 import type { WorkerState } from '../registry/index.js';
 import { defineService, unary } from '../rpc/index.js';
 
-/** What a director tells every node about itself and the cluster; see `flotilla status` and `flotilla members`. */
+/** Cluster status and membership, which directors serve to every node; see `flotilla status` and `flotilla members`. */
 export const ClusterService = defineService('flotilla.cluster', {
   status: unary<Record<string, never>, ClusterStatus>({ idempotent: true }),
   members: unary<Record<string, never>, { readonly members: readonly ClusterMember[] }>({ idempotent: true }),
@@ -12,54 +12,54 @@ export const ClusterService = defineService('flotilla.cluster', {
 export interface ClusterStatus {
   /** The director that answered. */
   readonly id: string;
-  /** The version of Flotilla that runs there, with the commit of its build where that is known: `0.2.0+1a2b3c4`. */
+  /** The director's Flotilla version, with the build commit if known: `0.2.0+1a2b3c4`. */
   readonly version: string;
   /** The feature level of the cluster; missing before it has a director with level 2, and while the director starts. */
   readonly featureLevel?: number | undefined;
   readonly address: string;
   readonly uptimeMs: number;
-  /** The clock of the director's machine and the end of its certificate, in milliseconds since the epoch. */
+  /** The director's wall clock and the expiry of its certificate, in milliseconds since the epoch. */
   readonly wallMs?: number | undefined;
   readonly certificateNotAfterMs?: number | undefined;
   readonly leaseMs: number;
   readonly workers: { readonly active: number; readonly draining: number };
   readonly registry: { readonly epoch: string; readonly revision: number; readonly watchers: number };
-  /** The id of the cluster; missing while the director founds or joins it. */
+  /** The cluster id; missing while the director bootstraps or joins the cluster. */
   readonly clusterId?: string | undefined;
   /** The Raft groups that this director takes part in, as it sees them. */
   readonly groups: readonly GroupStatus[];
-  /** The users' groups that do not run at this director. */
+  /** User-defined groups that do not run on this director. */
   readonly waitingGroups?: readonly WaitingGroup[] | undefined;
   /** The disk with the data directory; missing when the data is in memory. */
   readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
-  /** The metadata at this director; missing while it founds or joins the cluster. */
+  /** The metadata on this director; missing while it bootstraps or joins the cluster. */
   readonly metadata?: MetadataStatus | undefined;
-  /** How scheduled backups went; missing before the first one. */
+  /** The state of scheduled backups; missing before the first one. */
   readonly backups?: BackupStatus | undefined;
   /**
-   * `on` if the kernel cuts and joins datagrams for this director, which saves much processor time between machines;
-   * otherwise the reason why not.
+   * `on` if this director uses UDP GSO and GRO, which save much CPU time between machines; otherwise the reason why
+   * not.
    */
   readonly segmentation?: string | undefined;
   /** The QUIC engine of this director, and its use of TLS over TCP. Missing before 0.3.0. */
   readonly transport?: NodeActivity['transport'];
-  /** Whether this director uses long packets, which make transfers faster. Earlier versions do not say. */
+  /** Whether this director uses long packets, which speed up transfers. Missing from older directors. */
   readonly longPackets?: LongPacketsStatus | undefined;
-  /** Methods that clients call although no worker serves them, as they told this director in the last minute. */
+  /** Methods that clients call but no worker serves, as reported to this director in the last minute. */
   readonly missing?: readonly { readonly method: string; readonly calls: number }[] | undefined;
   /** The methods that have slots or waiting calls, for the whole cluster. Missing when there are none. */
   readonly queues?: readonly QueueStatus[] | undefined;
-  /** Workers to which clients of this director send no calls for a while, because several in a row have failed there. */
+  /** Workers that this director's clients have temporarily ejected after consecutive failed calls. */
   readonly ejections?:
     | readonly { readonly worker: string; readonly client: string; readonly atMs: number }[]
     | undefined;
-  /** Workers that this director has lost because their certificates have expired. */
+  /** Workers that this director removed because their certificates expired. */
   readonly expiredWorkers?: readonly string[] | undefined;
-  /** Workers that ended or hang without having left, and did not come back within the last ten minutes. */
+  /** Workers that exited or hung without deregistering in the last 10 minutes, and have not returned. */
   readonly lostWorkers?:
     | readonly { readonly id: string; readonly address: string; readonly agoMs: number }[]
     | undefined;
-  /** Calls in progress at this director. */
+  /** In-flight calls on this director. */
   readonly inFlight: number;
   /** Counters of the director's RPC server and endpoint, by name. */
   readonly counters: Readonly<Record<string, number>>;
@@ -68,10 +68,10 @@ export interface ClusterStatus {
 /** The queue of a method, summed over all clients. The figures of clients are up to 2 s old. */
 export interface QueueStatus {
   readonly method: string;
-  /** Calls that wait for a slot or a worker, and for how long the oldest of them has waited. */
+  /** The number of calls waiting for a slot or a worker, and how long the oldest has waited. */
   readonly waiting: number;
   readonly oldestWaitMs: number;
-  /** Slots in which calls of clients are running. */
+  /** Slots that are running client calls. */
   readonly busySlots: number;
   /** The sum of the method's `concurrency` over all active workers. */
   readonly slots: number;
@@ -81,13 +81,13 @@ export interface MetadataStatus {
   readonly keys: number;
   /** Size of all keys and values, including their history. */
   readonly bytes: number;
-  /** What they take in memory. */
+  /** Their memory usage. */
   readonly memoryBytes: number;
-  /** The part of the room that is in use. From 1 on the director refuses writes while it leads. */
+  /** The fraction of the quota in use. At 1 or more the director rejects writes while it is the leader. */
   readonly fullness: number;
 }
 
-/** How the last scheduled backups went. */
+/** The results of the latest scheduled backups. */
 export interface BackupStatus {
   readonly intervalMs: number;
   /** The last backup that was made and verified. Times are in milliseconds since the epoch. */
@@ -104,7 +104,7 @@ export interface GroupStatus {
   /** The role of this director in the group. */
   readonly role: string;
   readonly term: number;
-  /** The id of the leader's node; missing while no leader is known. */
+  /** The leader's node id; missing while no leader is known. */
   readonly leader?: string | undefined;
   readonly commitIndex: number;
   readonly appliedIndex: number;
@@ -120,15 +120,15 @@ export interface GroupStatus {
 }
 
 /**
- * A users' group that does not run at a director. Either the group was added to a cluster that exists, or the director
- * was started without it, or the director was removed from it.
+ * A user-defined group that does not run on a director: the group was added to an existing cluster, the director was
+ * started without it, or the director was removed from it.
  */
 export interface WaitingGroup {
   readonly id: number;
   readonly name: string;
-  /** The group runs at other directors. */
+  /** The group runs on other directors. */
   readonly hasBegun: boolean;
-  /** The voting directors that have to be restarted with the group before it can begin. */
+  /** The voting directors that must be restarted with the group before it can start. */
   readonly missing: readonly string[];
   /** What keeps this director out of the group, if waiting alone does not help. */
   readonly problem?: string | undefined;
@@ -138,12 +138,10 @@ export interface GroupMember {
   /** The index of the log entry that added the member. */
   readonly id: number;
   readonly node: string;
-  /** `joining` and `leaving` only occur while the voters are being changed. */
+  /** `joining` and `leaving` occur only during a change of voters. */
   readonly role: 'voter' | 'learner' | 'joining' | 'leaving';
   readonly address?: string | undefined;
-  /**
-   * Up to which index the member has the log. Only the leader knows this and the next two; elsewhere they are missing.
-   */
+  /** The highest log index replicated to the member. Only the leader reports this and the next two fields. */
   readonly match?: number | undefined;
   readonly isCaughtUp?: boolean | undefined;
   readonly silentMs?: number | undefined;
@@ -159,8 +157,8 @@ export interface ClusterMember {
   readonly tags: Readonly<Record<string, string>>;
   /** Names of the methods that a worker serves. */
   readonly methods: readonly string[];
-  /** What gossip says about the node; missing while gossip does not know it. */
+  /** The node's state according to gossip; missing while gossip does not know the node. */
   readonly liveness?: 'alive' | 'suspected' | 'failed' | undefined;
-  /** How sure the failure detector is that the node is alive, from 0 to 1; missing where no failure detector runs. */
+  /** The failure detector's confidence that the node is alive, from 0 to 1; missing where no failure detector runs. */
   readonly health?: number | undefined;
 }

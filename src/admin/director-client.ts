@@ -24,7 +24,7 @@ import { type ClusterMember, ClusterService, type ClusterStatus } from './cluste
 import { type Reach, reachAll, reasonForSilence, targetOf } from './reach.js';
 
 export interface DirectorClientDependencies {
-  /** At least one. They name the others. */
+  /** At least one. The other directors are discovered from them. */
   readonly directors: readonly SocketAddress[];
   readonly channels: ChannelPool;
   readonly openMetadata: () => Metadata;
@@ -44,7 +44,7 @@ export type NodeAnswer = { readonly member: ClusterMember } & (
   | { readonly ok: false; readonly error: RpcError }
 );
 
-/** What one node has told about itself. */
+/** One node's report about itself. */
 export interface NodeReport {
   readonly member: Pick<ClusterMember, 'id' | 'role' | 'liveness'>;
   readonly activity: Pick<NodeActivity, 'stats' | 'paths' | 'certificateNotAfterMs' | 'transport'>;
@@ -58,12 +58,12 @@ export interface StatusesOptions extends AskOptions {
 }
 
 /**
- * A client of the directors alone, for metadata, status and administration. It needs neither the registry of workers
- * nor a leader, so it can also tell what is wrong when there is none.
+ * A client that uses only the directors, for metadata, status and administration. It needs neither the worker registry
+ * nor a leader, so it can also diagnose a cluster without one.
  */
 export class DirectorClient implements AsyncDisposable {
   private readonly deps: DirectorClientDependencies;
-  /** By the address of the director that carries the orders out. */
+  /** Keyed by the address of the director that handles the requests. */
   private readonly admins = new Map<string, ClusterAdmin>();
   private openedMetadata: Metadata | undefined;
 
@@ -78,8 +78,8 @@ export class DirectorClient implements AsyncDisposable {
   }
 
   /**
-   * Administers the cluster through the director at `address`. When that dies, requests fail with `CONNECTION_LOST` after
-   * some seconds, and can be repeated at another one.
+   * Administers the cluster through the director at `address`. If that director dies, requests fail with
+   * `CONNECTION_LOST` after a few seconds, and can be retried on another one.
    */
   admin(address: string): ClusterAdmin {
     let admin = this.admins.get(address);
@@ -90,14 +90,14 @@ export class DirectorClient implements AsyncDisposable {
     return admin;
   }
 
-  /** What one director says about itself and the cluster. */
+  /** One director's status and its view of the cluster. */
   async status(address: string, options: AskOptions): Promise<ClusterStatus> {
     return (await this.deps.channels.ask(directorAt(address), STATUS, {}, options)) as ClusterStatus;
   }
 
   /**
-   * Asks every director about itself: those given, and those that they name. There is one answer for each director, in
-   * the order of their ids; those that did not answer in time come last.
+   * Requests the status of every director: the given ones, and those discovered from them. Returns one answer per
+   * director, ordered by id; those that did not answer in time come last.
    */
   async statuses(options: StatusesOptions): Promise<DirectorAnswer[]> {
     const { graceMs, timeoutMs, signal } = STATUSES_OPTIONS.read(options);
@@ -115,7 +115,7 @@ export class DirectorClient implements AsyncDisposable {
       }
       const key = answer.ok ? answer.status.id : address;
       const known = answers.get(key);
-      // A director may have been asked at two addresses. The answer from the address that it names itself is preferred.
+      // A director may be queried at two addresses. Prefer the answer from its advertised address.
       if (known === undefined || (answer.ok && answer.status.address === address)) answers.set(key, answer);
       if (answer.ok) await Promise.all(addressesIn(answer.status).map(ask));
     };
@@ -127,7 +127,7 @@ export class DirectorClient implements AsyncDisposable {
   /**
    * All directors and workers, according to the first director that answers.
    *
-   * @throws RpcError that of the last director, when none answers
+   * @throws RpcError the last director's error, when none answers
    */
   async members(options: AskOptions): Promise<readonly ClusterMember[]> {
     const asking = this.deps.directors.map((director) =>
@@ -142,8 +142,8 @@ export class DirectorClient implements AsyncDisposable {
   }
 
   /**
-   * Asks every director and worker about its calls. The answers have the order of `members`. Connections are kept for
-   * some seconds.
+   * Requests the call statistics of every director and worker, in the order of `members`. Connections stay open for a
+   * few seconds.
    *
    * @throws RpcError as `members` does
    */
@@ -152,9 +152,7 @@ export class DirectorClient implements AsyncDisposable {
     return await Promise.all(members.map((member) => this.statsOf(member, options)));
   }
 
-  /**
-   * Asks nodes what they have done in the last hour. Those that do not answer in time, or are too old to know, are left out.
-   */
+  /** Requests each node's activity over the last hour. Omits nodes that time out or are too old to support this. */
   async reports(members: readonly ClusterMember[], options: AskOptions): Promise<NodeReport[]> {
     const asked = members.map(async (member): Promise<NodeReport[]> => {
       try {
@@ -239,8 +237,8 @@ function byAnswerAndName([a, first]: [string, DirectorAnswer], [b, second]: [str
 }
 
 /**
- * Calls one director. A request of an operator may take a minute, so the director is asked meanwhile whether it is alive. A
- * call to one that has died fails with `CONNECTION_LOST` after `rpc.silenceMs`, and not only at its deadline.
+ * Calls one director. An administrative request may take a minute, so the director is pinged meanwhile. If it has died,
+ * the call fails with `CONNECTION_LOST` after `rpc.silenceMs` rather than at its deadline.
  */
 export class SingleDirector implements DirectorCaller {
   private readonly channels: ChannelPool;
@@ -256,7 +254,7 @@ export class SingleDirector implements DirectorCaller {
   }
 
   async unary(method: MethodRef, input: unknown, options?: CallOptions): Promise<unknown> {
-    const stop = this.keepAsking();
+    const stop = this.keepPinging();
     try {
       return await this.channel.unary(method, input, options);
     } finally {
@@ -269,7 +267,7 @@ export class SingleDirector implements DirectorCaller {
   }
 
   async *serverStream(method: MethodRef, input: unknown, options?: CallOptions): AsyncGenerator<unknown, void> {
-    const stop = this.keepAsking();
+    const stop = this.keepPinging();
     try {
       yield* this.channel.serverStream(method, input, options);
     } finally {
@@ -277,8 +275,8 @@ export class SingleDirector implements DirectorCaller {
     }
   }
 
-  /** Asks the director again and again whether it is alive. The pool notices when there is no answer. */
-  private keepAsking(): () => void {
+  /** Pings the director periodically. The pool detects missing replies. */
+  private keepPinging(): () => void {
     let timer: Timer | undefined;
     let isStopped = false;
     const ask = async (): Promise<void> => {

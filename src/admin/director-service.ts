@@ -13,24 +13,24 @@ const addressSchema = v.pipe(v.string(), v.minLength(3), v.maxLength(300));
 const groupIdSchema = v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(65_535));
 const PEERS_MAX = 64;
 
-/** What a director of a new cluster tells each of its `--peers`. */
+/** What a bootstrapping director sends to each of its `--peers`. */
 const introductionSchema = v.object({
   node: nodeIdSchema,
   /** Random id of its data directory. */
   dataId: dataIdSchema,
   /** The ids of all directors of the new cluster, sorted. */
   peers: v.config(v.pipe(v.array(nodeIdSchema), v.minLength(1), v.maxLength(PEERS_MAX)), { abortEarly: true }),
-  /** Checksum of the backup that the cluster begins with; empty for none. */
+  /** Checksum of the backup that the cluster is restored from; empty for none. */
   initial: v.pipe(v.string(), v.maxLength(64)),
 });
 
-/** The directors that founded a cluster, each with the id of its data directory. */
+/** The directors that bootstrapped a cluster, each with the id of its data directory. */
 const foundersSchema = v.record(v.string(), dataIdSchema);
 
 const introductionReplySchema = v.variant('state', [
   /** The director is waiting for its peers, too. */
   v.object({ state: v.literal('founding'), ...introductionSchema.entries }),
-  /** The director belongs to a cluster, which these directors founded. */
+  /** The director belongs to a cluster, which these directors bootstrapped. */
   v.object({ state: v.literal('member'), founders: foundersSchema }),
 ]);
 
@@ -40,7 +40,10 @@ const admissionSchema = v.object({
   dataId: dataIdSchema,
   /** Where the director listens. */
   address: addressSchema,
-  /** Asks for this users' group only, at a director that runs already. Default: all groups that the other one runs. */
+  /**
+   * Restricts the request to this user-defined group, for a director that is already running. Default: all groups of
+   * the receiving director.
+   */
   group: v.optional(groupIdSchema),
 });
 
@@ -56,13 +59,13 @@ const changeSchema = v.object({
   /** `add` adds a learner, `promote` makes it a voter once it has caught up, `transfer` makes a voter the leader. */
   action: v.picklist(['add', 'promote', 'demote', 'remove', 'transfer']),
   node: nodeIdSchema,
-  /** Where a director that is added will listen, if that is known. */
+  /** The address at which the added director will listen, if known. */
   address: v.optional(addressSchema),
-  /** Changes the members of this group only. Default: those of all groups. */
+  /** Changes the members of this group only. Default: all groups. */
   group: v.optional(groupIdSchema),
-  /** Another director has passed the request on, so only the leader may answer it. */
+  /** Another director has forwarded the request, so only the leader may answer it. */
   isForwarded: v.optional(v.boolean()),
-  /** The node that has asked for the change, as the director says that has passed the request on. */
+  /** The node that requested the change, according to the forwarding director. */
   askedBy: v.optional(nodeIdSchema),
 });
 
@@ -87,16 +90,16 @@ export type MembershipRequest = v.InferOutput<typeof changeSchema>;
 export type MembershipReply = v.InferOutput<typeof changeReplySchema>;
 
 /**
- * What directors serve about each other. `introduce` and `admit` are for directors. The other methods are for
- * directors, and for clients that may administer the cluster. Anyone else gets `FORBIDDEN`.
+ * Director membership and administration. `introduce` and `admit` are for directors. The other methods are for
+ * directors and for clients with the `administer` permission. Anyone else gets `FORBIDDEN`.
  */
 export const DirectorService = defineService('flotilla.director', {
   introduce: unary<Introduction, IntroductionReply>({ input: introductionSchema, idempotent: false }),
   admit: unary<AdmissionRequest, AdmissionReply>({ input: admissionSchema }),
   changeMembers: unary<MembershipRequest, MembershipReply>({ input: changeSchema }),
-  /** Begins to replace the key that seals gossip datagrams. */
+  /** Starts rotating the key that encrypts gossip datagrams. */
   rotateGossipKeys: unary<Record<string, never>, { readonly version: number }>(),
-  /** What operators have changed at run time, by the names of the options. */
+  /** The run-time overrides, by option name. */
   tuning: unary<Record<string, never>, { readonly changes: Readonly<Record<string, unknown>> }>({ idempotent: true }),
   /** Changes options of all directors at run time. `null` resets one. */
   tune: unary<{ readonly changes: Readonly<Record<string, unknown>> }, Record<string, never>>({
@@ -108,9 +111,9 @@ export const DirectorService = defineService('flotilla.director', {
   }),
   /** Which members the director reaches in each traffic class. */
   reach: unary<Record<string, never>, { readonly reaches: readonly Reach[] }>({ idempotent: true }),
-  /** Replaces the keys that seal session tickets. */
+  /** Replaces the keys that encrypt session tickets. */
   rotateTicketKeys: unary<Record<string, never>, Record<string, never>>(),
-  /** The users' metadata at one revision, linearizable: a header, followed by the chunks of a snapshot. */
+  /** The user metadata at one revision, read linearizably: a header, followed by the chunks of a snapshot. */
   backup: serverStream<Record<string, never>, Uint8Array>(),
 });
 

@@ -7,11 +7,11 @@ import type { ClusterMember } from './cluster-service.js';
 /** Whether one node reaches another one in each traffic class. */
 export interface Reach {
   readonly to: string;
-  /** What did not work; empty when everything did. */
+  /** Empty when all classes are reachable. */
   readonly problems: readonly ReachProblem[];
   /**
-   * The UDP payload of the datagrams that reach the node, and the size that would be used if the path carried everything. Missing if it was not
-   * measured, as by directors before 0.3.0.
+   * The UDP payload size in use on the path to the node, and the maximum that an unrestricted path would allow. Missing
+   * if it was not measured, as by directors before 0.3.0.
    */
   readonly datagrams?: { readonly bytes: number; readonly bytesMax: number };
 }
@@ -25,7 +25,10 @@ export interface ReachProblem {
   readonly why: string;
 }
 
-/** Asks other nodes for a sign of life in each traffic class, bulk on their second UDP port, and measures each path's size. Never rejects. */
+/**
+ * Pings other nodes in each traffic class (bulk on their second UDP port) and measures each path's datagram size. Never
+ * rejects.
+ */
 export async function reachAll(
   channels: ChannelPool,
   members: readonly Pick<ClusterMember, 'id' | 'role' | 'address'>[],
@@ -42,7 +45,7 @@ export async function reachAll(
   );
 }
 
-/** Sends messages that fill several datagrams until the connection has found their size, or the time is over. */
+/** Sends messages that span several datagrams until path MTU discovery settles or the timeout expires. */
 async function datagramsTo(
   channels: ChannelPool,
   target: ChannelTarget,
@@ -107,9 +110,9 @@ async function problemsTo(channels: ChannelPool, target: ChannelTarget, timeoutM
 }
 
 /**
- * Finds out whether a node did not answer because one of the two refuses the other's certificate.
+ * Checks whether a node did not answer because either side rejected the other's certificate.
  *
- * @returns that refusal, otherwise `silence`
+ * @returns that rejection, otherwise `silence`
  */
 export async function reasonForSilence(
   channels: ChannelPool,
@@ -118,7 +121,7 @@ export async function reasonForSilence(
 ): Promise<RpcError> {
   if (silence.reason !== 'DEADLINE') return silence;
   try {
-    // Without `waitForReady`, the call fails at once with the reason why there is no connection.
+    // Without `waitForReady`, the call fails immediately with the connection error.
     const options = { timeoutMs: REASON_MS, priority: 'control' } as const;
     await channels.use(target, (channel) => channel.unary(PING, {}, options));
     return silence;

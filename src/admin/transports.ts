@@ -1,7 +1,7 @@
 import type { NodeActivity } from '../node/index.js';
 import type { NodeReport } from './director-client.js';
 
-/** A place where QUIC is not available. The cluster works all the same, so it is no `Problem`. */
+/** A place where QUIC is unavailable. The cluster still works, so this is not a `Problem`. */
 export interface Fallback {
   readonly what: string;
   readonly todo: string;
@@ -21,11 +21,11 @@ export function formatTransports(reports: readonly NodeReport[]): string | undef
   return groups.map(([name, ids]) => `${name} on ${list(ids)}`).join('; ') || undefined;
 }
 
-/** Where nodes use TCP in place of QUIC, or could not, and what to do about it. */
+/** Where nodes use TCP instead of QUIC, or cannot fall back to it, and what to do about it. */
 export function fallbacksOf(reports: readonly NodeReport[]): Fallback[] {
   const withoutQuic = idsBy(reports, ({ whyNoQuic }) => whyNoQuic);
   const explained = [...withoutQuic.values()].flat();
-  // The id of a worker may be that of its certificate with a suffix.
+  // A worker's id may be its certificate's id plus a suffix.
   const isExplained = (peer: string): boolean => explained.some((id) => id === peer || id.startsWith(`${peer}-`));
   const pairs = reports.flatMap(({ member: { id }, activity: { transport } }) => {
     const peers = transport?.engine === undefined ? [] : transport.tcpPeers.filter((peer) => !isExplained(peer));

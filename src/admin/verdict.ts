@@ -6,16 +6,16 @@ import type { NodeReport } from './director-client.js';
 
 /** Something that is wrong with a cluster, and what to do about it. */
 export interface Problem {
-  /** `down` when the cluster takes no writes or serves no calls. */
+  /** `down` when the cluster accepts no writes or serves no calls. */
   readonly state: 'down' | 'degraded';
   readonly what: string;
   readonly todo: string;
 }
 
 /**
- * What is wrong with the cluster, the worst first. An empty list means that it is well.
+ * The cluster's problems, worst first. An empty list means that it is healthy.
  *
- * @param reports what the nodes tell about themselves, as far as they were asked
+ * @param reports the nodes' own reports, if they were requested
  */
 export function problemsOf(
   survey: Survey,
@@ -25,7 +25,7 @@ export function problemsOf(
 ): Problem[] {
   const views = groupViews(survey);
   const problems = [
-    // If two problems are equally bad, the cause comes before what follows from it.
+    // Among equally severe problems, causes come before their effects.
     ...certificates(survey, wallMs),
     ...expiredWorkers(survey),
     ...fullDisks(survey),
@@ -42,7 +42,7 @@ export function problemsOf(
   return problems.sort((a, b) => Number(b.state === 'down') - Number(a.state === 'down'));
 }
 
-/** The first lines of `flotilla status`: whether the cluster is well and, if not, what to do. */
+/** The first lines of `flotilla status`: whether the cluster is healthy and, if not, what to do. */
 export function formatVerdict(problems: readonly Problem[], survey: Survey): string {
   const [first] = problems;
   if (first === undefined) {
@@ -69,7 +69,7 @@ function fullDisks({ answering }: Survey): Problem[] {
   const isFull = ({ status }: Survey['answering'][number]): boolean => status.groups.some((group) => group.isDiskFull);
   const full = answering.filter(isFull);
   const isDown = full.length > answering.length / 2;
-  // Only who writes notices that a disk is full.
+  // A director detects a full disk only when it writes.
   const nearly = answering.filter((each) => !isFull(each) && isNearlyFull(each.status.disk));
   return [
     ...full.map(
@@ -118,7 +118,7 @@ function certificates({ answering }: Survey, wallMs: number): Problem[] {
   });
 }
 
-/** Workers that cannot connect any more to say what is wrong. */
+/** These workers cannot connect to report the problem themselves. */
 function expiredWorkers({ answering }: Survey): Problem[] {
   const workers = new Set(answering.flatMap(({ status }) => status.expiredWorkers ?? []));
   return [...workers].map((worker) => ({
@@ -128,7 +128,7 @@ function expiredWorkers({ answering }: Survey): Problem[] {
   }));
 }
 
-/** A site may lose many workers at once, so they share a line. */
+/** A site may lose many workers at the same time, so they share one line. */
 function lostWorkers({ answering }: Survey): Problem[] {
   const expired = new Set(answering.flatMap(({ status }) => status.expiredWorkers ?? []));
   const all = answering.flatMap(({ status }) => status.lostWorkers ?? []).filter(({ id }) => !expired.has(id));
@@ -170,7 +170,7 @@ function silentDirectors(
     });
 }
 
-/** Directors that answer this command, but not the leader. */
+/** Directors that respond to this command but have no contact with the leader. */
 function cutLinks({ answering }: Survey, views: readonly GroupView[]): Problem[] {
   const [view] = views;
   const leader = view?.group.leader;
@@ -184,7 +184,7 @@ function cutLinks({ answering }: Survey, views: readonly GroupView[]): Problem[]
   }));
 }
 
-/** All directors know the same about the scheduled backups. */
+/** All directors report the same backup state. */
 function oldBackups({ answering }: Survey, wallMs: number): Problem[] {
   const backups = answering.find(({ status }) => status.backups !== undefined)?.status.backups;
   if (backups === undefined) return [];
@@ -224,7 +224,7 @@ function workersIn(members: readonly ClusterMember[]): Problem[] {
     }));
 }
 
-/** Clients tell the director that they follow, so the reports of all directors count. */
+/** Each client reports to one director only, so the reports of all directors are combined. */
 function missingMethods({ answering }: Survey): Problem[] {
   const methods = new Set(answering.flatMap(({ status: { missing = [] } }) => missing.map(({ method }) => method)));
   return [...methods].map((method) => ({
@@ -238,7 +238,7 @@ function count(number: number, what: string): string {
   return `${number} ${what}${number === 1 ? '' : 's'}`;
 }
 
-/** What the nodes' own reports say is wrong: starved processes, cut links, certificates that end. */
+/** Problems in the nodes' own reports: CPU starvation, broken links, expiring certificates. */
 export function problemsOfNodes(reports: readonly NodeReport[], wallMs: number): Problem[] {
   return [
     ...reports.flatMap(starved),
@@ -247,7 +247,7 @@ export function problemsOfNodes(reports: readonly NodeReport[], wallMs: number):
   ];
 }
 
-/** The pairs of nodes between which no datagram gets through, while both answer others. */
+/** The pairs of nodes that cannot exchange datagrams, although other nodes reach both. */
 export function cutPairs(reports: readonly NodeReport[]): (readonly [string, string])[] {
   const missedBy = new Map(
     reports.map(({ member, activity }) => [
@@ -255,7 +255,7 @@ export function cutPairs(reports: readonly NodeReport[]): (readonly [string, str
       new Map(activity.paths.map((path) => [path.to as string, path])),
     ]),
   );
-  /** Whether probes of one of the two have had no direct answer for some rounds. */
+  /** Whether direct probes between the two nodes have failed repeatedly in both directions. */
   const isLost = (from: string, to: string): boolean => {
     const there = missedBy.get(from)?.get(to)?.missed ?? 0;
     const back = missedBy.get(to)?.get(from)?.missed ?? 0;
@@ -272,7 +272,7 @@ export function cutPairs(reports: readonly NodeReport[]): (readonly [string, str
   );
 }
 
-/** Whether the event loop of a node is so late that all its clients feel it. */
+/** Whether a node's event-loop delay is high enough to affect all its clients. */
 export function isStarved({ loopDelayMs }: Pick<NodeActivity['stats'], 'loopDelayMs'>): boolean {
   return loopDelayMs !== undefined && (loopDelayMs.p99Ms >= STARVED_MS || loopDelayMs.maxMs >= STOPPED_MS);
 }
@@ -297,7 +297,7 @@ function cutPaths(reports: readonly NodeReport[]): Problem[] {
   return [{ state: 'degraded', what, todo: 'allow UDP between their addresses in both directions' }];
 }
 
-/** The certificates of directors are part of their status. */
+/** Workers only: directors report their certificates in their status. */
 function certificate({ member: { id, role }, activity }: NodeReport, wallMs: number): Problem[] {
   const { certificateNotAfterMs: endMs } = activity;
   if (role === 'director' || endMs === undefined || endMs - wallMs > WARN_BEFORE_MS) return [];
@@ -312,13 +312,13 @@ const NEARLY_FULL = 0.85;
 const LEFT_BYTES = 512 * 2 ** 20;
 const LEFT_SHARE = 0.025;
 const WARN_BEFORE_MS = 7 * 24 * 3_600_000;
-/** Another director waits this long before it makes the backup of one that is gone, and then makes it. */
+/** Allows for another director to take over the backup of a failed one and complete it. */
 const LATE_MS = 600_000;
-/** Members hear of each other several times a second. */
+/** Members exchange heartbeats several times a second. */
 const CUT_MS = 5_000;
 const NAMED_MAX = 3;
-/** Probes in a row. One may be lost by chance. */
+/** Consecutive missed probes. A single one may be random packet loss. */
 const MISSED_MIN = 2;
-/** Calls wait for the event loop, so such delays are felt by every client. */
+/** Calls wait for the event loop, so such delays affect every client. */
 const STARVED_MS = 200;
 const STOPPED_MS = 1_000;

@@ -11,7 +11,7 @@ export interface Credentials {
   readonly names: CredentialTexts;
 }
 
-/** One text for each part: its PEM, or its name in messages. */
+/** One string per part: its PEM text, or its name in messages. */
 export interface CredentialTexts {
   readonly ca: string;
   readonly cert: string;
@@ -19,8 +19,8 @@ export interface CredentialTexts {
 }
 
 /**
- * Parses credentials. The certificates may come in any order. Intermediates that only the authorities have are added to the chain,
- * because a peer may have only the root.
+ * Parses credentials. The certificates may come in any order. Intermediates found only among the authorities are added
+ * to the chain, because a peer may have only the root.
  *
  * @throws FlotillaError `CERT_INVALID`, naming the file
  */
@@ -57,7 +57,7 @@ export interface UsageProblems {
   readonly asClient: string | undefined;
 }
 
-/** Nobody connects to a client, so its certificate has no problem as a server. */
+/** Nothing connects to a client, so its certificate need not be valid for a server. */
 export function usageProblems({ chain: [leaf], names }: Credentials, role: NodeRole): UsageProblems {
   // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
   const lacks = (usage: keyof typeof EXTENDED_KEY_USAGES): string | undefined =>

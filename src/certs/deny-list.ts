@@ -10,9 +10,9 @@ export function denyFileOf(dir: string): string {
 }
 
 /**
- * Revokes a certificate: adds its fingerprint to `DIR/denied.txt`, with `note` as a comment. Running nodes read the
- * file again when it changes. Returns false when the fingerprint was there already. Two additions at the same time may
- * lose one of them.
+ * Revokes a certificate: adds its fingerprint to `DIR/denied.txt`, with `note` as a comment. Running nodes reload the
+ * file when it changes. Returns false if the fingerprint was already listed. Concurrent additions may overwrite each
+ * other.
  *
  * @throws FlotillaError `CERT_INVALID` when the text is not a fingerprint; `FILE_UNUSABLE`
  */
@@ -60,7 +60,7 @@ export function parseDenyList(text: string, file = 'denied.txt'): string[] {
   return [...new Set(entries.filter((entry) => entry !== ''))];
 }
 
-/** Writes UTF-8, with the line ends that the file has. */
+/** Writes UTF-8, preserving the file's line endings. */
 function rewrite(file: string, text: string): void {
   const hasCrlf = existsSync(file) && readFileSync(file).includes('\r');
   replaceFile(file, hasCrlf ? text.replaceAll('\n', '\r\n') : text, CERTIFICATE_MODE);

@@ -10,15 +10,15 @@ export interface IssueOptions {
   readonly role: NodeRole;
   readonly id: string;
   /**
-   * Further DNS names and IP addresses of the node. Default none: Flotilla nodes check the name of the role, which
-   * every certificate has.
+   * Additional DNS names and IP addresses of the node. Default none: Flotilla nodes verify the role's server name,
+   * which every certificate has.
    */
   readonly hosts?: readonly string[];
   /** Organizations (O) of the node, which access rules can name. Default none. */
   readonly organizations?: readonly string[];
   /**
-   * Validity from now, in days. Default 365, but never longer than that of the authority. With a longer validity, a
-   * stolen key can be used longer.
+   * Validity from now, in days. Default 365, capped at the authority's expiry. A longer validity lets a stolen key be
+   * used for longer.
    */
   readonly days?: number;
   /** Start of the validity. Default five minutes ago, so that peers whose clocks are behind accept the certificate. */
@@ -36,8 +36,8 @@ export interface IssuedCertificate {
 }
 
 /**
- * A certificate authority for development. Its ECDSA P-256 key and its self-signed certificate are the files `ca.key`
- * and `ca.crt` of a directory. Everybody who can read `ca.key` can impersonate any node, so use your own authority in
+ * A certificate authority for development. Its ECDSA P-256 key and self-signed certificate are the files `ca.key` and
+ * `ca.crt` in a directory. Anyone who can read `ca.key` can impersonate any node, so use your own authority in
  * production (see certs/README.md).
  */
 export class DevelopmentCa {
@@ -54,9 +54,8 @@ export class DevelopmentCa {
   }
 
   /**
-   * Loads the authority in `dir`, or creates it if it does not exist. With `replace` it creates a new one in any case,
-   * and nodes no longer accept the certificates of the old one. Several processes may call this at once and get the
-   * same authority.
+   * Loads the authority in `dir`, or creates it if it does not exist. With `replace` it always creates a new one, and
+   * nodes then reject certificates from the old one. Concurrent calls from several processes get the same authority.
    *
    * @throws FlotillaError `CERT_INVALID` or `FILE_UNUSABLE`
    */
@@ -73,7 +72,7 @@ export class DevelopmentCa {
       replaceFile(certFile, fresh.certPem, CERTIFICATE_MODE);
       return fresh;
     }
-    // A certificate without a key belongs to an authority of the user. Do not create a key for it.
+    // A certificate without a key belongs to the user's own authority. Do not create a key for it.
     if (readIfPresent(certFile) === undefined) {
       // The first key file wins. A second process, or a later run after a crash here, makes the certificate for that
       // key.
@@ -149,14 +148,14 @@ export class DevelopmentCa {
     return { certPem, keyPem: keyToPem(key) };
   }
 
-  /** Signs any certificate. Tests use it for invalid ones, which `issue` would not make. */
+  /** Signs an arbitrary certificate. Tests use it for invalid ones, which `issue` would not create. */
   sign(template: CertificateTemplate): Promise<string> {
     return signCertificate(template, { subject: authorityName(this.key), key: this.key });
   }
 }
 
 /**
- * Checks an id for which files are written.
+ * Validates an id that is used in file names.
  *
  * @throws FlotillaError `ID_INVALID`, also for `ca`, whose files belong to the authority
  */
@@ -178,8 +177,8 @@ function keyToPem(key: KeyObject): string {
 }
 
 /**
- * The name of the authority with this key. It depends only on the key, so that a renewed certificate of the authority
- * still fits.
+ * The name of the authority with this key. It depends only on the key, so that issued certificates stay valid when the
+ * authority's certificate is renewed.
  */
 function authorityName(key: KeyObject): string {
   return `Flotilla development CA ${keyIdentifier(key).toString('hex', 0, 4)}`;

@@ -1,6 +1,6 @@
 /**
- * Reads and writes certificate files. Writes are atomic and durable: the text goes to a temporary file, which then gets the final
- * name by a link, if the first writer shall win, or by a rename. Several processes may write at once.
+ * Reads and writes certificate files. Writes are atomic and durable: the text goes to a temporary file, which is then
+ * hard-linked (the first writer wins) or renamed to its final name. Several processes may write concurrently.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, linkSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -86,5 +86,5 @@ function errorCode(error: unknown): string | undefined {
   return error instanceof Error && 'code' in error && typeof error.code === 'string' ? error.code : undefined;
 }
 
-/** How Linux, macOS and Windows reject a hard link on a file system without them, such as exFAT. */
+/** The errors that Linux, macOS and Windows return on a file system without hard links, such as exFAT. */
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'EISDIR'];

@@ -29,13 +29,13 @@ export interface InitCertificatesOptions {
   /** Number of certificates for workers, with the ids `w1`, `w2` and so on. Default 8. */
   readonly workers?: number;
   /**
-   * Number of certificates for clients, with the ids `client`, `client2` and so on. Default 1. With at least one, there is
-   * also that of the client `operator`, which administers the cluster.
+   * Number of client certificates, with the ids `client`, `client2` and so on. Default 1. Unless it is 0, the
+   * certificate `operator`, which administers the cluster, is created too.
    */
   readonly clients?: number;
   /** Validity of node certificates in days. Default 365. */
   readonly days?: number;
-  /** Renews certificates that expire within thirty days or have other hosts. Their keys stay. Default false. */
+  /** Renews certificates that expire within 30 days or name other hosts, keeping their keys. Default false. */
   readonly renew?: boolean;
   /** Replaces everything, including the authority. Nodes with old certificates are then rejected. Default false. */
   readonly force?: boolean;
@@ -148,7 +148,7 @@ function numbered<T>(count: number, make: (n: number) => T): T[] {
   return Array.from({ length: count }, (_, index) => make(index + 1));
 }
 
-/** One line for a terminal, such as `kept     w1.crt (names other hosts; --renew issues it again)`. */
+/** One line for a terminal, such as `kept     w1.crt (names other hosts; --renew reissues it)`. */
 export function formatInitializedFile(result: InitializedFile): string {
   const text = `${result.action.padEnd(8)} ${basename(result.file)}`;
   return result.note === undefined ? text : `${text} (${result.note})`;

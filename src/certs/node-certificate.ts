@@ -31,18 +31,17 @@ export interface NodeCertificateOptions {
 }
 
 /**
- * Finds the certificate of a node that starts. If `DIR/<id>.crt` does not exist and `DIR/ca.key` does, it issues a new
- * one. If the certificate expires within thirty days, it renews it when `ca.key` exists. Several processes may call
- * this at once.
+ * Finds the certificate of a starting node. If `DIR/ca.key` exists, it issues a missing `DIR/<id>.crt` and renews one
+ * that expires within 30 days. Several processes may call this concurrently.
  *
  * @throws FlotillaError `CERT_MISSING` when there is neither a certificate nor an authority to issue it; `CERT_INVALID`
- * when the certificate belongs to another node, has expired, was signed by another authority or does not fit its key;
- * `ID_INVALID`, `FILE_UNUSABLE`
+ *   when the certificate belongs to another node, has expired, was signed by another authority or does not match its
+ *   key; `ID_INVALID`, `FILE_UNUSABLE`
  */
 export async function ensureNodeCertificate(options: NodeCertificateOptions): Promise<NodeCertificateFiles> {
   const { dir, role } = options;
   const files = nodeFiles(dir, certifiableId(options.id));
-  // Only the existence counts here. A node that runs as another user may not read `ca.key`, and needs only its own
+  // Check only for existence. A node that runs as another user may be unable to read `ca.key`, and needs only its own
   // files.
   const issuing = existsSync(caFiles(dir).keyFile);
   if (readIfPresent(files.certFile) === undefined) {
@@ -87,8 +86,8 @@ export function nodeFiles(dir: string, id: string): NodeCertificateFiles {
 }
 
 /**
- * Issues a certificate unless it exists. If several processes do this at once, the first key file wins, and then the
- * first certificate for that key, so the two always fit. Returns whether this call wrote the certificate.
+ * Issues a certificate unless it exists. If several processes do this concurrently, the first key file wins, and then
+ * the first certificate for that key, so the two always match. Returns whether this call wrote the certificate.
  */
 export async function issueOnce(
   ca: DevelopmentCa,
@@ -101,7 +100,7 @@ export async function issueOnce(
   return writeOnce(files.certFile, certPem, CERTIFICATE_MODE);
 }
 
-/** Issues a new certificate for the same key and organizations. A node that reads the files at any moment finds a pair that fits. */
+/** Issues a new certificate for the same key and organizations, so a concurrent reader always finds a matching pair. */
 export async function renew(
   ca: DevelopmentCa,
   files: NodeCertificateFiles,
@@ -113,8 +112,8 @@ export async function renew(
 }
 
 /**
- * Issues a new key and certificate. A node that reads the files between the two writes finds a pair that does not fit,
- * and reads again later.
+ * Issues a new key and certificate. A node that reads the files between the two writes finds a mismatched pair, and
+ * retries later.
  */
 export async function replaceKeyAndCertificate(
   ca: DevelopmentCa,
@@ -127,7 +126,8 @@ export async function replaceKeyAndCertificate(
 }
 
 /**
- * Checks a node's own certificate as its peers would. A peer only closes the connection; this check tells the reason.
+ * Validates a node's own certificate as its peers would. A peer only closes the connection; this check reports the
+ * cause.
  *
  * @throws FlotillaError `CERT_MISSING`, `CERT_INVALID`, `FILE_UNUSABLE`
  */
@@ -160,7 +160,7 @@ export function checkNodeCertificate(
   return certificate;
 }
 
-/** Whether a certificate expires within thirty days. */
+/** Whether a certificate expires within 30 days. */
 export function nearExpiry(certificate: X509Certificate): boolean {
   return Date.parse(certificate.validTo) - Date.now() < RENEW_BEFORE_MS;
 }
@@ -192,17 +192,17 @@ function invalidError(file: string, what: string): FlotillaError {
 }
 
 /**
- * The id of the certificate with which worker `id` starts: its own, or else one that it shares. The certificate of `thumbs` is
- * good for `thumbs-1`, and for `thumbs-*`, where the worker gets a random suffix. Where the authority can issue certificates,
- * a worker with a fixed id gets its own.
+ * The id of the certificate that worker `id` starts with: its own, or else a shared one. The certificate `thumbs` is
+ * valid for `thumbs-1`, and for `thumbs-*`, which gives the worker a random suffix. If the authority can issue
+ * certificates, a worker with a fixed id gets its own.
  */
 export function workerCertificateId(dir: string, id: string): string {
   const shared = id.replace(/-\*$/, '');
   if (shared !== id || existsSync(nodeFiles(dir, id).certFile) || existsSync(caFiles(dir).keyFile)) return shared;
   for (let end = id.lastIndexOf('-'); end > 0; end = id.lastIndexOf('-', end - 1)) {
-    const beginning = id.slice(0, end);
-    const file = join(dir, `${beginning}.crt`);
-    if (existsSync(file) && readCertificate(file).identity?.role === 'worker') return beginning;
+    const prefix = id.slice(0, end);
+    const file = join(dir, `${prefix}.crt`);
+    if (existsSync(file) && readCertificate(file).identity?.role === 'worker') return prefix;
   }
   return id;
 }

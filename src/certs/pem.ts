@@ -1,6 +1,6 @@
 /**
- * Parses PEM (RFC 7468) as it arrives from editors, YAML and environment variables: with any text around the blocks, any indentation,
- * and line ends that are missing or written as `\n`.
+ * Parses PEM (RFC 7468) as it arrives from editors, YAML and environment variables: with any text around the blocks,
+ * any indentation, and line endings that are missing or written as `\n`.
  */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { FlotillaError } from '../base/index.js';
@@ -35,7 +35,7 @@ export const PEM_FORMAT: TextFormat = {
 
 interface Block {
   readonly label: string;
-  /** `undefined` if the block has no end. */
+  /** `undefined` if the block has no END line. */
   readonly body: string | undefined;
   /** File and line. */
   readonly where: () => string;

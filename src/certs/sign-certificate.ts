@@ -7,7 +7,7 @@ import { createHash, createPublicKey, type KeyObject, randomBytes, webcrypto } f
 import type { SubjectName } from './subject-names.js';
 
 export interface CertificateTemplate {
-  /** Common name with 1 to 64 characters. It is only for people to read; no node checks it. */
+  /** Common name of 1 to 64 characters. It is informational; no node checks it. */
   readonly subject: string;
   /** Organizations (O) of the subject. Default none. */
   readonly organizations?: readonly string[];
@@ -51,7 +51,7 @@ export function keyIdentifier(key: KeyObject): Buffer {
 
 type Library = typeof import('@peculiar/x509');
 
-/** Loads the library for certificates. It takes 0.1 s and 24 MB, so it is loaded only when a certificate is issued. */
+/** Loads the X.509 library. It takes 0.1 s and 24 MB, so it is loaded only when a certificate is issued. */
 async function loadLibrary(): Promise<Library> {
   // The library needs this polyfill for its decorators, but does not import it.
   await import('reflect-metadata');

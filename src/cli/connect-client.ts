@@ -10,10 +10,11 @@ import { type ConnectFlags, optionsOf } from './input/shared-options.js';
 import { createLogger } from './serving/logging.js';
 
 /**
- * Runs `use` with a client of the cluster of `--connect`, and closes the client afterwards. It has the certificate of the
- * client `--as` from the directory `--certs`.
+ * Runs `use` with a client of the `--connect` cluster, then closes the client. It authenticates with the `--as`
+ * certificate from the `--certs` directory.
  *
- * @throws everything that `ClusterClient.connect`, `ensureNodeCertificate` and `use` throw; `CONNECT_FAILED` says what to do
+ * @throws everything that `ClusterClient.connect`, `ensureNodeCertificate` and `use` throw; `CONNECT_FAILED` includes a
+ *   hint
  */
 export async function withClient<T>(
   flags: ConnectFlags,
@@ -30,9 +31,9 @@ export async function withClient<T>(
 }
 
 /**
- * Runs `use` with a client of the directors of `--connect`, and closes the client afterwards. It needs no leader.
+ * Runs `use` with a client of the `--connect` directors, then closes the client. Works without a leader.
  *
- * @throws everything that `use` throws; `CONNECT_FAILED` says what to do
+ * @throws everything that `use` throws; `CONNECT_FAILED` includes a hint
  */
 export async function withDirectors<T>(
   flags: ConnectFlags,
@@ -64,7 +65,7 @@ async function optionsFor(flags: ConnectFlags) {
   return { ...config, directors: flags.connect, tls, logger };
 }
 
-/** The operator may do everything. Machines without its certificate can still do what clients may. */
+/** Prefers the operator, which has all permissions. Machines without its certificate fall back to `client`. */
 function defaultClient(certs: string): string {
   const isThere = (file: string): boolean => canRead(join(certs, file));
   return isThere(`${OPERATOR}.key`) || isThere('ca.key') || !isThere('client.key') ? OPERATOR : 'client';
@@ -86,14 +87,14 @@ function withHint(error: unknown): unknown {
   return RpcError.of('CONNECT_FAILED', `${error.message}; ${hint}`, { cause: error });
 }
 
-/** Asks all directors about themselves, and all nodes what they do. Without an answer, the lists of nodes are empty. */
+/** Collects the status of all directors and the activity of all nodes. The node lists are empty if that query fails. */
 export async function surveyCluster(directors: DirectorClient) {
   const survey = await askDirectors(directors, GRACE_MS.all);
   const members = await directors.members({ timeoutMs: MEMBERS_MS }).catch(() => []);
   return { survey, members, reports: await directors.reports(members, { timeoutMs: MEMBERS_MS }) };
 }
 
-/** Runs `use` with the administration of the cluster, at any director that answers. */
+/** Runs `use` with a `ClusterAdmin` for any director that answers. */
 export async function withAdmin<T>(flags: ConnectFlags, use: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
   return await withDirectors(flags, async (client) => {
     const { address } = directorFor(await askDirectors(client, GRACE_MS.any), undefined);

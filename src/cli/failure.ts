@@ -10,7 +10,7 @@ export class UsageError extends Error {
   override readonly name = 'UsageError';
 }
 
-/** A failure of the command itself, without an error of the library: exit code 1. */
+/** A failure of the command itself rather than of the library: exit code 1. */
 export class CommandFailure extends Error {
   override readonly name = 'CommandFailure';
   /** Lets scripts recognise the failure, such as `KEY_MISSING`. */
@@ -62,9 +62,9 @@ function errorText(error: unknown): string {
 }
 
 function hintFor({ reason, message }: RpcError): string {
-  // The peer tells the cause in its own words (`reasonToDisconnect`, `validityTrouble`).
+  // The peer reports the cause only in the message (`reasonToDisconnect`, `validityTrouble`).
   if (reason === 'UNAUTHENTICATED' && message.includes('on the deny list')) return DENIED_HINT;
-  // A handler has passed on the error of its own call, so another certificate of the caller would not help.
+  // A handler propagated the error of its own call, so a different caller certificate would not help.
   if (reason === 'FORBIDDEN' && message.startsWith('worker ')) return '';
   return HINTS[reason] ?? '';
 }
@@ -80,7 +80,7 @@ function oneLine(text: string): string {
 /** Waits for a command to end. `work` resolves to the exit code of the process. */
 export type Finish = (work: Promise<number>) => Promise<void>;
 
-/** Advice for command line users, appended to messages that the library also gives to programs. */
+/** Hints for command-line users, appended to the library's error messages. */
 const HINTS: Readonly<Record<string, string>> = {
   NO_WORKER: '; see `flotilla members`',
   NO_LEADER: '; see `flotilla status`',

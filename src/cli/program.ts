@@ -23,8 +23,8 @@ import { addWorker } from './commands/worker.js';
 import type { Finish } from './failure.js';
 
 /**
- * The parser of the command line. It starts the command that was given and hands its promise to `finish`. For wrong
- * usage it throws a `CommanderError`.
+ * Creates the command-line parser. It starts the given command and passes its promise to `finish`. Usage errors throw a
+ * `CommanderError`.
  */
 export function createProgram(finish: Finish): Command {
   const program = new Command('flotilla')

@@ -2,7 +2,7 @@ import type { NodeHistory } from '../node/index.js';
 import type { NodeAnswer } from './node-answers.js';
 import type { ClusterHistory, TrafficColumn, WorkerHistory } from './snapshot.js';
 
-/** Lays the last hours of all nodes side by side. */
+/** Aligns the last hour of all nodes on one time axis. */
 export function buildHistory(answers: readonly NodeAnswer[], nowMs: number, wallMs: number): ClusterHistory {
   const known = answers.flatMap(({ member, activity, answeredMs = nowMs }) => {
     if (activity === undefined) return [];
@@ -63,7 +63,7 @@ function perSecond(count = 0): number {
   return (count * 1_000) / STEP_MS;
 }
 
-/** Three digits are enough for a chart, and make the message short. */
+/** Three significant digits are enough for a chart, and keep the message small. */
 function rounded(value: number): number {
   return Number(value.toPrecision(3));
 }

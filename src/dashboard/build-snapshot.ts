@@ -24,7 +24,7 @@ import type {
 } from './snapshot.js';
 import type { DashboardSource } from './source.js';
 
-/** Makes what the page shows from the last answers of all nodes. */
+/** Builds the page's data from the latest answers of all nodes. */
 export function buildSnapshot(
   source: DashboardSource,
   answers: readonly NodeAnswer[],
@@ -55,7 +55,7 @@ export function buildSnapshot(
   };
 }
 
-/** What directors saw, and what clients told any of them. */
+/** Merges this director's events with the ejections that clients reported to any director. */
 function eventsOf(events: readonly EventView[], answers: readonly NodeAnswer[]): EventView[] {
   const ejections = answers.flatMap(({ status, member }) =>
     (status?.ejections ?? []).map(({ worker, client, atMs }, at): EventView => {
@@ -70,7 +70,7 @@ function isSilent({ answeredMs, error }: NodeAnswer, nowMs: number): boolean {
   return answeredMs === undefined ? error !== undefined : nowMs - answeredMs > SILENT_MS;
 }
 
-/** The same questions that `flotilla status` asks, so that both come to the same verdict. */
+/** The same survey that `flotilla status` uses, so that both reach the same verdict. */
 function surveyOf(answers: readonly NodeAnswer[], nowMs: number): Survey {
   const directors = answers.filter(({ member }) => member.role === 'director');
   return {
@@ -150,8 +150,8 @@ function ratesOf({ stats }: NodeActivity, previous: NodeActivity | undefined) {
 }
 
 /**
- * The round trips between directors, the first workers, and nodes with a cut link. All pairs of a large cluster would be too many.
- * The better of the two directions counts, because a busy node measures its own delay, too.
+ * Round-trip times among the directors, the first workers, and nodes with a broken link; a large cluster has too many
+ * pairs to show all. The faster direction is used, because a busy node's measurement includes its own delay.
  */
 function pathsOf(all: readonly (NodeReport & { readonly activity: NodeActivity })[]): PathView[] {
   const pairs = cutPairs(all).slice(0, CUT_PAIRS_MAX);
@@ -175,7 +175,7 @@ function pathsOf(all: readonly (NodeReport & { readonly activity: NodeActivity }
   );
 }
 
-/** Methods that workers serve, that were called in the last minutes, or that clients miss. */
+/** Methods that workers serve, that were called in the last few minutes, or that clients call but no worker serves. */
 function methodsOf(
   answers: readonly NodeAnswer[],
   reports: readonly { readonly activity: NodeActivity }[],
@@ -207,7 +207,7 @@ function methodsOf(
     .slice(0, METHODS_MAX);
 }
 
-/** The Raft groups, each as its leader sees it, with what the members say about themselves. */
+/** The Raft groups, each as its leader sees it, with the members' own reports. */
 function groupsOf(answers: readonly NodeAnswer[]): GroupView[] {
   return reportsByGroup(answers).map((reports) => {
     const { id, name, term, leader, commitIndex, members, lastIndex } = reports[0].group;
@@ -232,7 +232,7 @@ function durationsOf(answers: readonly NodeAnswer[], node: string, name: string)
   return Object.fromEntries(own.map(({ work, durations: { p50Ms, p99Ms } }) => [work, { p50Ms, p99Ms }]));
 }
 
-/** Nodes are asked every two seconds. */
+/** Nodes are polled every 2 seconds. */
 const SILENT_MS = 6_000;
 const EVENTS_MAX = 100;
 const NODES_MAX = 200;

@@ -10,20 +10,22 @@ import type { MetadataAccess } from './snapshot.js';
 import type { DashboardSource } from './source.js';
 
 /**
- * The dashboard of a director's HTTP endpoint: the files of the page, a stream of what the cluster does, and requests about keys.
- * It asks the other nodes only while somebody looks.
+ * The dashboard on a director's HTTP endpoint: static files, a stream of cluster updates, and key requests. It polls
+ * the other nodes only while a browser is connected.
  */
 export class Dashboard implements HttpPages {
   private readonly source: DashboardSource;
   private readonly metadataAccess: MetadataAccess;
   private readonly answers: NodeAnswers;
-  private readonly followers = new Map<ServerResponse, Follower>();
+  private readonly subscribers = new Map<ServerResponse, Subscriber>();
   private timer: Timer | undefined;
   private isRunning = false;
   private isClosed = false;
   private historyMs = Number.NEGATIVE_INFINITY;
 
-  /** @param metadataAccess what all who may read the endpoint may do with the metadata; certificates limit it further */
+  /**
+   * @param metadataAccess the metadata access of everyone who may read the endpoint; certificates restrict it further
+   */
   constructor(source: DashboardSource, metadataAccess: MetadataAccess) {
     this.source = source;
     this.metadataAccess = metadataAccess;
@@ -41,7 +43,7 @@ export class Dashboard implements HttpPages {
   async answer(request: IncomingMessage, response: ServerResponse, path: string): Promise<void> {
     try {
       if (isAsset(path)) sendAsset(request, response, assetAt(path));
-      else if (path === LIVE) this.follow(request, response);
+      else if (path === LIVE) this.subscribe(request, response);
       else await this.answerKeys(request, response, path);
     } catch (thrown) {
       const error = RpcError.from(thrown);
@@ -53,21 +55,21 @@ export class Dashboard implements HttpPages {
     }
   }
 
-  /** Ends the streams of those whose certificate has expired or was revoked. */
+  /** Closes the streams of clients whose certificate has expired or been revoked. */
   endDenied(): void {
-    for (const [response, { reader }] of this.followers) if (!reader.isAccepted()) response.destroy();
+    for (const [response, { reader }] of this.subscribers) if (!reader.isAccepted()) response.destroy();
   }
 
   close(): void {
     this.isClosed = true;
     this.timer?.cancel();
-    for (const response of this.followers.keys()) response.destroy();
-    this.followers.clear();
+    for (const response of this.subscribers.keys()) response.destroy();
+    this.subscribers.clear();
   }
 
-  /** @throws FlotillaError `OPTION_INVALID` when too many look already */
-  private follow(request: IncomingMessage, response: ServerResponse): void {
-    if (this.followers.size >= READERS_MAX) {
+  /** @throws FlotillaError `OPTION_INVALID` when too many browsers are connected */
+  private subscribe(request: IncomingMessage, response: ServerResponse): void {
+    if (this.subscribers.size >= READERS_MAX) {
       throw new FlotillaError(
         'OPTION_INVALID',
         `${READERS_MAX} browsers are already connected to this director; close some`,
@@ -75,17 +77,17 @@ export class Dashboard implements HttpPages {
     }
     const type = 'text/event-stream; charset=utf-8';
     response.writeHead(200, { ...HEADERS, 'content-type': type, 'cache-control': 'no-store' });
-    this.followers.set(response, { reader: this.readerOf(request), skipped: 0 });
-    response.on('close', () => this.followers.delete(response));
+    this.subscribers.set(response, { reader: this.readerOf(request), skipped: 0 });
+    response.on('close', () => this.subscribers.delete(response));
     this.historyMs = Number.NEGATIVE_INFINITY;
     if (this.isRunning) return;
     this.isRunning = true;
     void this.run();
   }
 
-  /** One round: asks the nodes, and tells the browsers. */
+  /** One round: polls the nodes and updates the browsers. */
   private async run(): Promise<void> {
-    const { source, followers } = this;
+    const { source, subscribers } = this;
     const { clock, logger } = source;
     const startedMs = clock.nowMs();
     try {
@@ -97,16 +99,16 @@ export class Dashboard implements HttpPages {
       const history = isHistoryDue ? buildHistory(answers, nowMs, clock.wallMs()) : undefined;
       if (isHistoryDue) this.historyMs = nowMs;
       this.endDenied();
-      for (const [response, follower] of followers) {
+      for (const [response, subscriber] of subscribers) {
         if (response.destroyed) continue;
-        const metadata = accessOf(follower.reader);
-        sendEvent(response, follower, 'snapshot', { ...snapshot, metadata });
-        if (history !== undefined) sendEvent(response, follower, 'history', history);
+        const metadata = accessOf(subscriber.reader);
+        sendEvent(response, subscriber, 'snapshot', { ...snapshot, metadata });
+        if (history !== undefined) sendEvent(response, subscriber, 'history', history);
       }
     } catch (error) {
       logger.warn({ error }, 'the dashboard could not be updated');
     }
-    if (followers.size === 0 || this.isClosed) {
+    if (subscribers.size === 0 || this.isClosed) {
       this.isRunning = false;
       return;
     }
@@ -138,7 +140,7 @@ export class Dashboard implements HttpPages {
     sendJson(response, 200, {});
   }
 
-  /** What the sender of a request may do. With a client certificate, its rights in the cluster count as well. */
+  /** The permissions of a request's sender. A client certificate also restricts them to its cluster permissions. */
   private readerOf(request: IncomingMessage): Reader {
     const certificate = certificateOf(request)?.raw;
     const holder = certificate === undefined ? undefined : this.source.holderOf(certificate);
@@ -156,7 +158,7 @@ export class Dashboard implements HttpPages {
 }
 
 interface Reader extends KeyReader {
-  /** Whether the reader's certificate is still good. Those without one have shown a token, or are on the same machine. */
+  /** Whether the reader's certificate is still valid. Readers without one have presented a token, or are local. */
   isAccepted(): boolean;
 }
 
@@ -181,17 +183,17 @@ interface Asset {
 }
 
 /**
- * Whether a path is one of the page's files. They are the same for every cluster and tell nothing about it, so anybody who reaches
- * the endpoint may read them.
+ * Whether a path is one of the page's static files. They reveal nothing about the cluster, so anyone who can reach the
+ * endpoint may read them.
  */
 function isAsset(path: string): boolean {
   return Object.hasOwn(FILES, path);
 }
 
 /**
- * Reads a file of the page; only the first time from the disk.
+ * Returns a static file, cached after the first read.
  *
- * @throws RpcError `CLOSED` when the files were left behind, as by a bundler
+ * @throws RpcError `CLOSED` when the files are missing, for example after bundling
  */
 function assetAt(path: string): Asset {
   const { file, type } = FILES[path] ?? { file: '', type: '' };
@@ -208,22 +210,22 @@ function assetAt(path: string): Asset {
   return asset;
 }
 
-/** A browser that looks at the dashboard. It gets server-sent events as fast as it reads them. */
-interface Follower {
+/** A browser connected to the dashboard. It receives server-sent events as fast as it reads them. */
+interface Subscriber {
   /** Its permissions are checked again for each event, because they may change. */
   readonly reader: Reader;
-  /** Events in a row that were left out. */
+  /** The number of consecutive skipped events. */
   skipped: number;
 }
 
-/** Sends an event to one browser, or leaves it out while the browser has not read the last ones. */
-function sendEvent(response: ServerResponse, follower: Follower, event: string, data: unknown): void {
+/** Sends an event to one browser, or skips it while the connection is under backpressure. */
+function sendEvent(response: ServerResponse, subscriber: Subscriber, event: string, data: unknown): void {
   if (response.writableNeedDrain) {
-    follower.skipped += 1;
-    if (follower.skipped > SKIPPED_MAX) response.destroy();
+    subscriber.skipped += 1;
+    if (subscriber.skipped > SKIPPED_MAX) response.destroy();
     return;
   }
-  follower.skipped = 0;
+  subscriber.skipped = 0;
   response.write(`event: ${event}\ndata: ${JSON.stringify(data)}\n\n`);
 }
 
@@ -241,7 +243,7 @@ const KEY = '/dashboard/key';
 const ROUND_MS = 2_000;
 const PAUSE_MS_MIN = 500;
 const HISTORY_MS = 15_000;
-/** The browser loads nothing from elsewhere, and runs and shows nothing that is not in these files. */
+/** The browser may load and run only these files. */
 const PAGE_HEADERS = {
   'content-security-policy': [
     "default-src 'none'",
@@ -266,5 +268,7 @@ const FILES: Readonly<Record<string, { readonly file: string; readonly type: str
 };
 const loaded = new Map<string, Asset>();
 const READERS_MAX = 16;
-/** A browser that reads nothing for this many events is disconnected. It connects again by itself if it still lives. */
+/**
+ * A browser that reads nothing for this many events is disconnected. If it is still alive, it reconnects automatically.
+ */
 const SKIPPED_MAX = 15;

@@ -1,6 +1,6 @@
 import type { EventType, EventView } from './snapshot.js';
 
-/** The last events of the cluster, as one director has seen them since its start. */
+/** The most recent cluster events that one director has seen since it started. */
 export class EventFeed {
   private readonly wallMs: () => number;
   private readonly onAdded: () => void;

@@ -4,15 +4,15 @@ import { LIMITS, RpcError } from '../base/index.js';
 import type { Metadata, MetadataEntry } from '../metadata/index.js';
 import type { KeysPage, KeyView } from './snapshot.js';
 
-/** Who asks, and what that one may do. */
+/** The key permissions of a request's sender. */
 export interface KeyReader {
   mayRead(key: string): boolean;
   mayWrite(key: string): boolean;
 }
 
 /**
- * Reads a page of keys that begin with `prefix`, after the key `after`. Any director answers from its own copy, so this also works
- * without a leader. Keys that the reader may not see are left out.
+ * Reads a page of keys that begin with `prefix`, after the key `after`. The director reads its local replica, so this
+ * also works without a leader. Keys that the reader may not see are omitted.
  *
  * @throws RpcError `FORBIDDEN` when the reader may see no keys at all
  */
@@ -20,7 +20,7 @@ export async function listKeys(metadata: Metadata, reader: KeyReader, query: URL
   if (!reader.mayRead('')) throw forbidden('read', 'no permission to read keys: see --http-metadata');
   const prefix = query.get('prefix') ?? '';
   const after = query.get('after');
-  // The range ends where no key can begin with the prefix any more.
+  // The range ends after the last possible key with this prefix.
   const to = prefix === '' ? undefined : `${prefix}\u{10FFFF}`;
   let from = after === null ? prefix || FIRST_KEY : `${after}\u0000`;
   for (let page = 1; ; page += 1) {
@@ -56,8 +56,8 @@ export async function changeKey(
   }
   if (request.method === 'DELETE') await metadata.delete(key, { timeoutMs: TIMEOUT_MS });
   else await metadata.put(key, await bodyOf(request), { timeoutMs: TIMEOUT_MS });
-  // Whoever has changed a key lists the keys next, from this director's own copy. This read waits until that has the change.
-  // The key is changed even if the read fails.
+  // The page next lists the keys from this director's replica. This read waits until the replica has applied the
+  // change. The key is changed even if the read fails.
   await metadata.get(key, { timeoutMs: TIMEOUT_MS }).catch(() => undefined);
 }
 
@@ -91,14 +91,14 @@ async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** The cluster's own records, with its keys. Nobody may see them. */
+/** The cluster's internal records, including its secret keys. No one may see them. */
 function isReserved(key: string): boolean {
   return key.startsWith('\u0000');
 }
 
 const FIRST_KEY = '\u0001';
 const PAGE_KEYS = 100;
-/** How far one request looks for a key that its sender may see. */
+/** The maximum number of pages that one request scans for a key that its sender may see. */
 const PAGES_MAX = 20;
 const PREVIEW_BYTES = 160;
 const VALUE_BYTES = 64 * 1_024;

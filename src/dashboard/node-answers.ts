@@ -4,26 +4,26 @@ import { decodeNodeActivity, type NodeActivity, NodeService } from '../node/inde
 import { type ChannelTarget, methodRef } from '../rpc/index.js';
 import type { DashboardSource } from './source.js';
 
-/** What a node has answered last. */
+/** A node's latest answer. */
 export interface NodeAnswer {
   readonly member: ClusterMember;
-  /** When it was asked last. */
+  /** When it was last polled. */
   askedMs: number;
   isAsked: boolean;
-  /** When it has answered last; `undefined` before the first time. */
+  /** When it last answered; `undefined` until the first answer. */
   answeredMs: number | undefined;
   activity: NodeActivity | undefined;
-  /** The answer before, for rates. */
+  /** The previous answer, for computing rates. */
   previous: NodeActivity | undefined;
   /** Only directors have one. */
   status: ClusterStatus | undefined;
-  /** Why the last question had no answer. */
+  /** Why the last request failed. */
   error: RpcError | undefined;
 }
 
 /**
- * Asks the nodes of the cluster again and again what they do. A node that does not answer holds nobody up: the others are asked
- * on, and its last answer stays for a while.
+ * Polls the cluster's nodes for their activity. An unresponsive node does not block the others, and its last answer is
+ * kept for a while.
  */
 export class NodeAnswers {
   private readonly source: DashboardSource;
@@ -34,12 +34,12 @@ export class NodeAnswers {
     this.source = source;
   }
 
-  /** The answers of all present members, in their order. */
+  /** The answers of all current members, in member order. */
   list(): NodeAnswer[] {
     return [...this.answers.values()];
   }
 
-  /** Asks the nodes that were not asked for the longest time, and waits for their answers a moment. */
+  /** Polls the least recently polled nodes, and waits briefly for their answers. */
   async refresh(): Promise<void> {
     const members = this.source.members();
     const present = new Map(members.map((member) => [`${member.role} ${member.id} ${member.address}`, member]));
@@ -56,7 +56,7 @@ export class NodeAnswers {
       .slice(0, Math.max(0, ASKED_MAX - this.running));
     const isFirst = due.some(({ answeredMs, error }) => answeredMs === undefined && error === undefined);
     const asking = Promise.all(due.map((answer) => this.ask(answer, nowMs)));
-    await Promise.race([asking, pause(this.source.clock, isFirst ? TIMEOUT_MS : PATIENCE_MS)]);
+    await Promise.race([asking, pause(this.source.clock, isFirst ? TIMEOUT_MS : GRACE_MS)]);
   }
 
   private async ask(answer: NodeAnswer, nowMs: number): Promise<void> {
@@ -105,7 +105,7 @@ function accept(
   Object.assign(answer, { answeredMs: nowMs, activity, status, error: undefined });
 }
 
-/** A node of an older version answers that it does not know the method. It is alive, but has nothing to show. */
+/** An older node reports that the method is unknown. It is alive, but has no activity to show. */
 function unlessOlder(thrown: unknown): undefined {
   const error = RpcError.from(thrown);
   if (error.reason !== 'METHOD_UNKNOWN') throw error;
@@ -114,7 +114,7 @@ function unlessOlder(thrown: unknown): undefined {
 const ACTIVITY = methodRef(NodeService, 'activity');
 const STATUS = methodRef(ClusterService, 'status');
 const TIMEOUT_MS = 1_500;
-/** How long the page waits for answers that are late, before it shows the others. */
-const PATIENCE_MS = 250;
-/** Questions at the same time. With more nodes each is asked less often. */
+/** How long to wait for late answers before showing the others. */
+const GRACE_MS = 250;
+/** The maximum number of concurrent polls. In a larger cluster each node is polled less often. */
 const ASKED_MAX = 64;

@@ -1,6 +1,6 @@
 /**
- * What the dashboard shows. The director builds it, and the page in the browser uses the same types, so this file must not import
- * anything that a browser does not have.
+ * The dashboard's data. The director builds it and the browser page uses the same types, so this file must not import
+ * anything that browsers lack.
  */
 
 export interface ClusterSnapshot {
@@ -9,7 +9,7 @@ export interface ClusterSnapshot {
   /** The director that sent this. */
   readonly director: string;
   readonly version: string;
-  /** Missing while the director founds or joins its cluster. */
+  /** Missing while the director bootstraps or joins its cluster. */
   readonly clusterId?: string | undefined;
   readonly verdict: Verdict;
   /** Which nodes use which QUIC engine, in one line. */
@@ -31,7 +31,7 @@ export interface ClusterSnapshot {
 
 export type MetadataAccess = 'none' | 'read' | 'write';
 
-/** The answer to the first question: is the cluster well and, if not, what is to be done? */
+/** Whether the cluster is healthy and, if not, what to do. */
 export interface Verdict {
   readonly state: 'well' | 'degraded' | 'down';
   /** One line without the state: the worst problem, or the number of nodes. */
@@ -46,9 +46,12 @@ export interface NodeView {
   readonly address: string;
   readonly version?: string | undefined;
   readonly tags: Readonly<Record<string, string>>;
-  /** `silent` when it did not answer this director; `starved` when its event loop is late; the others are what the directors and the failure detector say. */
+  /**
+   * `well` means healthy; `silent` that it did not answer this director; `starved` that its event-loop delay is high.
+   * The other states come from the directors and the failure detector.
+   */
   readonly state: 'well' | 'draining' | 'starved' | 'suspected' | 'failed' | 'silent';
-  /** Leads the metadata group. */
+  /** Whether it is the leader of the metadata group. */
   readonly isLeader: boolean;
   readonly uptimeMs?: number | undefined;
   /** Calls of the classes `data` and `bulk`. Missing before the second answer of the node. */
@@ -57,14 +60,14 @@ export interface NodeView {
   readonly inFlight?: number | undefined;
   readonly p50Ms?: number | undefined;
   readonly p99Ms?: number | undefined;
-  /** The share of the last 15 seconds in which the event loop was busy. */
+  /** Event-loop utilization over the last 15 seconds. */
   readonly load?: number | undefined;
-  /** The longest delay of the event loop in the last seconds. */
+  /** The maximum event-loop delay in the last few seconds. */
   readonly delayMs?: number | undefined;
   readonly certificateNotAfterMs?: number | undefined;
 }
 
-/** The path between two nodes. Each pair is there once. */
+/** The path between two nodes. Each pair appears once. */
 export interface PathView {
   readonly from: string;
   readonly to: string;
@@ -77,7 +80,7 @@ export interface MethodView {
   readonly name: string;
   /** The number of active workers that serve it. */
   readonly workers: number;
-  /** Calls of the last minutes, at all workers. */
+  /** Calls in the last few minutes, across all workers. */
   readonly calls: number;
   readonly failed: number;
   readonly p50Ms?: number | undefined;
@@ -107,15 +110,15 @@ export interface GroupView {
 export interface GroupMemberView {
   readonly node: string;
   readonly role: string;
-  /** Entries of the leader's log that the member does not have yet. Missing while nobody knows. */
+  /** Entries of the leader's log that the member does not have yet. Missing if unknown. */
   readonly lag?: number | undefined;
   readonly isDiskFull: boolean;
-  /** How long its work took in the last minutes, by kind: `write`, `proposal`, `apply`, `snapshot`. */
+  /** Latencies over the last few minutes, by kind of work: `write`, `proposal`, `apply`, `snapshot`. */
   readonly durations: Readonly<Record<string, { readonly p50Ms: number; readonly p99Ms: number }>>;
 }
 
 export interface EventView {
-  /** Differs from that of every other event. */
+  /** Unique among events. */
   readonly id: string;
   readonly atMs: number;
   readonly type: EventType;
@@ -135,7 +138,7 @@ export type EventType =
   | 'rotated'
   | 'partition';
 
-/** The last hour, as columns for charts. Values of the same place belong to the same time at all nodes. */
+/** The last hour, as columns for charts. The same index means the same time in every column. */
 export interface ClusterHistory {
   readonly stepMs: number;
   /** The wall-clock time of the last values. */
@@ -148,7 +151,7 @@ export interface ClusterHistory {
 
 export type TrafficColumn = 'control' | 'data' | 'bulk' | 'controlBytes' | 'dataBytes' | 'bulkBytes';
 
-/** Missing values are `null`: the worker did not run yet. */
+/** Missing values are `null`: the worker was not running yet. */
 export interface WorkerHistory {
   readonly callsPerS: readonly (number | null)[];
   readonly failuresPerS: readonly (number | null)[];
@@ -160,13 +163,13 @@ export interface WorkerHistory {
 export interface KeysPage {
   readonly revision: number;
   readonly keys: readonly KeyView[];
-  /** Continue behind the last key. */
+  /** Whether more keys follow the last one. */
   readonly more: boolean;
 }
 
 export interface KeyView {
   readonly key: string;
-  /** The value as text, or its bytes in base64 when they are no text. Cut after 64 KiB. */
+  /** The value as text, or in base64 if it is not UTF-8. Truncated at 64 KiB. */
   readonly value: string;
   readonly encoding: 'text' | 'base64';
   readonly sizeBytes: number;

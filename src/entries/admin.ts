@@ -1,4 +1,4 @@
-/** The export `flotilla-rpc/admin`: what operators do to a cluster. Status, access rules, backups, recovery and log repair. */
+/** The export `flotilla-rpc/admin`: cluster status, access rules, backups, recovery and log repair. */
 export { type AccessRule, AccessRules, type DeniedCertificate, type KeyLimitUse, OPERATOR } from '../access/index.js';
 export {
   type AdminOptions,

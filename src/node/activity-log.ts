@@ -14,7 +14,7 @@ export interface ActivitySources {
   /** How long the event loop of the process has been busy since its start, in milliseconds. */
   readonly busyMs?: (() => number) | undefined;
   readonly paths?: (() => readonly NodePath[]) | undefined;
-  /** The durations of Raft groups, of which each has a name and a kind of work. */
+  /** Latency histograms of Raft groups, by group name and kind of work. */
   readonly groups?: (() => readonly GroupWork[]) | undefined;
 }
 
@@ -27,8 +27,8 @@ export interface GroupWork {
 type Column = Exclude<keyof NodeHistory, 'stepMs' | 'ageMs'>;
 
 /**
- * Remembers what a node has done in the last hour, in 240 steps of 15 seconds. Calls cost nothing more for it: a timer reads
- * the counters that exist anyway. It takes about 20 kB, and some more for each method that is called.
+ * Records a node's activity over the last hour, in 240 steps of 15 seconds. It adds no cost per call: a timer samples
+ * existing counters. It uses about 20 kB, plus a little for each method that is called.
  */
 export class ActivityLog {
   private readonly sources: ActivitySources;
@@ -198,13 +198,14 @@ const COLUMNS = [
 const STEP_MS = 15_000;
 /** One hour. */
 const STEPS_MAX = 240;
-/** Latencies of methods are those of the last five to ten minutes. */
+/** Method latencies cover the last 5 to 10 minutes. */
 const WINDOW_STEPS = 20;
 const METHODS_MAX = 2_048;
 const PATHS_MAX = 256;
 
 /**
- * Tells histograms that grow for ever apart from what they had one or two windows ago. It copies them only when a window ends.
+ * Derives recent latencies from cumulative histograms, by subtracting their state of one or two windows ago. It saves
+ * that state only when a window ends.
  */
 class RecentLatencies<T extends { readonly latency: LatencyHistogram }> {
   private readonly keyOf: (item: T) => string;
@@ -215,7 +216,7 @@ class RecentLatencies<T extends { readonly latency: LatencyHistogram }> {
     this.keyOf = keyOf;
   }
 
-  /** Returns what was added since the start of the window before the present one. Those without any are left out. */
+  /** Returns the samples added since the start of the previous window. Items without new samples are omitted. */
   since(items: readonly T[]): { readonly of: T; readonly latency: LatencyHistogram }[] {
     return items.flatMap((of) => {
       const latency = copyOf(of.latency);

@@ -9,7 +9,7 @@ const column = v.pipe(v.array(number), v.maxLength(240), v.readonly());
 const historySchema = v.object({
   /** The time between two values of a column. */
   stepMs: v.pipe(number, v.minValue(1)),
-  /** How long ago the last values were taken. */
+  /** The age of the latest values. */
   ageMs: number,
   /** Calls that began within each step, by class. */
   control: column,
@@ -20,9 +20,9 @@ const historySchema = v.object({
   /** Handler times of the same calls. */
   p50Ms: column,
   p99Ms: column,
-  /** The share of each step in which the event loop was busy, from 0 to 1. */
+  /** Event-loop utilization in each step, from 0 to 1. */
   load: column,
-  /** The longest delay of the event loop. */
+  /** The maximum event-loop delay. */
   delayMs: column,
   /** Bytes that the node sent and received within each step, by class. */
   controlBytes: column,
@@ -35,7 +35,7 @@ const bucketsSchema = v.pipe(v.array(number), v.maxLength(256), v.readonly());
 const methodSchema = v.object({
   method: v.pipe(v.string(), v.maxLength(255)),
   failed: number,
-  /** Handler times of the calls that succeeded, and of those that failed: pairs of a bucket and its count. */
+  /** Handler times of both successful and failed calls, as pairs of a bucket and its count. */
   buckets: bucketsSchema,
 });
 
@@ -59,15 +59,15 @@ const activitySchema = v.object({
   /** See `TransportStatus`. Missing before 0.3.0. */
   transport: v.optional(transportSchema),
   history: historySchema,
-  /** What has been called in the last minutes. */
+  /** The methods called in the last few minutes. */
   methods: v.pipe(v.array(methodSchema), v.maxLength(2_048), v.readonly()),
-  /** How long the work of a director's Raft groups took in the last minutes, by group and kind of work. */
+  /** Latencies of a director's Raft groups in the last few minutes, by group and kind of work. */
   groups: v.pipe(
     v.array(v.object({ group: v.pipe(v.string(), v.maxLength(255)), work: id, durations: durationsSchema })),
     v.maxLength(1_024),
     v.readonly(),
   ),
-  /** The round trips to other nodes, and how many probes in a row each has not answered directly. */
+  /** Round-trip times to other nodes, and the number of consecutive direct probes that each has missed. */
   paths: v.pipe(
     v.array(v.object({ to: id, roundTripMs: v.optional(number), missed: number })),
     v.maxLength(256),
@@ -75,12 +75,12 @@ const activitySchema = v.object({
   ),
 });
 
-/** What a node has done in the last hour. The dashboard shows it. */
+/** A node's activity over the last hour, as shown by the dashboard. */
 export type NodeActivity = v.InferOutput<typeof activitySchema>;
 export type NodeHistory = NodeActivity['history'];
 export type NodePath = NodeActivity['paths'][number];
 
-/** Checks the activity that a node sent. @throws RpcError `PEER_VIOLATION` */
+/** Validates a node's activity report. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeActivity(reply: unknown): NodeActivity {
   const result = v.safeParse(activitySchema, reply, { abortEarly: true });
   if (result.success) return result.output;

@@ -1,4 +1,4 @@
-/** The addresses of a node: where it listens by default, and warnings about addresses with which others cannot reach it. */
+/** A node's default listen address, and warnings about addresses at which other nodes cannot reach it. */
 import {
   canReach,
   FlotillaError,
@@ -22,8 +22,8 @@ export interface AddressedNode {
 }
 
 /**
- * The address on which a client or worker listens. The default is a free port on all interfaces: of both families if a director has
- * an IPv6 address, or a name that may have one.
+ * The listen address of a client or worker. The default is a free port on all interfaces. It is dual-stack if a
+ * director has an IPv6 address, or a name that may resolve to one.
  *
  * @throws FlotillaError `ADDRESS_INVALID`
  */
@@ -45,7 +45,7 @@ export function checkBulkPorts(bulkPort: number, advertised: number | undefined)
   }
 }
 
-/** Warns if the socket of a node does not receive what is sent to the address that the node advertises. Never rejects. */
+/** Warns if traffic to a node's advertised address would not reach its socket. Never rejects. */
 export async function warnOfAdvertised(node: AddressedNode, advertised: SocketAddress): Promise<void> {
   const { endpoint, logger, resolve } = node;
   const { host } = advertised;
@@ -69,7 +69,7 @@ export async function warnOfAdvertised(node: AddressedNode, advertised: SocketAd
   }
 }
 
-/** Warns if the name in `listen` has led to loopback, as the host name of a Debian machine does. */
+/** Warns if the name in `listen` resolved to loopback, as the host name of a Debian machine does. */
 export function warnOfListen({ endpoint, logger }: AddressedNode, listen: SocketAddress): void {
   if (isLoopback(listen.host) || !isLoopback(endpoint.address.host)) return;
   const fields = { listen: formatAddress(listen), bound: formatAddress(endpoint.address) };
@@ -79,17 +79,17 @@ export function warnOfListen({ endpoint, logger }: AddressedNode, listen: Socket
 /** Returns a function that is given the IP addresses of each peer, and warns of the first peer that the socket cannot reach. */
 export function peerCheck({ endpoint, logger }: AddressedNode): (peer: ChannelTarget, ips: readonly string[]) => void {
   let hasWarned = false;
-  let hasOuterDirector = false;
+  let hasRemoteDirector = false;
   return ({ role, address }, ips) => {
     const bound = endpoint.address.host;
-    const isOuter = !ips.some(isLoopback);
-    hasOuterDirector ||= role === 'director' && isOuter;
+    const isRemote = !ips.some(isLoopback);
+    hasRemoteDirector ||= role === 'director' && isRemote;
     let message: string | undefined;
     if (!ips.some((ip) => canReach(bound, ip))) {
       message = 'wrong address family for a peer: set listen to [::] for both families';
-    } else if (isLoopback(bound) && isOuter) {
+    } else if (isLoopback(bound) && isRemote) {
       message = 'listens only on loopback, but a peer has another address: set listen to 0.0.0.0 or [::]';
-    } else if (hasOuterDirector && role === 'worker' && isLoopback(address.host)) {
+    } else if (hasRemoteDirector && role === 'worker' && isLoopback(address.host)) {
       message = 'a worker is registered at a loopback address, which other machines cannot reach: set advertise there';
     }
     if (message === undefined || hasWarned) return;

@@ -1,7 +1,7 @@
 import { type Clock, formatAddress, type Logger, type PeerIdentity, RpcError, type Timer } from '../base/index.js';
 import type { CallContext, ForbiddenCall, Implementation, UntypedHandler } from '../rpc/index.js';
 
-/** One line of the audit log: an administrative act, or a call that was refused for want of a right. */
+/** One line of the audit log: an administrative action, or a call that was denied for lack of a permission. */
 export interface AuditEntry {
   /** ISO 8601, in UTC. */
   readonly time: string;
@@ -14,13 +14,13 @@ export interface AuditEntry {
   readonly from: string;
   /** The method, such as `flotilla.access.setRule`. */
   readonly what: string;
-  /** The request of an administrative act. */
+  /** The request of an administrative action. */
   readonly input?: unknown;
-  /** `ok`, `denied`, or the reason of the error with which the act failed. */
+  /** `ok`, `denied`, or the error reason if the action failed. */
   readonly result: string;
-  /** The missing right of a denied call. */
+  /** The permission that a denied call lacked. */
   readonly right?: unknown;
-  /** How often the same call was denied since the last line about it. Missing for once. */
+  /** How many more times the same call was denied since its last line. Missing on the first line. */
   readonly times?: number;
 }
 
@@ -33,14 +33,14 @@ export interface AuditLogDependencies {
 }
 
 /**
- * Writes down who did what to the cluster. Equal calls that are denied within a second share a line, so that nobody can
- * fill the disk with them.
+ * Records who did what to the cluster. Identical calls that are denied within a second share a line, so that they
+ * cannot fill the disk.
  */
 export class AuditLog {
   private readonly deps: AuditLogDependencies;
-  /** The denied calls of this second that have a line already, and how often they came again. */
+  /** The denied calls already logged in this second, with their repeat counts. */
   private readonly repeated = new Map<string, { readonly entry: AuditEntry; times: number }>();
-  /** How many lines each certificate has in this second. */
+  /** The number of lines per certificate in this second. */
   private readonly linesOf = new Map<string, number>();
   private timer: Timer | undefined;
 
@@ -53,7 +53,7 @@ export class AuditLog {
     const { fingerprint } = peer;
     const isNew = !this.repeated.has(`${fingerprint} ${method} ${String(right)}`);
     const lines = this.linesOf.get(fingerprint) ?? 0;
-    // A peer with many different calls gets a common line for the rest. So it cannot keep the calls of others out of the log.
+    // Beyond its limit, a peer's denied calls share one line, so that it cannot crowd other peers out of the log.
     const isRest = isNew && lines >= LINES_PER_PEER_MAX;
     const key = isRest ? `${fingerprint} rest` : `${fingerprint} ${method} ${String(right)}`;
     const known = this.repeated.get(key);
@@ -68,7 +68,7 @@ export class AuditLog {
     this.write(entry);
   }
 
-  /** Returns the implementation with handlers that write down who called them, and the result. */
+  /** Wraps the handlers of `methods` so that they log the caller and the result. */
   watch({ service, handlers }: Implementation, methods: readonly string[]): Implementation {
     const watched: Record<string, UntypedHandler> = { ...handlers };
     for (const name of methods) {
@@ -87,7 +87,7 @@ export class AuditLog {
     const note = (result: string): void => this.acted(context, input, result);
     const fail = (thrown: unknown): never => {
       const { reason } = RpcError.from(thrown);
-      if (reason !== 'FORBIDDEN') note(reason); // A denied call has its line already.
+      if (reason !== 'FORBIDDEN') note(reason); // A denied call is already logged.
       throw thrown;
     };
     let output: unknown;
@@ -102,13 +102,13 @@ export class AuditLog {
         return value;
       }, fail);
     }
-    note('ok'); // A stream has begun. How it ends is up to the reader.
+    note('ok'); // A stream has started; its outcome depends on the reader.
     return output;
   }
 
-  /** Writes down an administrative act and its result. */
+  /** Logs an administrative action and its result. */
   acted({ peer, remote, method }: Omit<ForbiddenCall, 'error'>, input: unknown, result: string): void {
-    // The director that passes a request on has written it down.
+    // The forwarding director has already logged the request.
     const isForwarded = (input as { readonly isForwarded?: unknown } | undefined)?.isForwarded === true;
     if (peer.role === 'director' && isForwarded) return;
     this.write({ ...this.start(peer, formatAddress(remote), method), input, result });
@@ -136,8 +136,8 @@ export class AuditLog {
 }
 
 const SECOND_MS = 1_000;
-/** Denied calls beyond this number of different ones in a second are only counted by the server. */
+/** Beyond this many distinct denied calls per second, the server only counts them. */
 const LINES_PER_SECOND_MAX = 1_000;
 const LINES_PER_PEER_MAX = 10;
-/** A right can name a key of 4 KiB. */
+/** A permission can contain a key of 4 KiB. */
 const RIGHT_LENGTH_MAX = 256;

@@ -8,13 +8,13 @@ export interface BusyReporterDependencies {
   /** The option `lease.busyMsMax`. */
   readonly busyMsMax: number;
   readonly directors: () => readonly SocketAddress[];
-  /** `undefined` when nothing watches from outside the event loop. */
+  /** `undefined` when there is no watchdog thread. */
   readonly watch: WatchHandlers | undefined;
 }
 
 /**
- * Gives the watchdog thread what it needs to speak for a worker whose event loop a handler blocks: which handlers are running,
- * the directors, and the key. Afterwards it warns, once for each method.
+ * Gives the watchdog thread what it needs to send busy notices while a handler blocks the worker's event loop: the
+ * running handlers, the directors and the ticket key. Afterwards it logs a warning, once per method.
  */
 export class BusyReporter {
   private readonly deps: BusyReporterDependencies;
@@ -35,7 +35,7 @@ export class BusyReporter {
     this.worker = { id, instance, methods, running, started, busyMsMax, ticketKey: undefined, directors: [] };
   }
 
-  /** Starts the thread, which takes a moment, or tells it what has changed. Before this, there is nothing to close. */
+  /** Starts the thread, which takes a moment, or sends it the current state. Until then there is nothing to close. */
   start(): void {
     const { watch, runtime } = this.deps;
     this.watch ??= watch?.({
@@ -61,7 +61,7 @@ export class BusyReporter {
     };
   };
 
-  /** A director has sent a new ticket key. */
+  /** Called when a director sends a new ticket key. */
   useKey(ticketKey: Uint8Array): void {
     if (this.deps.watch === undefined || this.isClosed) return;
     // The key may be a view of a large buffer, all of which would be copied to the thread.

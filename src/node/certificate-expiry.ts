@@ -2,18 +2,23 @@ import { type Clock, formatDuration, type Logger, type Timer } from '../base/ind
 import type { Endpoint } from '../transport/index.js';
 
 export interface ExpiryWarningsOptions {
-  /** The end of the node's certificate, in milliseconds since the epoch. It changes when the certificate is replaced. */
+  /**
+   * The expiry of the node's certificate, in milliseconds since the epoch. It changes when the certificate is replaced.
+   */
   readonly notAfterMs: () => number | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-/** Warns in the log 30, 7 and 1 days before the node's certificate ends, and when it has ended. Returns a function that stops it. */
+/**
+ * Logs a warning 30, 7 and 1 days before the node's certificate expires, and an error once it has. Returns a function
+ * that stops the checks.
+ */
 export function warnOfExpiry({ notAfterMs, clock, logger }: ExpiryWarningsOptions): () => void {
   let timer: Timer | undefined;
-  /** The end that was last warned of, and how many steps of {@link STEPS_MS} had passed. */
+  /** The expiry time at the last check, and how many thresholds of {@link STEPS_MS} had passed. */
   let warned = { endMs: 0, steps: 0 };
-  const look = (): void => {
+  const check = (): void => {
     const endMs = notAfterMs();
     if (endMs !== undefined) {
       const leftMs = endMs - clock.wallMs();
@@ -25,17 +30,17 @@ export function warnOfExpiry({ notAfterMs, clock, logger }: ExpiryWarningsOption
       }
       warned = { endMs, steps };
     }
-    timer = clock.setTimer(LOOK_MS, look, { unref: true });
+    timer = clock.setTimer(CHECK_MS, check, { unref: true });
   };
-  look();
+  check();
   return () => timer?.cancel();
 }
 
 const DAY_MS = 86_400_000;
 const STEPS_MS = [30 * DAY_MS, 7 * DAY_MS, DAY_MS, 0];
-const LOOK_MS = 600_000;
+const CHECK_MS = 600_000;
 
-/** Why a node cannot serve, whatever its role: its certificate is not valid. `undefined` when it can. */
+/** The reason why a node of any role is not ready when its certificate has expired; otherwise `undefined`. */
 export function certificateProblem({
   endpoint,
   clock,

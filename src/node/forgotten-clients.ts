@@ -8,13 +8,13 @@ export interface OpenClient {
   readonly sockets: number;
   readonly logger: Logger;
   readonly channels: ReadonlySet<Pick<NodeChannel, 'inFlight'>>;
-  /** Loops that wait for changes which come without a call. */
+  /** Watches that wait for changes without an in-flight call. */
   readonly watches: { readonly count: number };
 }
 
 /**
- * Notices that a process has nothing left to do but goes on running, because nobody has closed its clients. A script that forgets
- * `close()` would otherwise hang without a word. One warning says what to do.
+ * Detects that only unclosed clients keep the process alive, and logs one warning with the fix. A script that forgets
+ * `close()` would otherwise hang silently.
  */
 export class ForgottenClients {
   private readonly clock: Clock;
@@ -51,7 +51,7 @@ export class ForgottenClients {
     this.plan();
   }
 
-  /** Whether only the sockets of clients keep the process running, and no client has work in progress. */
+  /** Whether only client sockets keep the process alive, and all clients are idle. */
   private isForgotten(): boolean {
     let sockets = 0;
     for (const client of this.clients) {
@@ -79,5 +79,5 @@ export const forgottenClients = new ForgottenClients(systemClock, () => process.
 
 const CHECK_MS = 1_000;
 const CHECKS = 5;
-/** The calls by which a client follows the workers and the deny list, as long as it is open. */
+/** The calls with which an open client watches the workers and the deny list. */
 const OWN_CALLS = 2;

@@ -10,8 +10,8 @@ import { systemClock } from '../system/index.js';
 import { loadTlsMaterial, type TlsOptions } from '../transport/index.js';
 
 /**
- * Where a node answers `/livez`, `/readyz`, `/metrics` and `/status`: `HOST:PORT`, with port 0 for a free one. At an address that
- * is not loopback, readers need `token`, or a client certificate when the options of `tls` name files.
+ * Where a node serves `/livez`, `/readyz`, `/metrics` and `/status`: `HOST:PORT`, with port 0 for a free one. At a
+ * non-loopback address, requests need `token`, or a client certificate if the `tls` options name files.
  */
 export type HttpOption = string | Pick<HttpEndpointOptions, 'listen' | 'token' | 'isDenied'>;
 

@@ -5,7 +5,7 @@ import type { NodeEndpoint, TrafficClass } from '../transport/index.js';
 import type { NodeRuntime } from './runtime.js';
 import { VERSION } from './version.js';
 
-/** What every node measures: its version, certificate, event loop and sockets. */
+/** The metrics of every node: version, certificate, event loop and sockets. */
 export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
   const { endpoint, bulkEndpoint, loop, clock, identity } = runtime;
   const notAfterMs = endpoint.identity?.notAfterMs;
@@ -24,7 +24,7 @@ export function commonMetrics(runtime: NodeRuntime, role: string): Metric[] {
   ];
 }
 
-/** What a server measures about the calls of its clients. */
+/** The metrics of the calls that a server handles. */
 export function serverMetrics(server: RpcServer): Metric[] {
   const inFlight = CLASSES.map((name): Sample => ({ labels: { class: name }, value: server.inFlightOf(name) }));
   return [

@@ -13,7 +13,7 @@ export interface OpenEndpointOptions extends QuicEndpointOptions {
   readonly transport: QuicEndpointOptions['transport'] & { readonly protocol: 'auto' | 'quic' | 'tcp' };
   /** Whether it accepts connections. Otherwise it opens no TCP port, and loads the TCP code only when it needs it. */
   readonly accepts: boolean;
-  /** TCP ports on which the process is going to serve something else. */
+  /** TCP ports that the process will use for other servers. */
   readonly reservedTcpPorts?: readonly number[] | undefined;
 }
 
@@ -24,9 +24,10 @@ export interface OpenedEndpoint {
 }
 
 /**
- * Opens the sockets that `transport.protocol` asks for and this machine allows, and warns of what is missing.
+ * Opens the sockets that `transport.protocol` selects and this machine supports, and warns about the missing ones.
  *
- * @throws FlotillaError as `createQuicEndpoint`; `NATIVE_UNAVAILABLE` only if the options demand QUIC or name an engine
+ * @throws FlotillaError as `createQuicEndpoint`; `NATIVE_UNAVAILABLE` only if the options require QUIC or name an
+ *   engine
  */
 export async function openEndpoint(options: OpenEndpointOptions): Promise<OpenedEndpoint> {
   // The system chooses a port that is free for UDP, and it may be taken for TCP.
@@ -92,7 +93,7 @@ async function openTcp(options: OpenEndpointOptions) {
   return await createTcpEndpoint(options);
 }
 
-/** A UDP socket without QUIC. Gossip and the notices of busy workers use it as they use that of QUIC. */
+/** A UDP socket without QUIC. Gossip and busy notices use it just as they use the QUIC socket. */
 async function openPlainSocket({ listen, clock, logger }: OpenEndpointOptions) {
   const socket = await DatagramSocket.bind(listen, { socketBufferBytes: 0, segmentation: false });
   const counters = newEndpointCounters();

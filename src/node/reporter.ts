@@ -11,13 +11,13 @@ export interface NodeReporterDependencies extends Omit<ActivitySources, 'server'
     Pick<RpcServer, 'inFlight' | 'inFlightOf' | 'draining' | 'connectionCount'>;
 }
 
-/** Makes the reports for `flotilla.node`. Between two requests it only keeps its {@link ActivityLog}. */
+/** Builds the reports for `flotilla.node`. Between requests it only maintains its {@link ActivityLog}. */
 export class NodeReporter {
   private readonly deps: NodeReporterDependencies;
   private readonly startedAtMs: number;
   /** Copy of the handler times at the start of the current window. */
   private atWindowStart = new ClassLatency();
-  /** Copy of the handler times at the start of the window before the current one. */
+  /** Copy of the handler times at the start of the previous window. */
   private atPreviousStart = new ClassLatency();
   private windowStartMs: number;
   private readonly log: ActivityLog;
@@ -62,7 +62,7 @@ export class NodeReporter {
     };
   }
 
-  /** Returns the handler times since the start of the window before the current one. */
+  /** Returns the handler times since the start of the previous window. */
   private recent(total: ClassLatency, nowMs: number): ClassLatency {
     const recent = copyOf(total);
     recent.subtract(this.atPreviousStart);

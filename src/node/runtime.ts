@@ -49,7 +49,7 @@ import { checkBulkPorts, peerCheck, warnOfListen } from './addresses.js';
 import { warnOfExpiry } from './certificate-expiry.js';
 import { openEndpoint } from './open-endpoint.js';
 
-/** The sockets of a node, and what else its parts share. */
+/** The sockets and other resources that the components of a node share. */
 export interface NodeRuntime {
   readonly identity: PeerIdentity;
   readonly endpoint: NodeEndpoint;
@@ -66,21 +66,21 @@ export interface NodeRuntime {
   readonly logger: Logger;
   /** Measures the delay of the process's event loop. Simulated nodes have none. */
   readonly loop?: LoopMeter;
-  /** How long the event loop has been busy since the process started, in milliseconds. Simulated nodes do not know. */
+  /** How long the event loop has been busy since the process started, in milliseconds. Missing in simulated nodes. */
   readonly busyMs?: () => number;
-  /** What the calls of a node share. Simulated nodes have nothing, because they may use no threads. */
+  /** Resources that the calls of a node share. Missing in simulated nodes, which must not use threads. */
   readonly forCalls?: Pick<ServerOptions, 'compressor' | 'requestMemory'>;
-  /** Writes the TLS sessions that are not in their file yet. */
+  /** Writes pending TLS sessions to their file. */
   readonly flushSessions?: () => void;
-  /** Ends the warnings about the certificate. */
+  /** Stops the certificate expiry warnings. */
   readonly stopWarnings?: () => void;
 }
 
 export interface NodeOptions {
   readonly role: NodeRole;
   /**
-   * The id of the node, for which the certificate has to be good; a worker may add a suffix to the id of its certificate, and
-   * `-*` stands for a random one. `undefined` takes the id of the certificate.
+   * The node id, for which the certificate must be valid. A worker may add a suffix to its certificate's id; `-*`
+   * stands for a random one. `undefined` selects the certificate's id.
    */
   readonly id: string | undefined;
   readonly listen: SocketAddress;
@@ -92,7 +92,7 @@ export interface NodeOptions {
   readonly otherListeners?: readonly (string | { readonly listen: string } | undefined)[];
   readonly tls: TlsOptions;
   readonly settings: Pick<Settings, 'transport' | 'network'>;
-  /** The part of the memory for buffers that is left for the sockets. Default: all of it. */
+  /** The fraction of the buffer memory that the sockets may use. Default 1. */
   readonly bufferShare?: number;
   /** Where TLS sessions are kept for resumption: `memory` (also the default), the path of a file, or a store. */
   readonly sessions: string | SessionStore | undefined;
@@ -164,26 +164,28 @@ export async function openNode(options: NodeOptions): Promise<NodeRuntime> {
   }
 }
 
-/** The owners of these options check them later. */
+/** These options are validated later, by the modules that use them. */
 function portsOf(listeners: NodeOptions['otherListeners'] = []): number[] {
   return listeners.map((given) =>
     Number(/:(\d+)\/?$/.exec(typeof given === 'object' ? given?.listen : `${given}`)?.[1]),
   );
 }
 
-/** An endpoint only warns of these problems. But directors and workers have to be reachable, and a worker has to register. */
+/**
+ * An endpoint only warns about these problems, but directors and workers must be reachable, and a worker must register.
+ */
 async function checkUsage(tls: TlsOptions, role: NodeRole): Promise<void> {
   const { usage } = await loadTlsMaterial(tls, systemClock);
   const problem = usage.asServer ?? (role === 'worker' ? usage.asClient : undefined);
   if (problem !== undefined) throw new FlotillaError('CERT_INVALID', problem);
 }
 
-/** The bulk port that a node names to others; `undefined` if it has none. */
+/** The bulk port that a node advertises; `undefined` if it has none. */
 export function advertisedBulkPort({ bulkEndpoint, advertiseBulkPort }: NodeRuntime): number | undefined {
   return bulkEndpoint === undefined ? undefined : (advertiseBulkPort ?? bulkEndpoint.address.port);
 }
 
-/** Returns a function that makes channels to other nodes over the sockets of this node. */
+/** Returns a function that creates channels to other nodes over this node's sockets. */
 export function channelOpener(
   runtime: NodeRuntime,
   settings: Pick<Settings, 'transport' | 'network' | 'rpc' | 'retry' | 'reconnect' | 'compression'>,
@@ -208,7 +210,7 @@ export function channelOpener(
   };
 }
 
-/** Makes the pool of channels to other nodes that all parts of this node share. */
+/** Creates the channel pool that all components of this node share. */
 export function channelPool(runtime: NodeRuntime, settings: Parameters<typeof channelOpener>[1]): ChannelPool {
   return new ChannelPool(channelOpener(runtime, settings), runtime.clock);
 }
@@ -221,8 +223,8 @@ export async function closeSockets(runtime: NodeRuntime, reason: string): Promis
 }
 
 /**
- * The identity of this node: that of its certificate, with the id that the node has chosen if the certificate is good for it.
- * In `thumbs-*` the `*` stands for random digits.
+ * The identity of this node: that of its certificate, with the chosen id if the certificate is valid for it. In
+ * `thumbs-*` the `*` stands for random digits.
  *
  * @throws FlotillaError `ID_INVALID` when the certificate belongs to another role or node
  */
@@ -236,7 +238,7 @@ function ownIdentity(identity: PeerIdentity, role: PeerIdentity['role'], chosen:
   throw new FlotillaError('ID_INVALID', `option id is "${id}", but the certificate belongs to "${identity.id}"`);
 }
 
-/** Returns the store that the option `sessions` selects, and how to write what is not in its file yet. */
+/** Returns the store that the `sessions` option selects, and a function that flushes it to its file. */
 function openSessions(
   sessions: string | SessionStore | undefined,
   logger: Logger,
@@ -252,20 +254,20 @@ function openSessions(
 /** Whether a node sends QUIC packets of up to 16 KB, each in several datagrams. */
 export interface LongPacketsStatus {
   /**
-   * The connections that ask for long packets; `directors` includes those for bulk. They get them if the peer asks too and has a
-   * private address.
+   * The connections that request long packets; `directors` includes bulk connections. Long packets are used if the peer
+   * requests them too and has a private address.
    */
   readonly connections: 'off' | 'bulk' | 'directors' | 'all';
   /** Why `connections` is `off`. */
   readonly reason?: string | undefined;
-  /** Datagrams with a part of a long packet since the node started. */
+  /** Datagrams that carried a fragment of a long packet, since the node started. */
   readonly fragmentsSent: number;
   readonly fragmentsReceived: number;
 }
 
 type Sockets = Pick<NodeRuntime, 'endpoint' | 'bulkEndpoint' | 'longPackets'>;
 
-/** Says how the sockets of a node carry datagrams. Nodes without QUIC have nothing to say. */
+/** Reports a node's use of UDP GSO, GRO and long packets. Empty for nodes without QUIC. */
 export function datagramStatus(sockets: Sockets): { segmentation?: string; longPackets?: LongPacketsStatus } {
   const { endpoint, bulkEndpoint, longPackets } = sockets;
   const { segmentation } = endpoint;

@@ -4,18 +4,18 @@ import type { NodeStats } from './stats.js';
 
 /** The service that all directors and workers offer to every node. */
 export const NodeService = defineService('flotilla.node', {
-  /** Answers at once, which shows that the event loop of the node is running. A worker tells which process it is. */
+  /** Replies immediately, which shows that the node's event loop is running. A worker includes its instance id. */
   ping: unary<Record<string, never>, { readonly instance?: string }>({ idempotent: true }),
   stats: unary<Record<string, never>, NodeStats>({ idempotent: true }),
-  /** What the node has done in the last hour. Nodes before 0.2.0 do not know this. */
+  /** The node's activity over the last hour. Not supported before 0.2.0. */
   activity: unary<Record<string, never>, NodeActivity>({ idempotent: true }),
-  /** The addresses at which directors may be, as `host:port`. Nodes before 0.2.0 do not know this. */
+  /** The known director addresses, as `host:port`. Not supported before 0.2.0. */
   directors: unary<Record<string, never>, { readonly directors: readonly string[] }>({ idempotent: true }),
 });
 
 export interface NodeServiceDependencies {
   readonly reporter: { report(): NodeStats; activity(): NodeActivity };
-  /** Returns where directors may be, as far as this node knows. */
+  /** Returns the director addresses that this node knows. */
   readonly directors: () => readonly string[];
   /** The instance of a worker's registration. */
   readonly instance?: string | undefined;

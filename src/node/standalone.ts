@@ -1,6 +1,6 @@
 /**
- * The parts of a node for programs that use them without a cluster. Options that a program does not set have the same
- * defaults as in a cluster.
+ * The components of a node, for programs that use them without a cluster. Unset options have the same defaults as in a
+ * cluster.
  */
 import { OPTION, OptionReader, type PeerIdentity, parseSize, SIZE_FORMS } from '../base/index.js';
 import {
@@ -51,10 +51,10 @@ export interface QuicEndpointOptions extends Omit<CompleteQuicEndpointOptions, '
 }
 
 /**
- * Binds a UDP socket and makes an endpoint on it.
+ * Binds a UDP socket and creates an endpoint on it.
  *
  * @throws FlotillaError `NATIVE_UNAVAILABLE`, `CERT_MISSING`, `CERT_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`,
- * `OPTION_INVALID`
+ *   `OPTION_INVALID`
  */
 export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint> {
   const transport = parseTransportOptions(options.transport);
@@ -66,9 +66,10 @@ export interface EndpointOptions extends Omit<QuicEndpointOptions, 'transport'> 
 }
 
 /**
- * Makes an endpoint like that of a node: it prefers QUIC, and falls back to TLS over TCP at the same port number.
+ * Creates an endpoint like a node's: it prefers QUIC, and falls back to TLS over TCP on the same port number.
  *
- * @throws FlotillaError as {@link createQuicEndpoint}; `NATIVE_UNAVAILABLE` only if `transport` demands QUIC or names an engine
+ * @throws FlotillaError as {@link createQuicEndpoint}; `NATIVE_UNAVAILABLE` only if `transport` requires QUIC or names
+ *   an engine
  */
 export async function createEndpoint(
   options: EndpointOptions,
@@ -92,28 +93,28 @@ export interface ChannelOptions
   > {
   /** A second endpoint for bulk traffic. Without it, bulk streams share the connection at the lowest priority. */
   readonly bulkEndpoint?: (StreamEndpoint & Partial<Pick<Endpoint, 'datagrams'>>) | undefined;
-  /** Deadline in milliseconds of unary and client-streaming calls that set none; 0 for none. */
+  /** Default timeout of unary and client-streaming calls, in milliseconds; 0 for none. */
   readonly timeoutMs?: number | undefined;
-  /** The same for calls of one `priority` (`data` for those without). Default: `timeoutMs`. */
+  /** Default timeouts by `priority` (`data` for calls without one). Default: `timeoutMs`. */
   readonly classTimeoutsMs?: Partial<Record<TrafficClass, number>> | undefined;
-  /** Longest message this side takes, decompressed. */
+  /** Maximum size of a received message, after decompression. */
   readonly messageBytesMax?: number | undefined;
-  /** Default: only calls that ask for it (`compress: true`). */
+  /** Default: only calls with `compress: true` are compressed. */
   readonly compression?: Partial<CompressionPolicy> | undefined;
-  /** Data lanes. More lanes bound what one lost packet holds up; fewer save a little memory. */
+  /** Number of data lanes. More lanes limit head-of-line blocking after packet loss; fewer save a little memory. */
   readonly lanes?: number | undefined;
   readonly reconnect?: BackoffOptions | undefined;
-  /** Time without packets after which a peer that owes an answer is given up. */
+  /** Time without packets, while a reply is outstanding, after which the peer is considered lost. */
   readonly silenceMs?: number | undefined;
-  /** Each channel has a retry budget of its own, unless one is given. */
+  /** Each channel has its own retry budget, unless one is given. */
   readonly retry?: Partial<RetryOptions> | undefined;
   /** Age after which the connection is replaced, without losing calls. */
   readonly connectionAgeMsMax?: number | undefined;
-  /** Calls with a stream of their own after which the connection is replaced in the same way. */
+  /** Number of calls on dedicated streams after which the connection is replaced in the same way. */
   readonly connectionStreamsMax?: number | undefined;
 }
 
-/** A channel to one node. The methods are those of the class that it extends. */
+/** A channel to one node. Its methods are inherited from the base class. */
 export class RpcChannel extends CompleteRpcChannel {
   constructor(options: ChannelOptions) {
     super(channelOptions(options));
@@ -126,7 +127,9 @@ export interface ServerOptions extends Omit<CompleteServerOptions, 'limits' | 'c
   readonly compression?: Partial<CompressionPolicy> | undefined;
 }
 
-/** Serves methods on accepted connections: give `(connection) => server.accept(connection)` to an endpoint's `listen`. */
+/**
+ * Serves methods on accepted connections: pass `(connection) => server.accept(connection)` to an endpoint's `listen`.
+ */
 export class RpcServer extends CompleteRpcServer {
   /** @throws FlotillaError `SERVICE_INVALID` when two services define the same method */
   constructor(options: ServerOptions) {
@@ -151,7 +154,7 @@ function channelOptions(options: ChannelOptions): CompleteChannelOptions {
   const { attemptsMax, backoff, budget } = SETTINGS.retry;
   return {
     ...given,
-    // An endpoint without a kernel socket, such as one of the memory transport, has hosts that no resolver knows.
+    // An endpoint without a kernel socket, such as an in-memory one, uses host names that DNS cannot resolve.
     resolve: given.endpoint.segmentation === undefined ? undefined : resolveHost,
     classTimeoutsMs: { ...timeouts, ...definedOnly(CLASS_TIMEOUTS.read(given.classTimeoutsMs)) },
     messageBytesMax: given.messageBytesMax ?? CHANNEL.messageBytesMax,
@@ -170,7 +173,7 @@ function sameForAll(timeoutMs: number): Record<TrafficClass, number> {
   return { control: timeoutMs, data: timeoutMs, bulk: timeoutMs };
 }
 
-/** Messages of streaming calls are compressed like those of unary ones, unless `given` says otherwise. */
+/** Stream messages are compressed like unary ones, unless `given` overrides that. */
 function compressionPolicy(defaults: CompressionPolicy, given: Partial<CompressionPolicy> = {}): CompressionPolicy {
   const { algorithm = defaults.algorithm, aboveBytes = defaults.aboveBytes, streamsAboveBytes = aboveBytes } = given;
   return { algorithm, aboveBytes, streamsAboveBytes };
@@ -190,7 +193,7 @@ const CLASS_TIMEOUTS = new OptionReader('OPTION_INVALID', {
   data: OPTION.duration,
   bulk: OPTION.duration,
 });
-// Naming these two keeps a wrong environment variable from failing the import.
+// Setting these two explicitly keeps an invalid environment variable from failing the import.
 const SETTINGS = parseOptions({ transport: { protocol: 'auto', engine: 'auto' } });
 const BUFFERS = new BufferBudget(bufferBytesMax(SETTINGS, systemMemoryBytes()));
 const SCHEDULING = schedulerSettings(SETTINGS);

@@ -13,7 +13,7 @@ const classSchema = v.object({
   failed: numberSchema,
   /** Duration of unary handlers since the node started. */
   handlerMs: latencySchema,
-  /** Duration of recent unary handlers: of the last 10 to 20 seconds, or longer when the requests are further apart. */
+  /** Duration of unary handlers over the last 10 to 20 seconds, or longer if statistics are requested less often. */
   recentHandlerMs: latencySchema,
 });
 
@@ -26,7 +26,7 @@ export const statsSchema = v.object({
   /** Number of calls of all classes whose handler has not finished. */
   inFlight: numberSchema,
   calls: v.object({ control: classSchema, data: classSchema, bulk: classSchema }),
-  /** How late the event loop fires timers, in a window of about 10 seconds. The first report does not contain it. */
+  /** Event-loop delay over a window of about 10 seconds. Missing from the first report. */
   loopDelayMs: v.optional(v.object({ p50Ms: numberSchema, p99Ms: numberSchema, maxMs: numberSchema })),
 });
 
@@ -34,7 +34,7 @@ export const statsSchema = v.object({
 export type NodeStats = v.InferOutput<typeof statsSchema>;
 export type ClassStats = NodeStats['calls']['data'];
 
-/** Checks the statistics that a node sent. @throws RpcError `PEER_VIOLATION` */
+/** Validates the statistics that a node sent. @throws RpcError `PEER_VIOLATION` */
 export function decodeNodeStats(reply: unknown): NodeStats {
   const result = v.safeParse(statsSchema, reply);
   if (result.success) return result.output;

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { PACKAGE_VERSION } from '../base/index.js';
 
-/** The version of this package, with the commit from which it was built where that is known, such as `0.2.0+1a2b3c4`. */
+/** The version of this package, with the build commit if known, such as `0.2.0+1a2b3c4`. */
 export const VERSION = PACKAGE_VERSION + buildOf();
 
-/** The build writes the commit into a file beside the compiled code. */
+/** The build writes the commit to a file next to the compiled code. */
 function buildOf(): string {
   try {
     return `+${readFileSync(new URL('../commit.txt', import.meta.url), 'utf8').trim()}`;

@@ -2,16 +2,17 @@ import { setImmediate } from 'node:timers/promises';
 import type { Metric as RegisteredMetric, Registry } from 'prom-client';
 import { type Metric, type Sample, single } from './metric.js';
 
-/** A node that tells what it measures: a `Director`, `Worker` or `ClusterClient`. */
+/** A node that reports metrics: a `Director`, `Worker` or `ClusterClient`. */
 export interface MeasuredNode {
   readonly id?: string;
   metrics(): readonly Metric[];
 }
 
 /**
- * Returns what nodes of this process measure, in the text format of Prometheus. A program with a registry of its own appends
- * this to its answer: `await register.metrics() + await formatMetrics(worker, client)`. All names begin with `flotilla_`. With
- * several nodes, each sample has the label `node`. The values are read at once; long texts are made over several turns of the event loop.
+ * Returns the metrics of the given nodes in the Prometheus text format. A program with its own registry appends this to
+ * its response: `await register.metrics() + await formatMetrics(worker, client)`. All names begin with `flotilla_`.
+ * With several nodes, each sample has the label `node`. All values are read together; large outputs are formatted over
+ * several event-loop iterations.
  */
 export async function formatMetrics(...nodes: readonly MeasuredNode[]): Promise<string> {
   const { Registry } = await import('prom-client');
@@ -24,13 +25,13 @@ export async function formatMetrics(...nodes: readonly MeasuredNode[]): Promise<
   }
   const registry = new Registry();
   const texts: string[] = [];
-  let samplesInTurn = 0;
+  let samplesSinceYield = 0;
   for (const metric of merged.values()) {
     if (metric.samples.length === 0) continue;
-    samplesInTurn += metric.samples.length;
-    if (samplesInTurn > TURN_SAMPLES) {
+    samplesSinceYield += metric.samples.length;
+    if (samplesSinceYield > SAMPLES_PER_YIELD) {
       await setImmediate();
-      samplesInTurn = metric.samples.length;
+      samplesSinceYield = metric.samples.length;
     }
     texts.push(await registry.getSingleMetricAsString(register(registry, metric)));
   }
@@ -41,7 +42,7 @@ function ofNode(samples: readonly Sample[], node: string): Sample[] {
   return samples.map(({ labels, ...rest }) => ({ labels: { node, ...labels }, ...rest }));
 }
 
-/** Returns what every program in Node.js measures: processor time, memory, open files, garbage collection. */
+/** Returns the standard Node.js process metrics: CPU time, memory, open files, garbage collection. */
 export async function formatProcessMetrics(): Promise<string> {
   processRegistry ??= import('prom-client').then(({ collectDefaultMetrics, Registry }) => {
     const registry = new Registry();
@@ -67,7 +68,7 @@ export function deprecatedMetrics(current: readonly Metric[]): Metric[] {
   ];
 }
 
-/** The library asks a metric for its values when it formats them, so they can come from anywhere. Returns the full name. */
+/** prom-client calls `get` when it formats a metric, so the values can come from any source. Returns the full name. */
 function register(registry: Registry, { name, type, help, samples }: Metric): string {
   const full = `flotilla_${name}`;
   const values = samples.map(({ labels = {}, value, part }: Sample) => {
@@ -103,8 +104,8 @@ const DEPRECATED_NAMES: ReadonlyMap<string, string> = new Map(
     'snapshot_bytes_received',
   ].map((name) => [`raft_network_${name}_total`, `${name}_total`]),
 );
-/** So many samples are formatted in a few milliseconds. */
-const TURN_SAMPLES = 2_000;
+/** Formatting this many samples takes a few milliseconds. */
+const SAMPLES_PER_YIELD = 2_000;
 let processRegistry: Promise<Registry> | undefined;
-/** Gauges that are named like counters. `promtool check metrics` refuses them. */
+/** Gauges that are named like counters. `promtool check metrics` rejects them. */
 const MISNAMED = ['nodejs_active_handles_total', 'nodejs_active_requests_total', 'nodejs_active_resources_total'];

@@ -16,11 +16,11 @@ export interface HttpAccess {
 }
 
 /**
- * Why a request is refused: status 401, 403 or 421, and a text. `undefined` when it may be answered.
+ * Why a request is rejected: status 401, 403 or 421, and a message. `undefined` when it is allowed.
  *
  * @param isPublic whether the path needs no token
  */
-export function httpRefusal(
+export function httpRejection(
   { host, token, isDenied }: HttpAccess,
   request: IncomingMessage,
   path: string,
@@ -32,15 +32,17 @@ export function httpRefusal(
     return isDenied?.(fingerprint) === true ? { status: 403, why: 'the certificate is on the deny list' } : undefined;
   }
   if (token !== undefined) {
-    const isRight = isPublic || sameText(request.headers.authorization ?? '', `Bearer ${token}`);
-    return isRight ? undefined : { status: 401, why: 'this path requires the header "Authorization: Bearer TOKEN"' };
+    const isAuthorized = isPublic || sameText(request.headers.authorization ?? '', `Bearer ${token}`);
+    return isAuthorized
+      ? undefined
+      : { status: 401, why: 'this path requires the header "Authorization: Bearer TOKEN"' };
   }
   return isOwnHost(request.headers.host, host)
     ? undefined
     : { status: 421, why: 'the Host header names another server; use the IP address' };
 }
 
-/** The certificate of the sender. The TLS handshake has checked that it is of the right authority. */
+/** The client certificate. The TLS handshake has already verified its issuer. */
 export function certificateOf(request: IncomingMessage): PeerCertificate | undefined {
   const socket = socketOf(request);
   return socket instanceof TLSSocket ? socket.getPeerCertificate() : undefined;
@@ -59,7 +61,7 @@ function socketOf({ socket }: IncomingMessage): Socket {
 
 const PROBES = ['/livez', '/readyz', '/healthz'];
 
-/** Compares in a time that does not tell how much is equal. */
+/** Compares in constant time. */
 function sameText(a: string, b: string): boolean {
   const [x, y] = [a, b].map((text) => createHash('sha256').update(text).digest()) as [Buffer, Buffer];
   return timingSafeEqual(x, y);

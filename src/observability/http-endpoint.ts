@@ -5,20 +5,20 @@ import { setImmediate, setTimeout } from 'node:timers/promises';
 import { FlotillaError, formatAddress, type Logger, parseAddress } from '../base/index.js';
 import { listenOn, paceServer } from '../system/index.js';
 import { deprecatedMetrics, formatMetrics, formatProcessMetrics, type MeasuredNode } from './format-metrics.js';
-import { type HttpAccess, httpRefusal } from './http-access.js';
+import { type HttpAccess, httpRejection } from './http-access.js';
 import { toJson } from './json.js';
 
 /** The information about a node that the HTTP endpoint serves. */
 export interface NodeView extends MeasuredNode {
   status(): unknown;
-  /** Names briefly why the node cannot serve at the moment; `undefined` while it can. */
+  /** A short reason why the node cannot serve; `undefined` while it can. */
   notReady(): string | undefined;
 }
 
 /** Pages that a node adds to its endpoint. */
 export interface HttpPages {
   has(path: string): boolean;
-  /** Whether anybody may read the page, because it tells nothing about the cluster. */
+  /** Whether anyone may read the page, because it reveals nothing about the cluster. */
   isPublic(path: string): boolean;
   /** Answers a request of any method for one of these pages. It must not reject. */
   answer(request: IncomingMessage, response: ServerResponse, path: string): Promise<void>;
@@ -30,8 +30,8 @@ export interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
   readonly node: NodeView;
   readonly pages?: HttpPages | undefined;
   /**
-   * Reads the node's present certificates and key as PEM. At an address that is not loopback, and without a token, the endpoint speaks HTTPS with
-   * them, and wants a client certificate of the same authority.
+   * Reads the node's current certificates and key as PEM. At a non-loopback address without a token, the endpoint
+   * serves HTTPS with them, and requires a client certificate from the same authority.
    */
   readonly tls?: (() => Promise<{ readonly ca: string; readonly cert: string; readonly key: string }>) | undefined;
   readonly logger: Logger;
@@ -40,28 +40,29 @@ export interface HttpEndpointOptions extends Omit<HttpAccess, 'host'> {
 export interface HttpEndpoint {
   /** `HOST:PORT`, with the port that was picked if the option had 0. */
   readonly address: string;
-  /** Where a browser on this machine finds it: `http://127.0.0.1:8080/`. */
+  /** The URL for a browser on this machine: `http://127.0.0.1:8080/`. */
   readonly url: string;
   close(): Promise<void>;
 }
 
 /**
- * Starts a read-only HTTP endpoint for monitoring: `/livez` (200 while the event loop turns), `/readyz` and `/healthz` (200, or
- * 503 with the reason why the node cannot serve), `/metrics` (Prometheus text format) and `/status` (JSON). Programs on the same machine may read it over loopback. At other addresses
- * it wants a token or a client certificate.
+ * Starts a read-only HTTP endpoint for monitoring: `/livez` (200 while the event loop runs), `/readyz` and `/healthz`
+ * (200, or 503 with the reason why the node cannot serve), `/metrics` (Prometheus text format) and `/status` (JSON).
+ * Local programs may read it over loopback. At other addresses it requires a token or a client certificate.
  *
- * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`; `OPTION_INVALID` when it has neither token nor certificate
+ * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`; `OPTION_INVALID` when it has neither token nor
+ *   certificate
  */
 export async function startHttpEndpoint(options: HttpEndpointOptions): Promise<HttpEndpoint> {
   const { host, port } = parseAddress(options.listen);
-  const context = { ...options, host, long: new SharedAnswers<string>() };
+  const context = { ...options, host, expensive: new SharedAnswers<string>() };
   const server = await serverFor(options, host, (request, response) => answer(context, request, response));
-  makeRoom(server);
+  limitConnections(server);
   paceServer(server);
-  // To load what formats the metrics takes 100 ms, for which the node has time only now.
+  // Loading the metrics library takes 100 ms, which the node can afford only at startup.
   await formatProcessMetrics();
   const address = formatAddress(await listenOn(server, { host, port }, `--http ${options.listen}`));
-  // Errors of a listening server concern single connections, so they are logged and the endpoint goes on.
+  // Errors of a listening server affect single connections, so they are only logged.
   server.on('error', (error) => options.logger.warn({ error }, 'HTTP endpoint error'));
   const scheme = server instanceof TlsServer ? 'https' : 'http';
   const url = `${scheme}://${address.replace(/^(?:0\.0\.0\.0|\[::\]):/, 'localhost:')}/`;
@@ -104,10 +105,10 @@ async function serverFor(
 }
 
 /**
- * Beyond a number of connections, closes the oldest one for each new one. Refusing the new ones would let anybody who opens
- * connections and says nothing keep `/healthz` from answering, and a supervisor would then end the node.
+ * At the connection limit, closes the oldest connection for each new one. Refusing new ones would let idle connections
+ * block `/healthz`, and a supervisor would then kill the node.
  */
-function makeRoom(server: Server): void {
+function limitConnections(server: Server): void {
   const sockets = new Set<Socket>();
   server.on('connection', (socket: Socket) => {
     sockets.add(socket);
@@ -119,14 +120,14 @@ function makeRoom(server: Server): void {
 }
 
 interface AnswerContext extends HttpEndpointOptions, HttpAccess {
-  /** Answers that take long to make. */
-  readonly long: SharedAnswers<string>;
+  /** Responses that are expensive to build. */
+  readonly expensive: SharedAnswers<string>;
 }
 
 function answer(options: AnswerContext, request: IncomingMessage, response: ServerResponse): void {
   const { pages } = options;
   const [path = ''] = request.url?.split('?', 1) ?? [];
-  if (pages?.has(path) === true && httpRefusal(options, request, path, pages.isPublic(path)) === undefined) {
+  if (pages?.has(path) === true && httpRejection(options, request, path, pages.isPublic(path)) === undefined) {
     void pages.answer(request, response, path);
     return;
   }
@@ -153,13 +154,13 @@ interface Answer {
 }
 
 async function answerTo(options: AnswerContext, request: IncomingMessage): Promise<Answer> {
-  const { node, long } = options;
+  const { node, expensive } = options;
   const { method, url } = request;
   if (method !== 'GET' && method !== 'HEAD')
     return { status: 405, type: TEXT, body: 'only GET and HEAD are allowed\n' };
   const [path = ''] = url?.split('?', 1) ?? [];
-  const refusal = httpRefusal(options, request, path);
-  if (refusal !== undefined) return { status: refusal.status, type: TEXT, body: `${refusal.why}\n` };
+  const rejection = httpRejection(options, request, path);
+  if (rejection !== undefined) return { status: rejection.status, type: TEXT, body: `${rejection.why}\n` };
   switch (path) {
     case '/livez':
       return health(undefined);
@@ -167,15 +168,15 @@ async function answerTo(options: AnswerContext, request: IncomingMessage): Promi
     case '/healthz':
       return health(node.notReady());
     case '/metrics':
-      return { status: 200, type: METRICS, body: await long.get(path, () => metricsOf(node)) };
+      return { status: 200, type: METRICS, body: await expensive.get(path, () => metricsOf(node)) };
     case '/status':
-      return { status: 200, type: JSON_TYPE, body: await long.get(path, () => `${toJson(node.status())}\n`) };
+      return { status: 200, type: JSON_TYPE, body: await expensive.get(path, () => `${toJson(node.status())}\n`) };
     default:
       return { status: 404, type: TEXT, body: `not found; the paths are ${PATHS}\n` };
   }
 }
 
-/** Takes two turns of the event loop, because each part takes milliseconds. */
+/** Yields to the event loop between the two parts, because each takes milliseconds. */
 async function metricsOf(node: NodeView): Promise<string> {
   const current = node.metrics();
   const own = await formatMetrics({ metrics: () => [...current, ...deprecatedMetrics(current)] });
@@ -205,15 +206,15 @@ const TIMEOUTS = { requestTimeout: 10_000, headersTimeout: 5_000, connectionsChe
 const RELOAD_MS = 3_600_000;
 
 /**
- * Makes long answers one after the other, each in a turn of the event loop of its own, with a pause after it. All who ask for the
- * same one before its turn comes get that one. So a client that asks again and again costs little time, and what waits here is
- * bounded by the number of different answers.
+ * Builds expensive responses one at a time, each in a separate event-loop iteration and followed by a pause. Requests
+ * for a response that is already queued share it. A client that polls rapidly therefore costs little time, and the
+ * queue is bounded by the number of distinct responses.
  */
 export class SharedAnswers<T> {
   private readonly waiting = new Map<string, Promise<T>>();
   private last: Promise<unknown> = Promise.resolve();
 
-  /** The answer called `name`, which `make` returns in its turn. */
+  /** Returns the response called `name`, which `make` builds when it reaches the head of the queue. */
   get(name: string, make: () => T | Promise<T>): Promise<T> {
     const waiting = this.waiting.get(name);
     if (waiting !== undefined) return waiting;
@@ -228,5 +229,5 @@ export class SharedAnswers<T> {
   }
 }
 
-/** An answer takes some milliseconds. */
+/** Building a response takes a few milliseconds. */
 const PAUSE_MS = 20;

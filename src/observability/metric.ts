@@ -1,6 +1,6 @@
 import type { LatencyHistogram } from '../base/index.js';
 
-/** What a node measures, as Prometheus names it. */
+/** A metric in the Prometheus data model. */
 export interface Metric {
   /** The name without the prefix `flotilla_`, with its unit: `call_duration_seconds`. Counters end in `_total`. */
   readonly name: string;
@@ -16,12 +16,12 @@ export interface Sample {
   readonly part?: 'bucket' | 'sum' | 'count';
 }
 
-/** Makes a metric with one sample and no labels. */
+/** Creates a metric with one sample and no labels. */
 export function single(type: 'counter' | 'gauge', name: string, help: string, value: number): Metric {
   return { name, type, help, samples: [{ value }] };
 }
 
-/** Turns counters into metrics: `datagramsSent` becomes `flotilla_datagrams_sent_total`. */
+/** Converts counters to metrics: `datagramsSent` becomes `flotilla_datagrams_sent_total`. */
 export function countersOf(counters: object, prefix = '', labels?: Readonly<Record<string, string>>): Metric[] {
   return Object.entries(counters)
     .filter((entry): entry is [string, number] => typeof entry[1] === 'number')
@@ -38,12 +38,15 @@ export interface LabelledLatency {
   readonly latency: LatencyHistogram;
 }
 
-/** Makes a histogram in seconds. Its borders are powers of two of a microsecond, where {@link LatencyHistogram} is exact. */
+/**
+ * Creates a histogram in seconds. Its bucket bounds are powers of 2 in microseconds, at which {@link LatencyHistogram}
+ * is exact.
+ */
 export function durations(name: string, help: string, all: readonly LabelledLatency[]): Metric {
   const samples = all.flatMap(({ labels, latency }): Sample[] => {
     const { count } = latency;
     return [
-      ...BORDERS_MS.map((ms) => bucket(labels, String(ms / 1_000), latency.countBelow(ms))),
+      ...BOUNDS_MS.map((ms) => bucket(labels, String(ms / 1_000), latency.countBelow(ms))),
       bucket(labels, '+Inf', count),
       { labels, value: Math.round(latency.sumMs * 1_000) / 1e6, part: 'sum' },
       { labels, value: count, part: 'count' },
@@ -53,14 +56,14 @@ export function durations(name: string, help: string, all: readonly LabelledLate
 }
 
 /**
- * Makes a histogram of whole numbers, such as the number of commands in a batch. Each stands for as many microseconds in its
- * {@link LatencyHistogram}.
+ * Creates a histogram of integers, such as the number of commands in a batch. Each integer is stored as that many
+ * microseconds in its {@link LatencyHistogram}.
  */
 export function sizes(name: string, help: string, all: readonly LabelledLatency[]): Metric {
   const samples = all.flatMap(({ labels, latency }): Sample[] => {
     const { count } = latency;
     return [
-      ...SIZE_BORDERS.map((border) => bucket(labels, String(border), latency.countBelow((border + 1) / 1_000))),
+      ...SIZE_BOUNDS.map((bound) => bucket(labels, String(bound), latency.countBelow((bound + 1) / 1_000))),
       bucket(labels, '+Inf', count),
       { labels, value: Math.round(latency.sumMs * 1_000), part: 'sum' },
       { labels, value: count, part: 'count' },
@@ -73,6 +76,6 @@ function bucket(labels: LabelledLatency['labels'], le: string, value: number): S
   return { labels: Object.assign({}, labels, { le }), value, part: 'bucket' };
 }
 
-const SIZE_BORDERS = [1, 3, 7, 15, 31, 63, 127, 255, 511, 1_023, 4_095, 16_383];
+const SIZE_BOUNDS = [1, 3, 7, 15, 31, 63, 127, 255, 511, 1_023, 4_095, 16_383];
 /** From 0.128 ms to 67 s. */
-const BORDERS_MS = [7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 22, 24, 26].map((power) => 2 ** power / 1_000);
+const BOUNDS_MS = [7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 22, 24, 26].map((power) => 2 ** power / 1_000);

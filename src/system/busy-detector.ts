@@ -9,7 +9,7 @@ export interface WatchedWorker {
   readonly methods: readonly string[];
   /** Shared memory: the number of running handlers of each method. */
   readonly running: Float64Array;
-  /** Shared memory: for each method, a number that is higher the later one of its handlers started. */
+  /** Shared memory: for each method, the sequence number of its most recently started handler. */
   readonly started: Float64Array;
   /** The option `lease.busyMsMax`. */
   readonly busyMsMax: number;
@@ -18,7 +18,7 @@ export interface WatchedWorker {
   readonly directors: readonly SocketAddress[];
 }
 
-/** A time in which handlers have blocked the event loop. */
+/** A period during which handlers blocked the event loop. */
 export interface Blockage {
   /** The methods that had a running handler. The one that started last comes first, and is the likely cause. */
   readonly methods: readonly string[];
@@ -31,20 +31,20 @@ export interface BusyOutput {
   report(blockage: Blockage): void;
 }
 
-/** How often the event loop raises its counter, and {@link BusyDetector.look} is called, in milliseconds. */
+/** How often the event loop increments its heartbeat and {@link BusyDetector.look} is called, in milliseconds. */
 export const BUSY_LOOK_MS = 100;
 
 /**
- * Decides from outside the event loop whether a worker is busy, and tells the directors. A worker is busy while its event loop is
- * blocked outside the transport and a handler is running, for `busyMsMax` at most.
+ * Detects from outside the event loop whether a worker is busy, and notifies the directors. A worker is busy while its
+ * event loop is blocked outside the transport and a handler is running, for at most `busyMsMax`.
  */
 export class BusyDetector {
   worker: WatchedWorker;
-  /** The method that was last found to block the event loop; `undefined` while it runs. */
+  /** The method suspected of blocking the event loop; `undefined` while the loop runs. */
   culprit: string | undefined;
   private readonly output: BusyOutput;
   private lastBeat: number | undefined;
-  /** Looks are counted instead of time, so that the time in which the whole process is suspended is left out. */
+  /** Derived from the number of checks rather than a clock, to exclude time in which the whole process is suspended. */
   private blockedMs = 0;
   private methods: readonly string[] = [];
   private sequence = 0;
@@ -54,7 +54,7 @@ export class BusyDetector {
     this.output = output;
   }
 
-  /** Returns whether a handler accounts for the event loop's time. `beat` is the counter that the event loop raises. */
+  /** Returns whether a handler accounts for the blocked time. `beat` is the event loop's heartbeat counter. */
   look(beat: number, isInTransport: boolean, wallMs: number): boolean {
     const { id, instance, methods: names, running, started, busyMsMax, ticketKey, directors } = this.worker;
     if (beat !== this.lastBeat) {
@@ -81,6 +81,9 @@ export class BusyDetector {
   }
 }
 
-/** Early enough for clients to know it before they suspect the worker, after 800 ms. One look may miss a beat by chance. */
+/**
+ * Early enough to reach clients before they suspect the worker, after 800 ms. A single check may miss a heartbeat by
+ * chance.
+ */
 const NOTICED_MS = 2 * BUSY_LOOK_MS;
 const REPORTED_MS = 1_000;

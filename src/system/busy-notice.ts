@@ -1,18 +1,18 @@
 /**
- * The datagram by which the watchdog thread of a worker tells directors that a handler blocks the event loop:
+ * The datagram with which a worker's watchdog thread notifies directors that a handler is blocking the event loop:
  *
  * ```
- *   | 0x06 | id length u8 | id | sequence u32 | wall time f64 | methods, u16 each | HMAC-SHA-256 |
+ * | 0x06 | id length u8 | id | sequence u32 | wall time f64 | methods, u16 each | HMAC-SHA-256 |
  * ```
  *
- * The HMAC covers the worker's instance and all bytes before it. Its key is derived from the worker's ticket key, which only that
- * worker and the directors have.
+ * The HMAC covers the worker's instance and all preceding bytes. Its key is derived from the worker's ticket key, which
+ * only that worker and the directors have.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
 export interface BusyNotice {
   readonly id: string;
-  /** Grows with each notice of one process. */
+  /** Increases with each notice from one process. */
   readonly sequence: number;
   readonly wallMs: number;
   /** The methods that have a running handler, as indexes into the worker's registration. */
@@ -35,7 +35,7 @@ export function sealBusyNotice(notice: BusyNotice, instance: string, ticketKey: 
   return Buffer.concat([body, macOf(body, instance, ticketKey)]);
 }
 
-/** Returns what a datagram claims, or `undefined` if it is no notice. Only {@link isAuthenticNotice} shows that it is true. */
+/** Parses a notice, or returns `undefined` if the datagram is not one. Verify it with {@link isAuthenticNotice}. */
 export function readBusyNotice(datagram: Uint8Array): BusyNotice | undefined {
   const bytes = Buffer.from(datagram.buffer, datagram.byteOffset, datagram.length);
   const idEnd = 2 + (bytes[1] ?? 0);
@@ -50,7 +50,7 @@ export function readBusyNotice(datagram: Uint8Array): BusyNotice | undefined {
   };
 }
 
-/** Whether a datagram that {@link readBusyNotice} has accepted was sealed by this process of the worker. */
+/** Whether a datagram that {@link readBusyNotice} has accepted was signed by this instance of the worker. */
 export function isAuthenticNotice(datagram: Uint8Array, instance: string, ticketKey: Uint8Array): boolean {
   return timingSafeEqual(datagram.subarray(-MAC_BYTES), macOf(datagram.subarray(0, -MAC_BYTES), instance, ticketKey));
 }

@@ -8,7 +8,7 @@ export const systemClock: Clock = {
   setTimer(delayMs, fire, options): Timer {
     let handle: NodeJS.Timeout;
     const arm = (leftMs: number) => {
-      // Node.js fires at once when a delay is longer than this, so a long one is split.
+      // Node.js fires a timer immediately if its delay exceeds the maximum, so such a delay is split.
       if (leftMs > DELAY_MS_MAX) handle = setTimeout(arm, DELAY_MS_MAX, leftMs - DELAY_MS_MAX);
       else handle = setTimeout(fire, leftMs);
       if (options?.unref === true) handle.unref();

@@ -3,9 +3,9 @@ import type { AddressInfo, Server } from 'node:net';
 import { FlotillaError, type SocketAddress } from '../base/index.js';
 
 /**
- * Lets a TCP server listen, and returns its address with the actual port.
+ * Starts a TCP server listening, and returns its address with the actual port.
  *
- * @param name how errors name the address, such as `--http 127.0.0.1:8080`
+ * @param name the address as errors show it, such as `--http 127.0.0.1:8080`
  * @throws FlotillaError `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`
  */
 export async function listenOn(server: Server, { host, port }: SocketAddress, name: string): Promise<SocketAddress> {

@@ -1,16 +1,17 @@
 import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../base/index.js';
 
 /**
- * Lets the connections of a server take turns with long chunks of received data. One of 64 KB can have hundreds of calls, and a
- * hundred clients can send one each at the same time. Short ones, as clients with few calls send them, never wait.
+ * Processes the large received chunks of a server's connections round-robin, within a time budget. A 64 KB chunk can
+ * contain hundreds of calls, and 100 clients can each send one at the same time. Small chunks, from clients with few
+ * calls, never wait.
  */
 export class LongChunks {
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly waiting = new FixedQueue<() => void>();
-  /** The time that long chunks have taken in this turn of the event loop. */
+  /** The time spent on large chunks in this event-loop iteration. */
   private spentMs = 0;
-  /** Infinity while no long chunk is being read. */
+  /** Infinity while no large chunk is being read. */
   private startedMs = Number.POSITIVE_INFINITY;
   private isScheduled = false;
 
@@ -19,20 +20,20 @@ export class LongChunks {
     this.budget = loopBudget(clock, 'data');
   }
 
-  /** Whether a chunk of `bytes` may be read at once. Otherwise {@link push} is for it. */
+  /** Whether a chunk of `bytes` may be read immediately. Otherwise queue it with {@link push}. */
   hasTime(bytes: number): boolean {
-    return bytes < LONG_BYTES || (this.waiting.length === 0 && this.spentMs < this.budget.sliceMs('etcdChunks'));
+    return bytes < LARGE_BYTES || (this.waiting.length === 0 && this.spentMs < this.budget.sliceMs('etcdChunks'));
   }
 
-  /** Calls `read` in one of the next turns. */
+  /** Calls `read` in a later event-loop iteration. */
   push(read: () => void): void {
     this.waiting.push(read);
     this.schedule();
   }
 
-  /** Reads, and counts the time. */
+  /** Calls `read` and charges its time to the budget. */
   run(bytes: number, read: () => void): void {
-    if (bytes < LONG_BYTES) {
+    if (bytes < LARGE_BYTES) {
       read();
       return;
     }
@@ -45,7 +46,7 @@ export class LongChunks {
     this.schedule();
   }
 
-  /** Whether the chunk that is being read has taken so long that its rest should wait for another turn. */
+  /** Whether the current chunk has used up its time, so that the remainder should wait for another iteration. */
   get isOver(): boolean {
     return this.clock.nowMs() - this.startedMs > PART_MS;
   }
@@ -53,10 +54,10 @@ export class LongChunks {
   private schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;
-    setImmediate(this.beginTurn);
+    setImmediate(this.runQueued);
   }
 
-  private readonly beginTurn = (): void => {
+  private readonly runQueued = (): void => {
     this.isScheduled = false;
     this.spentMs = 0;
     while (this.waiting.length > 0 && this.spentMs < this.budget.sliceMs('etcdChunks')) this.waiting.shift()?.();
@@ -64,6 +65,6 @@ export class LongChunks {
   };
 }
 
-const LONG_BYTES = 2_048;
-/** How long one chunk may take. To cut it into shorter parts would cost clients with many calls more than others gain. */
+const LARGE_BYTES = 2_048;
+/** Maximum time for one chunk. Shorter parts would cost busy clients more than the others gain. */
 const PART_MS = 10;

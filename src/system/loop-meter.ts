@@ -2,8 +2,8 @@ import { type IntervalHistogram, monitorEventLoopDelay, performance } from 'node
 import type { LoopDelay, LoopMeter } from '../base/index.js';
 
 /**
- * Measures the event loop of this process with a timer inside Node.js that fires every 20 ms. Nodes in the same process
- * share the measurement, so it begins again for all of them at once.
+ * Measures this process's event-loop delay with a Node.js timer that fires every 20 ms. Nodes in the same process share
+ * the histogram, so it resets for all of them together.
  */
 export const systemLoopMeter: LoopMeter = {
   delayMs(nowMs): LoopDelay | undefined {
@@ -35,7 +35,7 @@ export function systemBusyMs(): number {
 let histogram: IntervalHistogram | undefined;
 let windowSinceMs = 0;
 
-/** The histogram contains the times between two firings of the timer. */
+/** The histogram records the intervals between timer callbacks. */
 function lateness(betweenNs: number): number {
   return Math.max(0, betweenNs / 1e6 - RESOLUTION_MS);
 }

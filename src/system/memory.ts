@@ -1,26 +1,26 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** How many bytes of memory the process may use: those of the machine, or of its container if that has fewer. */
+/** The memory available to the process, in bytes: the machine's, or the container's limit if that is lower. */
 export function systemMemoryBytes(): number {
-  // Without a limit it returns 0, or a number above any memory. Node.js 20 has it, though the type says it may be missing.
+  // Without a limit this returns 0 or a huge number. Node.js 20 has the function, although its type is optional.
   const constrained = process.constrainedMemory?.() ?? 0;
   return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
 }
 
-/** The size of the JavaScript heap at which the process ends. */
+/** The JavaScript heap limit, at which the process runs out of memory. */
 export function heapBytesMax(): number {
   return getHeapStatistics().heap_size_limit;
 }
 
 /**
- * Makes V8 collect the whole heap less often: only when it has grown to four times what was in use after the last full
- * collection. Call this when the process starts, because it affects all of it.
+ * Makes full garbage collections less frequent: V8 runs one only when the heap has grown to 4 times its live size after
+ * the previous one. Call this at startup, because it affects the whole process.
  *
- * It helps processes whose data is mostly in buffers, such as directors. V8 counts memory outside its heap against a limit
- * that it derives from the size of the heap, which is small then. A director that took 60,000 writes a second collected its
- * heap of 22 MB four times a second because of a few megabytes of received datagrams, and spent a third of its processor
- * time on that. The price is memory: the heap may contain three bytes of garbage for each byte in use.
+ * It helps processes whose data is mostly in buffers, such as directors. V8 counts external memory against a limit
+ * derived from the heap size, which is small in such a process. Without this setting, a few megabytes of received
+ * datagrams make a director at 60,000 writes/s collect its 22 MB heap 4 times a second, which takes about 33 % of its
+ * CPU time. The cost is memory: the heap may contain 3 bytes of garbage for each live byte.
  */
 export function letHeapGrow(): void {
   setFlagsFromString(`--heap-growing-percent=${GROWTH_PERCENT}`);

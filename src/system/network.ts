@@ -3,8 +3,9 @@ import { networkInterfaces } from 'node:os';
 import { FlotillaError } from '../base/index.js';
 
 /**
- * Returns all IP addresses of a name, of both families, in the order of the system's resolver. Nothing is cached. Concurrent
- * callers share one lookup, because a resolver that does not answer blocks a thread of the pool that also writes files.
+ * Returns all IPv4 and IPv6 addresses of a name, in the order of the system resolver. Nothing is cached. Concurrent
+ * callers share one lookup, because an unresponsive resolver blocks a thread of the libuv pool, which also writes
+ * files.
  *
  * @throws FlotillaError `ADDRESS_UNREACHABLE`
  */
@@ -17,7 +18,7 @@ export function resolveHost(name: string): Promise<readonly string[]> {
   return lookup;
 }
 
-/** Whether this machine has an IPv6 address, if only `::1`. */
+/** Whether this machine has an IPv6 address, even if only `::1`. */
 export function hasIpv6(): boolean {
   try {
     return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ family }) => family === 'IPv6'));

@@ -1,12 +1,12 @@
 import { isIP } from 'node:net';
 
 /**
- * Whether an HTTP request without a token or certificate may come from where it says. A web page can let a name of its own point to
- * this machine, and then read a server with the visitor's browser (DNS rebinding). But the browser sends that name, and never an IP
- * address.
+ * Checks the `Host` header of a request without a token or certificate, to prevent DNS rebinding. A web page can point
+ * its own host name at this machine, and then read the server through the visitor's browser. The browser then sends
+ * that name, never an IP address.
  *
- * @param header the request's header `host`
- * @param hosts names by which the server is known
+ * @param header the request's `Host` header
+ * @param hosts the server's host names
  */
 export function isOwnHost(header: string | undefined, ...hosts: readonly string[]): boolean {
   const name = (header ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');

@@ -6,8 +6,8 @@ import { type Clock, FixedQueue, type LoopBudget, loopBudget } from '../base/ind
 import { systemClock } from './clock.js';
 
 /**
- * Limits what one client can do to a server of `node:http`: it reads requests in parts ({@link PacedSocket}), and ends a connection
- * with too many unanswered ones. The socket of a request is a `PacedSocket` then.
+ * Limits the load that one client can put on a `node:http` server: it reads requests in parts ({@link PacedSocket}),
+ * and closes a connection with too many unanswered requests. Each request's socket is then a `PacedSocket`.
  */
 export function paceServer(server: Server): void {
   const turns = new HttpTurns(systemClock);
@@ -18,7 +18,7 @@ export function paceServer(server: Server): void {
   endLongQueues(server);
 }
 
-/** Clients wait for the answer before they send the next request, so a long queue serves only to fill the memory. */
+/** Normal clients do not pipeline requests, so a long queue would only fill memory. */
 export function endLongQueues(server: Server): void {
   const unanswered = new WeakMap<object, number>();
   server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
@@ -31,22 +31,22 @@ export function endLongQueues(server: Server): void {
 }
 
 /**
- * Gives a server of `node:http` what a client sends in small parts, when there is time for them. Pass it to the server with
+ * Feeds a client's data to a `node:http` server in small parts, as the time budget allows. Pass it to the server with
  * `emit('connection', socket)`.
  *
- * Node.js reads up to 64 KiB at once and begins all requests in them. Those can be 2,000 requests of 32 bytes, which hold the event
- * loop for 100 ms, however short their answers are.
+ * Node.js reads up to 64 KiB at a time and starts every request in it. That can be 2,000 requests of 32 bytes, which
+ * block the event loop for 100 ms, however short their responses are.
  */
 export class PacedSocket extends Duplex {
   readonly source: Socket;
   private readonly turns: HttpTurns;
-  /** What has been received and not been passed on. Nothing else is received until then. */
+  /** Received data that has not been passed on yet. The source stays paused until it has. */
   private rest: Buffer | undefined;
   private isWaiting = false;
   /** Whether a part has been passed on. */
   private isKnown = false;
 
-  /** @param turns all connections of a server share it */
+  /** @param turns the scheduler that all connections of a server share */
   constructor(source: Socket, turns: HttpTurns) {
     super({ allowHalfOpen: source.allowHalfOpen, readableHighWaterMark: PART_BYTES });
     this.source = source;
@@ -62,12 +62,12 @@ export class PacedSocket extends Duplex {
     source.on('close', () => this.destroy());
   }
 
-  /** Bytes that the client has not taken yet. */
+  /** Bytes that the client has not read yet. */
   get waitingBytes(): number {
     return this.writableLength;
   }
 
-  /** The server ends idle connections with it. */
+  /** The server uses this to close idle connections. */
   setTimeout(ms: number, onTimeout?: () => void): this {
     this.source.setTimeout(ms);
     if (onTimeout !== undefined) this.once('timeout', onTimeout);
@@ -75,8 +75,8 @@ export class PacedSocket extends Duplex {
   }
 
   /**
-   * The server makes an error for each request that has no answer when its connection is closed. With its stack, that takes longer than
-   * to answer the request.
+   * On close, the server creates an error for each unanswered request. Capturing its stack trace would take longer than
+   * answering the request.
    */
   override emit(event: string | symbol, ...args: unknown[]): boolean {
     if (event !== 'close') return super.emit(event, ...args);
@@ -107,7 +107,7 @@ export class PacedSocket extends Duplex {
     done(error);
   }
 
-  /** Counts the time for a request that has begun. The server calls it. */
+  /** Charges the estimated cost of a new request. Called by the server. */
   countRequest(): void {
     this.turns.charge(REQUEST_MS);
   }
@@ -131,16 +131,16 @@ export class PacedSocket extends Duplex {
 }
 
 /**
- * Lets the clients of an HTTP/1.1 server take turns, so that all of them together use at most half of the event loop's time, in short
- * pieces. A call of another protocol needs several turns of the event loop. Thousands of requests that are begun, or given up,
- * in each of these would delay it by a hundred milliseconds.
+ * Schedules the clients of an HTTP/1.1 server round-robin in short slices, so that together they use at most 50 % of
+ * the event loop's time. A call in another protocol needs several event-loop iterations. Starting or aborting thousands
+ * of requests in each of them would delay that call by 100 ms.
  */
 export class HttpTurns {
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly waiting = new FixedQueue<() => void>();
   private isScheduled = false;
-  /** The time that requests have taken lately. Time without them reduces it. */
+  /** The time recently spent on requests. It decays while none are being read. */
   private spentMs = 0;
   private lastMs = 0;
 
@@ -149,7 +149,7 @@ export class HttpTurns {
     this.budget = loopBudget(clock, 'data');
   }
 
-  /** Calls `read`, which passes received bytes on to the server, now if there is time, and otherwise in a later turn. */
+  /** Calls `read`, which passes received bytes to the server: now if the budget allows, otherwise later. */
   take(read: () => void): void {
     this.elapse();
     if (this.waiting.length === 0 && this.spentMs < this.budget.sliceMs('http')) {
@@ -160,7 +160,7 @@ export class HttpTurns {
     this.schedule();
   }
 
-  /** Counts what a request or a connection takes beside the reading: its answer, and its end. */
+  /** Charges the cost of a request or connection other than reading: responding and closing. */
   charge(ms: number): void {
     this.elapse();
     this.spentMs += ms;
@@ -184,10 +184,10 @@ export class HttpTurns {
   private schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;
-    this.clock.setTimer(Math.max(1, this.spentMs), this.beginTurn);
+    this.clock.setTimer(Math.max(1, this.spentMs), this.runQueued);
   }
 
-  private readonly beginTurn = (): void => {
+  private readonly runQueued = (): void => {
     this.isScheduled = false;
     this.elapse();
     while (this.waiting.length > 0 && this.spentMs < this.budget.sliceMs('http'))
@@ -198,9 +198,9 @@ export class HttpTurns {
 
 const UNANSWERED_MAX = 10;
 
-/** The shortest requests have some 30 bytes, and each takes a tenth of a millisecond when its connection is closed. */
+/** The shortest requests have about 30 bytes, and each takes 0.1 ms when its connection is closed. */
 const PART_BYTES = 512;
-/** What it takes to answer a short request, or to give it up, beside reading it. */
+/** The cost of answering or aborting a short request, excluding reading it. */
 const REQUEST_MS = 0.1;
-/** What it takes to accept and to end a connection. */
+/** The cost of accepting and closing a connection. */
 const CONNECTION_MS = 0.5;

@@ -1,7 +1,7 @@
 import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import type { Random } from '../base/index.js';
 
-/** The random generator of the operating system. It cannot be predicted, so it also serves for keys and connection ids. */
+/** The operating system's secure random generator. It is unpredictable, so it also provides keys and connection ids. */
 export const systemRandom: Random = {
   float: () => nextWord() / WORD_VALUES,
   int: (bound) => {

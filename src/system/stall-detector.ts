@@ -1,8 +1,8 @@
 /**
- * Decides whether another thread is stuck in an endless loop, by a counter that the thread increases while it runs.
+ * Detects whether another thread is stuck in an endless loop, from a counter that the thread increments while it runs.
  *
- * Only processor time counts. A thread that waits for a free core, for a disk or in a debugger uses none, and neither does a
- * process that is stopped.
+ * Only CPU time counts. A thread that waits for a core, a disk or a debugger uses none, and neither does a stopped
+ * process.
  */
 export class StallDetector {
   readonly stallMs: number;
@@ -10,7 +10,7 @@ export class StallDetector {
   private last: Usage;
   private busyMs = 0;
 
-  /** @param stallMs processor time without a change of the counter after which the thread counts as stuck */
+  /** @param stallMs CPU time without a change of the counter after which the thread counts as stuck */
   constructor(stallMs: number, now: Usage) {
     this.stallMs = stallMs;
     this.last = now;
@@ -19,12 +19,12 @@ export class StallDetector {
   /**
    * Returns whether the watched thread is stuck. `beat` is its counter.
    *
-   * @param isExcused whether the time since the last look went into legitimate work, and does not count
+   * @param isExcused whether the time since the last check was spent on legitimate work, and does not count
    */
   look(beat: number, now: Usage, isExcused = false): boolean {
     const { last } = this;
     this.last = now;
-    // Other threads of the process use processor time too, but one thread cannot use more than the time that has passed.
+    // The CPU time includes other threads, but one thread cannot use more than the elapsed time.
     const busyMs = isExcused ? 0 : Math.min(now.processorMs - last.processorMs, now.atMs - last.atMs);
     this.busyMs = beat === this.lastBeat ? this.busyMs + busyMs : 0;
     this.lastBeat = beat;
@@ -33,8 +33,8 @@ export class StallDetector {
 }
 
 export interface Usage {
-  /** A time of the monotonic clock. */
+  /** A monotonic timestamp. */
   readonly atMs: number;
-  /** The processor time that the whole process has used until then. */
+  /** The CPU time that the whole process has used by then. */
   readonly processorMs: number;
 }

@@ -16,10 +16,9 @@ export interface StandardLoggerOptions {
 }
 
 /**
- * The logger of nodes and clients that are given none. It writes readable lines to standard error, for example
- * `11:42:03.120 error flotilla worker w1: handler failed (method=greet.hello)`, and the stack of an error below its line. Of
- * more than 100 lines in a second it drops the rest and says how many, so that a handler that always fails does not fill a
- * disk.
+ * The default logger of nodes and clients. It writes readable lines to standard error, for example `11:42:03.120 error
+ * flotilla worker w1: handler failed (method=greet.hello)`, with an error's stack below its line. Beyond 100 lines per
+ * second it drops lines and reports how many, so that a handler that always fails does not fill the disk.
  */
 export function standardLogger(options: StandardLoggerOptions = {}): Logger {
   const { who = () => '', write = toStandardError } = options;
@@ -32,7 +31,10 @@ export function standardLogger(options: StandardLoggerOptions = {}): Logger {
   return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') };
 }
 
-/** Formats one entry: a line, and the stacks of the errors among its fields. They are indented, so none can pass for an entry. */
+/**
+ * Formats one entry: a line, and the stacks of any errors in its fields. Stacks are indented, so none can pose as an
+ * entry.
+ */
 function logLine(level: LogLevel, who: string, fields: object, message: string): string {
   const errors: string[] = [];
   const rest: string[] = [];
@@ -72,7 +74,7 @@ class LimitedWriter {
   }
 }
 
-/** The level in `FLOTILLA_LOG`. A value that names none is reported once; it does not stop the program. */
+/** The level in `FLOTILLA_LOG`. An invalid value is reported once and does not stop the program. */
 export function levelOfEnvironment(write: (text: string) => void = toStandardError): LogLevel {
   const given = process.env.FLOTILLA_LOG ?? '';
   const wanted = given.trim().toLowerCase() || 'warn';
@@ -90,7 +92,7 @@ function toStandardError(text: string): void {
 }
 
 let reportedLevel: string | undefined;
-/** The names that other loggers have. */
+/** Level names used by other loggers. */
 const LEVEL_ALIASES: ReadonlyMap<string, LogLevel> = new Map([
   ['trace', 'debug'],
   ['warning', 'warn'],

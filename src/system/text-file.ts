@@ -1,23 +1,23 @@
 /**
- * The reader for all text that users bring: configuration, imports, transactions, certificates, deny lists and tokens. UTF-8 and
- * UTF-16, with or without a byte order mark and with any line ends, give the same text. Other encodings cannot be told apart, and
- * are rejected with the file and the line.
+ * Reads all user-supplied text: configuration, imports, transactions, certificates, deny lists and tokens. UTF-8 and
+ * UTF-16 give the same text, with or without a byte order mark and with any line endings. Other encodings cannot be
+ * detected reliably, and are rejected with the file and line.
  */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { FlotillaError, messageOf } from '../base/index.js';
 
-/** What the reader has to know about a kind of file. */
+/** Describes a kind of text file. */
 export interface TextFormat {
   /** Matches the start of a line if the rest of that line is a comment. Comments may have any encoding. Default: no comments. */
   readonly comment?: RegExp;
-  /** What to do about a file that is not text. Default: save it as UTF-8. */
+  /** Advice for the error about a file that is not text. Default: save it as UTF-8. */
   readonly advice?: string;
 }
 
 /**
- * Reads a text file. The result has LF line ends and no byte order mark.
+ * Reads a text file. The result has LF line endings and no byte order mark.
  *
  * @throws FlotillaError `FILE_UNUSABLE`; see also {@link isMissingFile}
  */
@@ -38,9 +38,10 @@ export function readTextSync(file: string, format?: TextFormat): string {
 }
 
 /**
- * Yields the lines of a stream as they arrive, without their line ends. The last one is empty if the text ends with a line end.
+ * Yields the lines of a stream as they arrive, without line endings. The last one is empty if the text ends with a
+ * newline.
  *
- * @param name of the file or stream, for error messages
+ * @param name name of the file or stream, for error messages
  * @throws FlotillaError `FILE_UNUSABLE`
  */
 export async function* readLines(input: AsyncIterable<Uint8Array>, name: string): AsyncGenerator<string, void> {
@@ -75,7 +76,7 @@ class LineDecoder {
   private readonly name: string;
   private readonly format: TextFormat;
   private encoding: Encoding | undefined;
-  /** A byte that is too little to recognise the encoding, or half a code unit of UTF-16. */
+  /** A single byte: too short to detect the encoding, or half of a UTF-16 code unit. */
   private undecoded: Uint8Array = new Uint8Array();
   /** The code units of the unfinished line. Those of UTF-8 are held as Latin-1 characters. */
   private unfinished = '';
@@ -104,7 +105,7 @@ class LineDecoder {
   *end(): Generator<string> {
     this.encoding ??= 'utf-8';
     yield* this.split(this.returns + (this.encoding === 'utf-8' ? Buffer.from(this.undecoded).toString('latin1') : ''));
-    // Programs in C may write the NUL that ends a string. It is harmless where text outside of the data is ignored.
+    // C programs may write a string's terminating NUL. It is harmless in formats that ignore text outside the data.
     if (this.format.comment?.test('') === true) this.unfinished = this.unfinished.replace(/\0$/, '');
     // `copy` on Windows ends a file with Ctrl-Z.
     const last = this.decode(this.unfinished.endsWith('\x1a') ? this.unfinished.slice(0, -1) : this.unfinished);

@@ -14,7 +14,7 @@ const { heartbeat, transportMark } = workerData as WatchdogThreadData;
 const workers = new Map<number, BusyDetector>();
 const stalls = new Map<number, StallDetector>();
 const sockets = new Map<number, Socket>();
-/** The addresses of the directors' hosts during one blockage. */
+/** Caches the directors' resolved addresses during one blockage. */
 const hosts = new Map<string, Promise<{ readonly address: string; readonly family: number }[]>>();
 let timer: NodeJS.Timeout | undefined;
 
@@ -32,10 +32,10 @@ parentPort?.on('message', ({ subjects, intervalMs }: WatchdogOrders) => {
     }
   }
   clearInterval(timer);
-  if (subjects.size > 0) timer = setInterval(look, intervalMs);
+  if (subjects.size > 0) timer = setInterval(check, intervalMs);
 });
 
-function look(): void {
+function check(): void {
   const beat = Atomics.load(heartbeat, 0);
   const isInTransport = Atomics.load(transportMark, 0) === 1;
   let isBusy = false;
@@ -51,7 +51,9 @@ function usage(): Usage {
   return { atMs: performance.now(), processorMs: (user + system) / 1_000 };
 }
 
-/** The worker's own socket belongs to the blocked event loop. A notice that cannot be sent is lost like any datagram. */
+/**
+ * Uses a separate socket, because the worker's belongs to the blocked event loop. A failed send counts as packet loss.
+ */
 function send(notice: Uint8Array, { host, port }: SocketAddress): void {
   const found =
     hosts.get(host) ?? new Promise((resolve) => lookup(host, { all: true }, (error, all) => resolve(error ? [] : all)));

@@ -4,20 +4,21 @@ import { transportMark } from '../base/index.js';
 import { type Blockage, BUSY_LOOK_MS, type WatchedWorker } from './busy-detector.js';
 
 export interface WatchdogOptions {
-  /** CPU time without an event-loop iteration after which the process is ended, in milliseconds. At least 500. */
+  /** CPU time without an event-loop iteration after which the process is killed, in milliseconds. At least 500. */
   readonly stallMs: number;
-  /** Called when the watching thread could not be started or has failed. The process is not watched any more. */
+  /** Called when the watchdog thread could not start or has failed. The process is then unmonitored. */
   readonly onFailure: (error: Error) => void;
 }
 
 /**
- * Ends this process with SIGKILL when its event loop has been blocked for `stallMs`, after a line on stderr. This protects against
- * endless loops in native code, for which QUIC libraries have had security advisories. Process 1 of a container cannot send
- * itself SIGKILL, and aborts instead.
+ * Writes a line to stderr and kills this process with SIGKILL when its event loop has been blocked for `stallMs`. This
+ * protects against endless loops in native code, for which QUIC libraries have had security advisories. Process 1 of a
+ * container cannot send itself SIGKILL, and aborts instead.
  *
- * A separate thread watches, which takes about 5 MB, so nothing in the main thread can prevent it. It counts CPU time, so a
- * process that is stopped (SIGSTOP, a suspended machine), waits for a free core or a disk, or stands in a debugger is not ended.
- * The time in which a handler of a worker blocks the event loop counts only beyond that worker's `lease.busyMsMax`.
+ * The watchdog runs in a separate thread (about 5 MB), so nothing in the main thread can block it. It counts CPU time,
+ * so it does not kill a process that is stopped (SIGSTOP, a suspended machine), waiting for a core or a disk, or paused
+ * in a debugger. Time in which a worker's handler blocks the event loop counts only beyond that worker's
+ * `lease.busyMsMax`.
  *
  * @returns a function that stops the watchdog
  */
@@ -27,7 +28,7 @@ export function startWatchdog({ stallMs, onFailure }: WatchdogOptions): () => vo
   return watch.close;
 }
 
-/** Watches the handlers of one worker from outside the event loop. A simulation has its own. */
+/** Watches one worker's handlers from outside the event loop. The simulation provides its own implementation. */
 export type WatchHandlers = (listener: WatchListener) => Watch<WatchedWorker>;
 
 export const watchHandlers: WatchHandlers = (listener) => thread.open(listener);
@@ -38,21 +39,21 @@ export interface WatchListener {
 }
 
 export interface Watch<Subject> {
-  /** Starts the watch, or replaces what it knows. */
+  /** Starts the watch, or replaces its subject. */
   update(subject: Subject): void;
   readonly close: () => void;
 }
 
-/** The data that the watching thread is started with. Both are single cells of shared memory. */
+/** The `workerData` of the watchdog thread. Both fields are single cells of shared memory. */
 export interface WatchdogThreadData {
-  /** A counter that grows while the event loop runs. */
+  /** A counter that increases while the event loop runs. */
   readonly heartbeat: Int32Array;
   readonly transportMark: Int32Array;
 }
 
 type Subject = WatchedWorker | { readonly stallMs: number };
 
-/** A message to the thread: all that it has to watch, by the numbers of the watches. */
+/** A message to the thread: everything to watch, keyed by watch number. */
 export interface WatchdogOrders {
   readonly subjects: ReadonlyMap<number, Subject>;
   readonly intervalMs: number;
@@ -64,7 +65,10 @@ export interface WatchdogReport {
   readonly blockage: Blockage;
 }
 
-/** The one thread that serves all watches of the process. It starts with the first, and sleeps while there is none. */
+/**
+ * The single thread that serves all watches of the process. It starts with the first watch, and sleeps while there is
+ * none.
+ */
 class WatchdogThread {
   private readonly heartbeat = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   private readonly listeners = new Map<number, WatchListener>();
@@ -94,7 +98,7 @@ class WatchdogThread {
   private sendOrders(): void {
     const { subjects } = this;
     const intervalsMs = [...subjects.values()].map((each) =>
-      'stallMs' in each ? each.stallMs / LOOKS_PER_STALL : BUSY_LOOK_MS,
+      'stallMs' in each ? each.stallMs / CHECKS_PER_STALL : BUSY_LOOK_MS,
     );
     const intervalMs = Math.min(1_000, ...intervalsMs);
     clearInterval(this.timer);
@@ -119,7 +123,7 @@ class WatchdogThread {
     const extension = import.meta.url.slice(import.meta.url.lastIndexOf('.'));
     const worker = new Worker(new URL(`./watchdog-thread${extension}`, import.meta.url), {
       workerData: { heartbeat: this.heartbeat, transportMark } satisfies WatchdogThreadData,
-      // The thread needs 6 MB. V8 ends it at the limit, so that is far away.
+      // The thread needs 6 MB. V8 terminates it at the limit, so the limit is generous.
       resourceLimits: { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2 },
       // Modules that the program preloads might not fit into this heap.
       execArgv: [],
@@ -142,4 +146,4 @@ class WatchdogThread {
 }
 
 const thread = new WatchdogThread();
-const LOOKS_PER_STALL = 5;
+const CHECKS_PER_STALL = 5;

@@ -103,7 +103,8 @@ async function grant(who: string, added: readonly string[], flags: ConnectFlags)
     const rules = await admin.accessRules(ADMIN_TIMEOUT);
     const rule = rules.all.find((each) => each.who === who) ?? rules.ruleFor(holder);
     const byOrganization = rules.all.find((each) => each.who.startsWith(`${holder.role}:O=`));
-    // Copying the general rule could add more than was asked for, if the certificate has a narrower rule by its organization.
+    // Copying the general rule could grant more than requested, if a narrower rule matches the certificate's
+    // organization.
     if (rule?.who !== who && holder.organizations === undefined && byOrganization !== undefined) {
       const remedy = `put ${holder.id}.crt into --certs, grant to the organization, or use \`access set\``;
       throw new UsageError(

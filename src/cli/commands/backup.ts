@@ -112,7 +112,7 @@ async function runRestore(file: string, { data, json }: RestoreFlags): Promise<n
   return EXIT_OK;
 }
 
-/** Tells the user what to do next. */
+/** The summary of a restore, with the next steps. */
 function afterRestore(file: string, data: string, { header, etcd }: Restorable): string {
   const lines = [`prepared ${data} with revision ${header.revision} of ${file}`];
   if (etcd !== undefined) {
@@ -130,7 +130,7 @@ function afterRestore(file: string, data: string, { header, etcd }: Restorable):
   ].join('\n');
 }
 
-/** The file to restore, which is read in parts. A pipe is read whole, because it has no positions. */
+/** The file to restore, read in chunks. A pipe is read whole, because it is not seekable. */
 class InputFile {
   readonly sizeBytes: number;
   private readonly path: string;

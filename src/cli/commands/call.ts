@@ -50,7 +50,7 @@ export function addCall(program: Command, finish: Finish): void {
 
 async function runCall(method: string, input: string, flags: CallFlags): Promise<number> {
   if (flags.all && flags.stream) throw new UsageError("option '--stream' cannot be used with option '--all'");
-  // The input is read before connecting, so that a mistake in it is reported at once.
+  // Read the input before connecting, so that a mistake in it is reported immediately.
   const message = flags.stream ? undefined : await readJson(input);
   const connectTimeoutMs = Math.min(flags.timeout, CONNECT_TIMEOUT_MS);
   return await withClient(flags, { warmConnections: false, connectTimeoutMs }, async (client) => {
@@ -127,7 +127,7 @@ function printReply({ json }: CallFlags, reply: unknown): void {
 
 function printResult(result: WorkerResult): void {
   const text = result.ok ? toReadable(result.value) : errorLine(result.error);
-  // Further lines of text are indented, so that a reply cannot pass for that of another worker.
+  // Continuation lines are indented, so that a reply cannot pose as another worker's.
   print(`${result.worker}: ${result.ok && typeof result.value === 'string' ? text.replaceAll('\n', '\n  ') : text}`);
 }
 

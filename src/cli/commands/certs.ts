@@ -154,14 +154,14 @@ async function deny(who: string, flags: DenyFlags): Promise<number> {
   const note = flags.note ?? (file === undefined ? '' : who);
   const added = flags.undo ? false : addToDenyList(flags.certs, fingerprint, note);
   const removed = flags.undo && removeFromDenyList(flags.certs, fingerprint);
-  if (!flags.local) await tellCluster(flags, fingerprint.replaceAll(':', '').toLowerCase(), note);
+  if (!flags.local) await updateCluster(flags, fingerprint.replaceAll(':', '').toLowerCase(), note);
   if (flags.json) printJson({ fingerprint, ...(flags.undo ? { removed } : { added }) });
   else print(`${flags.undo ? 'accepted again:' : 'denied'} ${fingerprint}`);
   if (!flags.json && !flags.undo) adviseRotation(certificate);
   return EXIT_OK;
 }
 
-/** Gossip is sealed with keys that all directors and workers share, so a denied one can go on until they are replaced. */
+/** All directors and workers share the gossip keys, so a revoked node can gossip until the keys are rotated. */
 function adviseRotation(certificate: CertificateInfo | undefined): void {
   const identity = certificate?.identity;
   if (identity?.role === 'client') return;
@@ -170,7 +170,7 @@ function adviseRotation(certificate: CertificateInfo | undefined): void {
 }
 
 /** @throws RpcError with the advice to use `--local` when there is no cluster */
-async function tellCluster(flags: DenyFlags, fingerprint: string, note: string): Promise<void> {
+async function updateCluster(flags: DenyFlags, fingerprint: string, note: string): Promise<void> {
   try {
     await withAdmin(flags, (admin) =>
       flags.undo

@@ -132,7 +132,7 @@ function addEtcdFlags(command: Command): Command {
     );
 }
 
-/** The options that the flags about the metadata set. The others keep their values from the configuration file. */
+/** The options set by the metadata flags. Other options keep their values from the configuration file. */
 function metadataOptions(flags: DirectorFlags): Options {
   const etcd = definedOnly({
     requestBytesMax: flags.etcdMaxRequestBytes,
@@ -214,7 +214,7 @@ function checkMembership({ id, data, peers, join }: DirectorFlags): void {
   }
 }
 
-/** Flags for the group `backup` of the options. They take precedence over those of the file `--config`. */
+/** Flags for the `backup` options. They override the `--config` file. */
 interface BackupFlags {
   readonly backupFolder?: string;
   readonly backupCommand?: string;

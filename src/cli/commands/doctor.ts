@@ -89,12 +89,12 @@ function warning(check: string, found: string, todo: string): Finding {
   return { check, state: 'warning', found, todo };
 }
 
-/** The largest buffer that the kernel gives a UDP socket. Bursts that do not fit are lost and sent again. */
+/** Checks the kernel's maximum UDP socket buffer size. Bursts that do not fit are dropped and retransmitted. */
 async function socketBuffers(): Promise<Finding[]> {
   const found: Finding[] = [];
   for (const name of ['rmem_max', 'wmem_max']) {
     const text = await readFile(`/proc/sys/net/core/${name}`, 'utf8').catch(() => undefined);
-    if (text === undefined) continue; // another system than Linux
+    if (text === undefined) continue; // not Linux
     const bytes = Number(text);
     const check = `socket buffers (net.core.${name})`;
     const isEnough = bytes >= BUFFER_BYTES;
@@ -111,7 +111,7 @@ async function socketBuffers(): Promise<Finding[]> {
   return found;
 }
 
-/** The number of files and sockets that a process may open. */
+/** Checks the limit on open file descriptors. */
 async function fileLimit(): Promise<Finding[]> {
   const text = await readFile('/proc/self/limits', 'utf8').catch(() => '');
   const limit = /^Max open files\s+(\d+|unlimited)/m.exec(text)?.[1];
@@ -124,7 +124,7 @@ async function fileLimit(): Promise<Finding[]> {
   ];
 }
 
-/** How long the disk of a data directory takes for a small durable write, which every write of the metadata waits for. */
+/** Measures the fsync latency of a data directory's disk. Every metadata write waits for an fsync. */
 async function diskSpeed(dir: string): Promise<Finding[]> {
   const path = join(dir, `.doctor-${process.pid}`);
   const check = `disk of ${dir}`;
@@ -152,7 +152,7 @@ async function diskSpeed(dir: string): Promise<Finding[]> {
   return [warning(check, found, 'use a dedicated SSD, or a larger raft.electionTimeoutMs')];
 }
 
-/** Compares what the nodes of a cluster say with each other, and with the clock of this machine. */
+/** Compares the nodes' reports with each other and with this machine's clock. */
 function checkCluster(
   survey: Survey,
   members: readonly ClusterMember[],
@@ -172,7 +172,7 @@ function checkCluster(
   ];
 }
 
-/** Those that end soon are among the problems. */
+/** Reports the first certificate to expire. `problemsOf` warns about those that expire soon. */
 function certificates(reports: readonly NodeReport[], wallMs: number): Finding[] {
   const ends = reports.flatMap(({ member, activity: { certificateNotAfterMs: endMs } }) => {
     return endMs === undefined ? [] : [{ id: member.id, leftMs: endMs - wallMs }];
@@ -183,13 +183,13 @@ function certificates(reports: readonly NodeReport[], wallMs: number): Finding[]
   return [ok('certificates', found)];
 }
 
-/** Certificates and gossip compare times of different machines. */
+/** Checks clock skew: certificate validation and gossip compare timestamps from different machines. */
 function clocks({ answering }: Survey, wallMs: number): Finding[] {
   return answering.flatMap(({ status }) => {
     if (status.wallMs === undefined) return [];
     const offMs = Math.abs(status.wallMs - wallMs);
     const check = `clock of ${status.id}`;
-    // The answer has travelled, and others were waited for.
+    // The tolerance covers network delay and the wait for the other directors.
     if (offMs < CLOCK_MS) return [ok(check, `within ${formatDuration(CLOCK_MS)} of this machine`)];
     return [warning(check, `${formatDuration(offMs)} off from this machine`, 'run an NTP client on both machines')];
   });
@@ -213,7 +213,7 @@ function transports(reports: readonly NodeReport[]): Finding[] {
   ];
 }
 
-/** Cutting datagrams in the kernel saves most of the processor time of large transfers. */
+/** UDP GSO and GRO save most of the CPU time of large transfers. */
 function segmentation({ answering }: Survey): Finding[] {
   return answering.flatMap(({ status: { id, segmentation: state } }) => {
     if (state === undefined) return [];
@@ -223,7 +223,7 @@ function segmentation({ answering }: Survey): Finding[] {
   });
 }
 
-/** Lets this machine and every director ask all nodes for a sign of life in each traffic class. */
+/** Pings all nodes in each traffic class, from this machine and from every director. */
 async function checkLinks(
   client: DirectorClient,
   directors: readonly AnsweringDirector[],
@@ -253,7 +253,7 @@ function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
   return [...(cut.length > 0 ? cut : [whole]), ...datagramSizes(from, reaches)];
 }
 
-/** One finding for each size, with the nodes whose paths have it. */
+/** One finding per datagram size, listing the nodes whose paths use it. */
 function datagramSizes(from: string, reaches: readonly Reach[]): Finding[] {
   const nodesBySize = new Map<string, string[]>();
   for (const { to, datagrams } of reaches) {
@@ -270,7 +270,7 @@ const FILES = 65_536;
 const WRITES = 200;
 const WRITES_IN_PLACE = 50;
 const WRITE_BYTES = 4_096;
-/** Etcd asks the same of its disks. */
+/** The p99 fsync latency that etcd also recommends. */
 const DISK_MS = 10;
 const CLOCK_MS = 10_000;
 const REACH_MS = 3_000;

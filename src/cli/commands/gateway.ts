@@ -58,7 +58,7 @@ async function runGateway(names: readonly string[], flags: GatewayFlags): Promis
     throw new UsageError("name what to expose, such as text.count or 'text.*', or give --options FILE");
   }
   const { createGateway, toNodeListener } = await import('../../http/index.js');
-  // The operator's certificate, which other commands prefer, has more permissions than a server for strangers should hold.
+  // Other commands default to the operator certificate, which has more permissions than a public server should hold.
   const id = flags.as ?? 'gateway';
   const logger = createLogger({ level: flags.logLevel, base: { role: 'gateway', id } });
   return await withClient({ ...flags, as: id }, { logger }, async (client) => {
@@ -103,5 +103,5 @@ async function drain(server: Server, client: ClusterClient, timeoutMs: number): 
   clearTimeout(timer);
 }
 
-/** Time in which the last responses are sent, after their calls have ended. */
+/** Time allowed for sending the last responses after their calls have ended. */
 const FLUSH_MS = 1_000;

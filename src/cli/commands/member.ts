@@ -86,7 +86,7 @@ function addAction(address: string | undefined): Action {
   };
 }
 
-/** Tells the user what to do after `member add`. */
+/** The instructions printed after `member add`. */
 function nextStep(id: string, directors: readonly string[]): string {
   return [
     'next, start it and promote it to voter:',
@@ -102,8 +102,8 @@ interface ChangedMember {
 }
 
 /**
- * Changes the membership of the directors' groups. When the director that was asked is lost or gives up leadership
- * meanwhile, the request is repeated until `--timeout` is over.
+ * Changes the membership of the Raft groups. If the director fails or loses leadership meanwhile, the request is
+ * retried until `--timeout` expires.
  *
  * @throws RpcError `CONNECT_FAILED` when no director answers, and everything that `ClusterAdmin` throws
  */
@@ -125,12 +125,12 @@ async function changeMember(
     const stop = action.name === 'promote' ? showCatchUp(client, id, leaderOf(survey) ?? address) : undefined;
     try {
       const groups = await action.request(client.admin(address), id, { timeoutMs, group: flags.group });
-      // An earlier attempt, whose answer was lost, has made the change.
+      // Do not report "unchanged" if an earlier attempt may have made the change.
       return { groups: mayBeDone ? groups.map(({ unchanged: _, ...group }) => group) : groups, directors };
     } catch (thrown) {
       const error = RpcError.from(thrown);
       mayBeDone ||= error.maybeExecuted;
-      if (!isWorthRepeating(error) || performance.now() >= deadlineMs - PAUSE_MS) throw error;
+      if (!isWorthRetrying(error) || performance.now() >= deadlineMs - PAUSE_MS) throw error;
     } finally {
       stop?.();
     }
@@ -143,18 +143,18 @@ function leaderOf(survey: Survey): string | undefined {
 }
 
 /**
- * Whether another director, or the same one a little later, may accept the request. `GROUP_WAITING` names the directors to
- * restart or to ask, which is for the operator to do.
+ * Whether another director, or the same one a little later, may accept the request. `GROUP_WAITING` is not retried,
+ * because it requires the operator to restart or ask the directors that it names.
  */
-function isWorthRepeating(error: RpcError): boolean {
+function isWorthRetrying(error: RpcError): boolean {
   return isTransient(error, { GROUP_WAITING: false });
 }
 
 /**
- * Shows on stderr how much of the log a learner has, while `member promote` waits for it to catch up. Returns a function that
- * ends it.
+ * Shows a learner's replication progress on stderr while `member promote` waits for it to catch up. Returns a function
+ * that stops the display.
  *
- * @param leader `HOST:PORT` of the leader: only the leader knows how far the other members are
+ * @param leader `HOST:PORT` of the leader, which alone tracks the progress of the other members
  */
 function showCatchUp(client: DirectorClient, id: string, leader: string): () => void {
   const line = new ProgressLine();
@@ -165,7 +165,7 @@ function showCatchUp(client: DirectorClient, id: string, leader: string): () => 
       const texts = groups.flatMap((group) => catchUpText(group, id) ?? []);
       if (!isStopped && texts[0] !== undefined) line.show(texts[0]);
     } catch {
-      // The membership change that runs meanwhile reports the error.
+      // The concurrent membership change reports the error.
     }
     if (!isStopped) timer.refresh();
   }, INTERVAL_MS);
@@ -177,7 +177,7 @@ function showCatchUp(client: DirectorClient, id: string, leader: string): () => 
 }
 
 /**
- * How much of the log a learner has, as text. `undefined` when it has caught up, or when the status does not come from
+ * A learner's replication progress as text. `undefined` when it has caught up, or when the status does not come from
  * the group's leader.
  */
 export function catchUpText({ members, lastIndex, snapshotIndex }: GroupStatus, id: string): string | undefined {

@@ -57,7 +57,7 @@ async function runStatus(flags: StatusFlags): Promise<number> {
   return EXIT_OK;
 }
 
-/** Through a tunnel, only the director that was asked can be reached. */
+/** Falls back to the queried director's transport, because through a tunnel no other node is reachable. */
 function transportsOf({ transport }: ClusterStatus, reports: readonly NodeReport[]): string | undefined {
   return formatTransports(reports) ?? (transport && transportName(transport));
 }
@@ -123,7 +123,7 @@ function groups(survey: Survey): string[] {
   return [...groupViews(survey).map((view) => formatGroup(view, survey)), ...formatWaitingGroups(survey)];
 }
 
-/** The counters of a director that are not zero. */
+/** A director's non-zero counters. */
 function counters(status: ClusterStatus): string[] {
   const counted = Object.entries(status.counters).filter(([, count]) => count !== 0);
   if (counted.length === 0) return [];
@@ -165,8 +165,8 @@ export function formatGroup({ group, leader }: GroupView, { answering, silent }:
     `snapshot ${formatCount(group.snapshotIndex)}`,
   ].join(', ');
   const known = new Set(group.members.map(({ address }) => address));
-  // A silent member has its row in the table. Other silent addresses, such as one given with --connect, are listed
-  // below it.
+  // An unresponsive member has a row in the table. Other unresponsive addresses, such as one given with --connect, are
+  // listed below it.
   const notes = silent
     .filter(({ address }) => !known.has(address))
     .map(({ address, error }) => `${address} does not answer: ${error.message}`);

@@ -53,7 +53,7 @@ async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSi
   };
   const pause = () => wait(flags.interval * 1_000, undefined, { signal }).catch(() => undefined);
 
-  // A failure of the first measurement always ends the command. The live screen shows later failures and goes on.
+  // A failure of the first measurement always ends the command. The live screen shows later failures and continues.
   let latest = await measure();
   if (flags.once) {
     await pause();
@@ -81,7 +81,9 @@ async function watch(directors: DirectorClient, flags: TopFlags, signal: AbortSi
   return EXIT_OK;
 }
 
-/** Adds the queues to the row of the first director that answers. Every director knows those of the whole cluster. */
+/**
+ * Adds the queues to the row of the first director that answers. Every director knows the queues of the whole cluster.
+ */
 async function withQueues(rows: NodeRow[], directors: DirectorClient): Promise<NodeRow[]> {
   for (const row of rows) {
     if (row.role !== 'director' || row.state === 'silent') continue;
@@ -107,19 +109,16 @@ export interface NodeRow {
   readonly state: 'active' | 'draining' | 'silent';
   /** Score of the failure detector: 1 is healthy, 0 is not. */
   readonly health?: number;
-  /**
-   * Calls in progress in the classes data and bulk. Calls of the class control, such as this command's own, are left
-   * out.
-   */
+  /** In-flight calls of the data and bulk classes. Control calls, such as this command's own, are excluded. */
   readonly inFlight?: number;
-  /** Calls of the same classes that began since the previous answer, per second. */
+  /** Data and bulk calls started per second since the previous answer. */
   readonly callsPerS?: number;
-  /** Calls of the same classes that failed since the previous answer, per second. */
+  /** Data and bulk calls that failed per second since the previous answer. */
   readonly failuresPerS?: number;
-  /** Median handler time of the last seconds, in the class with more calls. */
+  /** Median handler time over the last few seconds, in the class with more calls. */
   readonly p50Ms?: number;
   readonly p99Ms?: number;
-  /** Delay of the event loop. */
+  /** Event-loop delay. */
   readonly loopP99Ms?: number;
   readonly uptimeMs?: number;
   /** The queues of the whole cluster, in the row of one director. */
@@ -128,7 +127,7 @@ export interface NodeRow {
   readonly error?: { readonly code: string; readonly reason: string; readonly message: string };
 }
 
-/** Turns the answers of nodes into rows. Rates are measured between two sets of answers, by the clock of each node. */
+/** Converts node answers into rows. Rates are computed between consecutive answers, using each node's own clock. */
 export class NodeRows {
   private before = new Map<string, NodeStats>();
 
@@ -172,7 +171,7 @@ function commonOf({ member: { id, role, address, health } }: NodeAnswer) {
 
 function ratesOf(stats: NodeStats, before: NodeStats | undefined) {
   if (before === undefined) return {};
-  // The counters of a restarted node began again at zero.
+  // A restart resets the counters.
   const hasRestarted = stats.uptimeMs <= before.uptimeMs;
   const seconds = (stats.uptimeMs - (hasRestarted ? 0 : before.uptimeMs)) / 1_000;
   const rate = (count: (stats: NodeStats) => number): number =>
@@ -244,8 +243,8 @@ function sum(values: readonly number[]): number {
 }
 
 /**
- * Shows a text that is replaced by the next one. On a terminal it uses the alternate screen, so that the previous
- * content comes back at the end. Elsewhere the texts are written one after the other.
+ * Displays text that each update replaces. On a terminal it uses the alternate screen, so that the previous content is
+ * restored at the end. Elsewhere updates are appended.
  */
 export class LiveScreen {
   private readonly output: ProgressOutput;

@@ -165,7 +165,7 @@ function directorSpec(flags: UpFlags, data: ClusterData, id: string, index: numb
       ...['--listen', listen],
       ...['--data', data.of(id)],
       ...['--peers', peers.join(',')],
-      ...['--http', last?.http ?? portBehind(flags.http, index), '--http-metadata', flags.httpMetadata],
+      ...['--http', last?.http ?? offsetPort(flags.http, index), '--http-metadata', flags.httpMetadata],
       ...(flags.httpToken === undefined ? [] : ['--http-token', flags.httpToken]),
       ...(flags.etcd === undefined ? [] : ['--etcd', etcdAt(etcdOf(flags.etcd), index, last?.etcd)]),
       ...(flags.etcdHttpWrites === true ? ['--etcd-http-writes'] : []),
@@ -182,8 +182,8 @@ function workerSpec(flags: UpFlags, directors: readonly Ready[], number: number)
     args: (last) => [
       'worker',
       ...['--id', `w${number}`],
-      // A restarted worker keeps its address, so that clients find it at once. If the port is taken, that start fails
-      // and the next one picks a free port.
+      // A restarted worker keeps its address, so that clients find it immediately. If the port is taken, that start
+      // fails and the next one picks a free port.
       ...['--listen', last?.address ?? anyPort],
       ...['--join', directors.map((director) => joinable(director.address)).join(',')],
       ...(flags.service === undefined ? [] : ['--service', flags.service]),
@@ -194,15 +194,15 @@ function workerSpec(flags: UpFlags, directors: readonly Ready[], number: number)
 
 /** A restarted director keeps its port. */
 function etcdAt(first: string, index: number, last: string | undefined): string {
-  return last === undefined ? portBehind(first, index) : `${SCHEME.exec(first)?.[0] ?? ''}${last}`;
+  return last === undefined ? offsetPort(first, index) : `${SCHEME.exec(first)?.[0] ?? ''}${last}`;
 }
 
 function etcdOf(flag: string | true): string {
   return flag === true ? DEFAULT_ETCD : flag;
 }
 
-/** The address with a port that is higher by `index`. Port 0 stays 0: each process then picks a free port. */
-function portBehind(first: string, index: number): string {
+/** Adds `index` to the port of an address. Port 0 stays 0: each process then picks a free port. */
+function offsetPort(first: string, index: number): string {
   const [scheme = ''] = SCHEME.exec(first) ?? [];
   const { host, port } = parseAddress(first.slice(scheme.length));
   return scheme + formatAddress({ host, port: port === 0 ? 0 : port + index });
@@ -224,11 +224,11 @@ function servingArgs({ certs, config, logLevel, watchdog, drainTimeout, audit }:
   ];
 }
 
-/** Time that a process has to end after its drain, before it is killed. */
+/** Time for a process to exit after its drain, before it is killed. */
 const STOP_GRACE_MS = 5_000;
 const PORT_MAX = 65_535;
 const SCHEME = /^https?:\/\//;
 const DEFAULT_LISTEN = '127.0.0.1:7401';
 const DEFAULT_HTTP = '127.0.0.1:0';
-/** etcd's own port for clients. */
+/** etcd's standard client port. */
 const DEFAULT_ETCD = '127.0.0.1:2379';

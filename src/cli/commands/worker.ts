@@ -76,7 +76,7 @@ async function runWorker(flags: WorkerFlags): Promise<number> {
   const options = servingOptionsOf(flags);
   const logger = createLogger({ level: flags.logLevel, base: { role: 'worker', id } });
   const http = httpOption(flags);
-  // A service can take any time to load. Signals still have their default effect here, but the parent sends none.
+  // Loading a service can take arbitrarily long. Signals still have their default effect here, but the parent uses IPC.
   const parent = parentRequest(flags);
   const services = await Promise.race([
     loadServices(flags.service, flags.threads),

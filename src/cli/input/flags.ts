@@ -1,6 +1,4 @@
-/**
- * Parsers for the values of flags. Their errors name the allowed values; commander adds the flag and the given value.
- */
+/** Parsers for flag values. Their errors name the allowed values; commander adds the flag and the given value. */
 import { InvalidArgumentError } from 'commander';
 import {
   type FlotillaError,
@@ -15,7 +13,7 @@ import {
 } from '../../base/index.js';
 import { parseFilter } from '../../client/index.js';
 
-/** A whole number between `min` and `max`. */
+/** An integer from `min` to `max`. */
 export function wholeNumber(min: number, max: number): (text: string) => number {
   return (text) => {
     const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
@@ -36,8 +34,8 @@ export function positiveNumber(max: number, min = 0): (text: string) => number {
 }
 
 /**
- * A duration from `min` to `max` in the flag's own unit, in which a plain number is read. `30s` and `1m30s` work for every
- * such flag. With `zero`, 0 is allowed too.
+ * A duration from `min` to `max` in `unit`, which also applies to a plain number. Forms such as `30s` and `1m30s` are
+ * always accepted. With `zero`, 0 is allowed too.
  */
 export function duration(unit: keyof typeof UNIT_MS, min: number, max: number, zero?: 'off'): (text: string) => number {
   return (text) => {
@@ -61,7 +59,7 @@ export function size(min = 0, max = Number.MAX_SAFE_INTEGER): (text: string) => 
   };
 }
 
-/** Milliseconds, from text that has a unit, such as `30s` or `6h`. The options check the range. */
+/** Parses a duration with a unit, such as `30s` or `6h`, into milliseconds. Option validation checks the range. */
 export function durationWithUnit(text: string): number {
   const durationMs = parseDuration(text);
   if (Number.isNaN(durationMs) || parseNumber(text) > 0) throw allowed('a duration such as 30s, 1h30m or 30d');
@@ -83,7 +81,7 @@ export function addressList(text: string): string[] {
   return text.split(',').map((each) => reachableAddress(each.trim()));
 }
 
-/** `d1=HOST:PORT,d2=HOST:PORT`: at most nine pairs, without repeated ids or addresses. */
+/** `d1=HOST:PORT,d2=HOST:PORT`: at most 9 pairs, without duplicate ids or addresses. */
 export function peerList(text: string): Record<string, string> {
   const pairs = text.split(',').map((pair): [string, string] => {
     const [, id, at] = /^\s*([^=]*?)\s*=\s*(.*?)\s*$/.exec(pair) ?? [];
@@ -104,7 +102,7 @@ export function httpAddress(text: string): string {
   return address(/^:?\d+$/.test(text) ? `127.0.0.1:${text.replace(':', '')}` : text);
 }
 
-/** Like {@link httpAddress}, perhaps with `http://` or `https://` before it. */
+/** Like {@link httpAddress}, with an optional `http://` or `https://` prefix. */
 export function etcdAddress(text: string): string {
   const [scheme = ''] = /^https?:\/\//.exec(text) ?? [];
   return scheme + httpAddress(text.slice(scheme.length));
@@ -114,13 +112,13 @@ export function identifier(text: string): string {
   return guarded(() => nodeId(text), '1-64 characters of A-Z a-z 0-9 . _ - starting with a letter or digit');
 }
 
-/** An id, perhaps with `-*` at its end. */
+/** An id with an optional `-*` suffix. */
 export function workerIdentifier(text: string): string {
   identifier(text.replace(/-\*$/, ''));
   return text;
 }
 
-/** `admin,backup`, without repetitions. */
+/** `admin,backup`, without duplicates. */
 export function identifierList(text: string): string[] {
   const ids = text.split(',').map((id) => identifier(id.trim()));
   if (new Set(ids).size !== ids.length) throw allowed('each id once');
@@ -133,7 +131,7 @@ export function hostList(text: string): string[] {
   return hosts;
 }
 
-/** `zone=a,role=worker`, without repeated keys. */
+/** `zone=a,role=worker`, without duplicate keys. */
 export function tagList(text: string): Record<string, string> {
   const pairs = text.split(',').map((pair): [string, string] => {
     const [, key, value] = /^\s*([\w./:@+*-]{1,64})\s*=([^,]{0,256})$/.exec(pair) ?? [];

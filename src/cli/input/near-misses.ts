@@ -1,4 +1,4 @@
-/** Input that the parser accepts but that has no effect. It gets a warning, because scripts may rely on its being accepted. */
+/** Warnings for input that is accepted but has no effect. They are not errors, because scripts may pass such input. */
 import type { Command } from 'commander';
 import { escapeText } from '../../base/index.js';
 import { nearest } from '../../config/index.js';
@@ -24,7 +24,7 @@ export function warnOfNearMisses(command: Command, env: object, warn: (line: str
   });
 }
 
-/** Other names with the prefix are left alone: Kubernetes sets `FLOTILLA_PORT` and more for a service named flotilla. */
+/** Ignores other names with the prefix: Kubernetes sets `FLOTILLA_PORT` and more for a service named flotilla. */
 function variableProblem(name: string, flags: readonly string[]): string | undefined {
   const [, rest] = /^\s*flotilla[_-](.*?)\s*$/i.exec(name) ?? [];
   if (rest === undefined || VARIABLES.some((known) => name === `FLOTILLA_${known}`)) return undefined;

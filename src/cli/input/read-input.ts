@@ -24,10 +24,11 @@ export async function* readJsonLines(text: string): AsyncGenerator<unknown, void
 }
 
 /**
- * Parses JSON, and rejects what `JSON.parse` would silently change: a repeated field, a number that does not fit, half a character.
+ * Parses JSON, and rejects what `JSON.parse` would silently change: a duplicate field, a number that is not
+ * representable, an unpaired surrogate.
  *
- * @param name of the file, the stream or the argument
- * @param firstLine the number of the line there at which `text` begins
+ * @param name name of the file, stream or argument
+ * @param firstLine line number at which `text` begins
  * @throws UsageError with the line and the cause
  */
 export function parseJson(text: string, name: string, firstLine = 1): unknown {
@@ -52,7 +53,7 @@ export function parseJson(text: string, name: string, firstLine = 1): unknown {
   return value;
 }
 
-/** @param at names the place of an index in `json` */
+/** @param at formats the location of an index in `json` */
 function checkLossless(json: string, at: (index: number) => string): void {
   const objects: Set<string>[] = [];
   // Escapes are masked first: a pattern that steps over millions of them in one string overflows the stack.
@@ -68,7 +69,7 @@ function checkLossless(json: string, at: (index: number) => string): void {
   }
 }
 
-/** @param fields those of its object so far, if the string is the name of a field */
+/** @param fields the field names seen so far in the enclosing object, if the string is a field name */
 function stringProblem(token: string, fields: Set<string> | undefined): string | undefined {
   const text: string = token.includes('\\') ? JSON.parse(token) : token.slice(1, -1);
   if (/\p{Surrogate}/u.test(text)) return 'has a string with an unpaired surrogate, which UTF-8 cannot represent';

@@ -93,7 +93,7 @@ export function addServingNode(command: Command): Command {
     );
 }
 
-/** Adds the flags of commands that run until they are told to stop. */
+/** Adds the flags of commands that run until they are stopped. */
 export function addServing(command: Command, logLevel = 'info'): Command {
   return addNode(command, logLevel)
     .option(
@@ -115,7 +115,7 @@ export function addServing(command: Command, logLevel = 'info'): Command {
     .addOption(new Option('--exit-with-parent', 'stop when the parent process exits').hideHelp());
 }
 
-/** The options of the file `--config`, laid over those of its preset. Without a file there are none. */
+/** The options of the `--config` file, merged over its preset. Empty without a file. */
 export function optionsOf({ config }: NodeFlags): Options {
   if (config === undefined) return {};
   const { preset, options } = loadConfigFile(config);
@@ -123,8 +123,8 @@ export function optionsOf({ config }: NodeFlags): Options {
 }
 
 /**
- * The options of a director or worker that has the process to itself. Unlike the library, it may set V8 flags, so it
- * collects the garbage of transfers unless the file says otherwise.
+ * The options of a director or worker that owns its process. Unlike the library, it may set V8 flags, so it forces
+ * garbage collections during large transfers unless the file overrides that.
  */
 export function servingOptionsOf(flags: NodeFlags): Options {
   return mergeOptions(undefined, { transport: { collectAfterBytes: 6 * 1024 * 1024 } }, optionsOf(flags));
@@ -134,7 +134,7 @@ export function servingOptionsOf(flags: NodeFlags): Options {
 export const HTTP_TOKEN =
   'file with the bearer token that --http requires for everything but /livez and /readyz (default: none on loopback; elsewhere HTTPS with a client certificate)';
 
-/** Reads a token, without the space around it. @throws UsageError when there is none, or it can be guessed */
+/** Reads a token and trims whitespace. @throws UsageError when it is missing or too weak */
 export function readToken(file: string): string {
   let text: string;
   try {
@@ -157,13 +157,13 @@ export const HTTP =
 
 export type MetadataAccess = 'none' | 'read' | 'write';
 
-/** What the dashboard may do with the keys of the metadata. */
+/** The flag that sets the dashboard's access to metadata keys. */
 export function httpMetadata(): Option {
   const what = 'what the dashboard may do with metadata keys; the permissions of a client certificate limit it further';
   return new Option('--http-metadata <ACCESS>', what).choices(['none', 'read', 'write']).default('read');
 }
 
-/** The option `http` of a node. Certificates of the local deny list are refused, too. */
+/** The `http` option of a node. It also rejects certificates on the local deny list. */
 export function httpOption({ certs, http, httpToken }: HttpFlags, metadata?: MetadataAccess) {
   if (http === undefined) return undefined;
   const token = httpToken === undefined ? undefined : readToken(httpToken);

@@ -9,7 +9,8 @@ export function valueJson(value: Uint8Array): { readonly value: string } | { rea
 }
 
 /**
- * Decodes standard or URL-safe base64, with or without padding and line breaks. `Buffer.from` alone skips what it does not understand.
+ * Decodes standard or URL-safe base64, with or without padding and line breaks. `Buffer.from` alone would silently skip
+ * invalid characters.
  *
  * @throws UsageError that begins with `where`
  */

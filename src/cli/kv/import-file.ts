@@ -19,7 +19,7 @@ export interface ImportFile {
 }
 
 /**
- * Reads and checks a whole file of `kv export`. `-` stands for standard input.
+ * Reads and validates a whole `kv export` file. `-` stands for standard input.
  *
  * @throws UsageError or FlotillaError `FILE_UNUSABLE`, with file and line
  */

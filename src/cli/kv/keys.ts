@@ -70,7 +70,7 @@ export async function runPut(key: string, text: string, flags: PutFlags): Promis
   const value = text === '-' ? await buffer(process.stdin) : text;
   const { timeout: timeoutMs, lease: ttlMs, json } = flags;
   const { revision, lease } = await withDirectors(flags, async ({ metadata }) => {
-    // The lease is never renewed, so the key is deleted when `ttlMs` is over.
+    // The lease is never renewed, so the key is deleted after `ttlMs`.
     const granted = ttlMs === undefined ? undefined : await metadata.lease(ttlMs, { timeoutMs });
     const result = await metadata.put(key, value, { timeoutMs, lease: granted });
     return { revision: result.revision, lease: granted?.id };

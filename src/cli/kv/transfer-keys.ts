@@ -52,7 +52,7 @@ export async function runImport(file: string, flags: KvFlags): Promise<number> {
   });
 }
 
-/** Puts of one turn of the event loop share a call and a log entry. Returns the last revision. */
+/** Puts issued in one event-loop iteration share a call and a log entry. Returns the last revision. */
 async function putAll(metadata: Metadata, pairs: readonly Pair[], timeoutMs: number): Promise<number> {
   const results = await Promise.all(pairs.map(({ key, value }) => metadata.put(key, value, { timeoutMs })));
   return Math.max(...results.map(({ revision }) => revision));

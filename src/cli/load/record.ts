@@ -65,8 +65,8 @@ export class LoadRecord {
 }
 
 /**
- * Counts the calls of each worker over the whole test. The client's own counts start again at zero when a worker leaves
- * and comes back, so this class adds up their increases.
+ * Counts the calls of each worker over the whole test. The client's counts reset when a worker leaves and rejoins, so
+ * this class sums their increments.
  */
 export class WorkerCalls {
   private readonly totals = new Map<string, number>();
@@ -77,10 +77,7 @@ export class WorkerCalls {
     for (const { id, calls } of workers) this.seen.set(id, calls);
   }
 
-  /**
-   * Adds the calls since the last update. Call it about once a second, so that the calls of a worker that leaves are
-   * seen.
-   */
+  /** Adds the calls since the last update. Call it about once a second, so that departing workers are counted. */
   update(workers: readonly { readonly id: string; readonly calls: number }[]): void {
     for (const { id, calls } of workers) {
       const before = this.seen.get(id) ?? 0;

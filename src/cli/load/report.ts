@@ -13,11 +13,11 @@ export interface LoadReport {
   /** Calls that succeeded. */
   readonly calls: number;
   readonly failed: number;
-  /** Calls that were due with `--rate` but never sent, because too many were in progress. */
+  /** Calls that were due with `--rate` but never sent, because too many were in flight. */
   readonly unsent: number;
   /** Attempts that followed a failed one. */
   readonly retries: number;
-  /** How often a call was sent to one more worker, because those that had it had stopped answering. */
+  /** How often a call was also sent to another worker, because those already handling it had stopped responding. */
   readonly rescues: number;
   /** Successful calls per second. */
   readonly throughput: number;

@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadRecord } from './record.js';
 
 export interface LoadPlan {
-  /** Closed loop: number of calls in progress at any time. Open loop: the maximum. */
+  /** Closed loop: the number of concurrent calls. Open loop: their maximum. */
   readonly concurrency: number;
   readonly durationMs: number;
   /**
@@ -21,7 +21,7 @@ export interface LoadTarget {
 
 export interface LoadOutcome {
   readonly elapsedMs: number;
-  /** Open loop: calls that were due but never sent, because `concurrency` calls were in progress. */
+  /** Open loop: calls that were due but never sent, because `concurrency` calls were in flight. */
   readonly unsent: number;
 }
 

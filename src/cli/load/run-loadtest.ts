@@ -20,7 +20,7 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
     if (METADATA_METHODS.includes(method)) return await measureMetadata(client, method, flags);
     const options = { filter: flags.filter, timeoutMs: flags.timeout };
     const input = given === undefined ? payloadFor(method, flags.payload) : given.input;
-    // The first call fails at once when the method does not exist or refuses this input.
+    // A trial call fails immediately if the method does not exist or rejects this input.
     await client.callWorker(method, input, flags.filter, options);
     const ref: MethodRef = { name: method, definition: definitionOf(client, method) };
     return await measure(client, method, flags, () => client.unary(ref, input, options));
@@ -30,7 +30,7 @@ export async function runLoadtest(method: string, flags: LoadFlags): Promise<num
   return report.failed === 0 ? EXIT_OK : EXIT_FAILED;
 }
 
-/** Writes or reads a thousand keys in turn. They begin with a prefix of their own, and are deleted at the end. */
+/** Writes or reads 1,000 keys round-robin. They have a unique prefix and are deleted at the end. */
 async function measureMetadata(client: ClusterClient, method: string, flags: LoadFlags): Promise<LoadReport> {
   const { metadata } = client;
   const prefix = `loadtest-${randomUUID()}/`;
@@ -125,7 +125,7 @@ function payloadFor(method: string, sizeBytes: number): unknown {
   return { text: WORDS.repeat(Math.ceil(sizeBytes / WORDS.length)).slice(0, sizeBytes) };
 }
 
-/** The names under which a load test writes and reads the metadata instead of calling workers. */
+/** Pseudo-methods that make a load test write or read the metadata instead of calling workers. */
 const METADATA_METHODS: readonly string[] = ['kv.put', 'kv.get'];
 
 const CLOSED_CONCURRENCY = 64;

@@ -2,8 +2,8 @@ import { escapeLines } from '../../base/index.js';
 import { toJson, toPlain } from '../../observability/index.js';
 
 /**
- * Prints lines to stdout, which is for the results of a command. No control character but line feed and tab gets out; pass
- * foreign text through `escapeText`, which escapes those too.
+ * Prints lines to stdout, which is for command results. Control characters other than line feed and tab are escaped;
+ * pass untrusted text through `escapeText`, which escapes those too.
  */
 export function print(line: string): void {
   process.stdout.write(`${escapeLines(line)}\n`);
@@ -36,7 +36,7 @@ export function toReadable(value: unknown): string {
   return JSON.stringify(toPlain(value), null, 2) ?? 'undefined';
 }
 
-/** Resolves when all printed output has left the process. */
+/** Resolves when all printed output has been flushed. */
 export async function flushOutput(): Promise<void> {
   await Promise.all(
     [process.stdout, process.stderr].map(
@@ -48,8 +48,8 @@ export async function flushOutput(): Promise<void> {
 let endsWithoutReader = true;
 
 /**
- * Ends the process when the reader of its output has ended, as in `flotilla members | head -1`. After
- * {@link serveWithoutReader} the process goes on.
+ * Exits when stdout or stderr is closed, as in `flotilla members | head -1`, unless {@link serveWithoutReader} has been
+ * called.
  */
 export function watchOutput(): void {
   for (const stream of [process.stdout, process.stderr]) {
@@ -59,7 +59,7 @@ export function watchOutput(): void {
   }
 }
 
-/** Keeps this process running when nobody reads its output any more. Nodes call it, because they serve others. */
+/** Keeps this process running when its output is closed. Nodes call it, because they must keep serving. */
 export function serveWithoutReader(): void {
   endsWithoutReader = false;
 }

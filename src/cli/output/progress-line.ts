@@ -9,7 +9,7 @@ export interface ProgressOutput {
 }
 
 /**
- * Shows the progress of long work: one line that is redrawn on a terminal, or a plain line every few seconds elsewhere.
+ * Progress of a long operation: one line that is redrawn on a terminal, or a plain line every few seconds elsewhere.
  */
 export class ProgressLine {
   private readonly output: ProgressOutput;

@@ -11,9 +11,7 @@ export interface WordCounts {
   readonly total: number;
 }
 
-/**
- * `text.count` counts the words of a text. A word is a sequence of letters and digits; upper case counts as lower case.
- */
+/** `text.count` counts the words of a text, ignoring case. A word is a sequence of letters and digits. */
 export const Text = defineService('text', {
   count: unary<{ readonly text: string }, WordCounts>({ idempotent: true }),
 });
@@ -39,7 +37,7 @@ async function countWords(text: string): Promise<WordCounts> {
       );
     }
     total += 1;
-    if (total % WORDS_PER_TURN === 0) await setImmediate();
+    if (total % WORDS_PER_YIELD === 0) await setImmediate();
   }
   return { counts: Object.fromEntries(counts), total };
 }
@@ -51,5 +49,5 @@ function textOf(input: unknown): string {
 }
 
 const WORD = /[\p{L}\p{N}]+/gu;
-/** The event loop gets a turn after this many words, so that a long text does not delay other calls. */
-const WORDS_PER_TURN = 20_000;
+/** Yield to the event loop after this many words, so that a large text does not delay other calls. */
+const WORDS_PER_YIELD = 20_000;

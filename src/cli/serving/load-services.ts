@@ -7,10 +7,10 @@ import { CommandFailure, UsageError } from '../failure.js';
 import { BUILTIN_SERVICES } from './builtin-services.js';
 
 /**
- * Loads the implementations that an ES module exports. They may have any names, and may be in lists. Without a file
- * these are the built-in services.
+ * Loads the implementations that an ES module exports under any name, alone or in arrays. Without a file, returns the
+ * built-in services.
  *
- * @param threads runs all handlers in threads, and replaces the number that `inThreads` in the module declares
+ * @param threads runs all handlers in threads, and overrides the count that the module passes to `inThreads`
  * @throws CommandFailure when the module cannot be loaded or exports no implementation
  */
 export async function loadServices(
@@ -37,10 +37,10 @@ export async function loadServices(
       const { module, graceMs } = item.inThreads;
       return threads === undefined ? item : inThreads(item.service, module, { threads: count, graceMs });
     }
-    // A module that declares threads for its own handlers exports both.
+    // A module that uses `inThreads` for its own handlers exports both the threaded and the plain implementation.
     if (declared.has(item.service.name)) return [];
-    // The module may use another copy of this package, or export plain objects with `service` and `handlers`. `implement`
-    // of this copy checks them.
+    // The module may use another copy of this package, or export plain objects with `service` and `handlers`. This
+    // copy's `implement` validates them.
     const checked = implement(item.service, item.handlers as never);
     return threads === undefined ? checked : inThreads(item.service, url, { threads: count });
   });

@@ -12,9 +12,9 @@ export interface LogOptions {
   readonly base: Readonly<Record<string, string>>;
 }
 
-/** A logger of which the level can be changed while the process runs. */
+/** A logger whose level can be changed at run time. */
 export interface SwitchableLogger extends Logger {
-  /** Logs everything from `debug` on, or again what the option `--log-level` says. Returns the new level. */
+  /** Toggles between `debug` and the `--log-level` setting. Returns the new level. */
   switchLevel(): string;
 }
 
@@ -41,7 +41,7 @@ function loggerAt({ level, base }: LogOptions): Logger {
     base,
     timestamp: stdTimeFunctions.isoTime,
     formatters: { level: (label) => ({ level: label }) },
-    // JSON escapes only the control characters of ASCII.
+    // JSON escapes only ASCII control characters.
     hooks: { streamWrite: escapeLines },
     serializers: { error: stdSerializers.err, err: stdSerializers.err },
   };
@@ -54,8 +54,8 @@ function loggerAt({ level, base }: LogOptions): Logger {
 }
 
 /**
- * Returns a function that appends one JSON line to a file for each entry, in order. Only the owner can read a new file. It
- * is opened for each line, so it can be rotated by renaming it.
+ * Returns a function that appends each entry to a file as one JSON line, in order. A new file is readable only by its
+ * owner. The file is reopened for each line, so it can be rotated by renaming.
  */
 export function auditFile(file: string, logger: Logger): (entry: AuditEntry) => void {
   let last: Promise<void> = Promise.resolve();
@@ -66,5 +66,5 @@ export function auditFile(file: string, logger: Logger): (entry: AuditEntry) => 
   };
 }
 
-/** The standard logger has no level of its own for these two. */
+/** The standard logger lacks these two levels. */
 const STANDARD_LEVELS: Readonly<Record<string, LogLevel>> = { trace: 'debug', fatal: 'silent' };

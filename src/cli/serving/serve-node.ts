@@ -13,9 +13,9 @@ export interface ServingNode {
   readonly id: string;
   readonly httpAddress: string | undefined;
   readonly address: SocketAddress;
-  /** Resolves with the reason when the node had to stop by itself. The node is closed by then. */
+  /** Resolves with the cause when the node stops after a fatal error. The node is closed by then. */
   readonly failed?: Promise<FlotillaError>;
-  /** Names briefly why the node cannot serve at the moment; `undefined` while it can. */
+  /** A short reason why the node cannot serve; `undefined` while it can. */
   notReady(): string | undefined;
   drain(options: { readonly timeoutMs: number }): Promise<boolean>;
   close(): Promise<void>;
@@ -25,18 +25,18 @@ export interface ServeOptions<Node extends ServingNode> {
   readonly role: 'director' | 'worker';
   readonly flags: ServingFlags;
   readonly logger: SwitchableLogger;
-  /** The result of `parentRequest`, if the caller has asked for it already. */
+  /** The result of `parentRequest`, if the caller has already called it. */
   readonly parent?: Promise<string> | undefined;
   readonly start: () => Promise<Node>;
-  /** Further fields of the ready line. */
+  /** Additional fields of the ready line. */
   readonly ready?: (node: Node) => Readonly<Record<string, string>>;
 }
 
 /**
- * Runs a node until it is told to stop, then drains it. Also starts the watchdog, and prints the ready line
- * when the node can serve. Resolves to the exit code.
+ * Runs a node until a stop is requested, then drains it. Also starts the watchdog, and prints the ready line when the
+ * node can serve. Resolves to the exit code.
  *
- * @throws everything that `start` throws, and the FlotillaError for which the node had to stop
+ * @throws everything that `start` throws, and the FlotillaError that stopped the node
  */
 export async function serveNode<Node extends ServingNode>(options: ServeOptions<Node>): Promise<number> {
   const { flags, logger } = options;
@@ -73,7 +73,7 @@ export async function serveNode<Node extends ServingNode>(options: ServeOptions<
   }
 }
 
-/** SIGUSR2 turns the details of the log on and off. Windows has no such signal. */
+/** SIGUSR2 toggles debug logging. Windows has no such signal. */
 function switchLevelOnSignal(logger: SwitchableLogger): void {
   if (process.platform === 'win32') return;
   process.on('SIGUSR2', () => {
@@ -82,7 +82,7 @@ function switchLevelOnSignal(logger: SwitchableLogger): void {
   });
 }
 
-/** Waits until the node can serve, and says why it cannot if that takes long. */
+/** Waits until the node can serve, and periodically logs why it cannot. */
 async function untilReady(node: ServingNode, logger: Logger, signal: AbortSignal): Promise<void> {
   for (let waitedMs = 0; !signal.aborted; waitedMs += READY_POLL_MS) {
     const why = node.notReady();

@@ -35,12 +35,12 @@ export class StopRequest {
     });
   }
 
-  /** Is aborted by the request. */
+  /** Aborted when a stop is requested. */
   get signal(): AbortSignal {
     return this.controller.signal;
   }
 
-  /** Gives the signals back their default effect. */
+  /** Restores the default signal handling. */
   release(): void {
     for (const name of SIGNALS) process.off(name, this.onSignal);
   }

@@ -32,11 +32,11 @@ export class ClusterData {
   }
 
   /**
-   * Opens the data directory. The directors of an existing cluster know each other's addresses, so a directory that was
-   * used before also determines the addresses.
+   * Opens the data directory. The directors of an existing cluster know each other's addresses, so a reused directory
+   * also determines the addresses.
    *
    * @throws FlotillaError `FILE_UNUSABLE`, `ADDRESS_UNREACHABLE`; CommandFailure when the directory belongs to a
-   *   cluster with another number of directors or another address
+   *   cluster with a different address or number of directors
    */
   static async open(options: ClusterDataOptions): Promise<ClusterData> {
     const { dir } = options;

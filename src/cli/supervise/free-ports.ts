@@ -6,9 +6,9 @@ import { FlotillaError } from '../../base/index.js';
 import { systemCode } from '../failure.js';
 
 /**
- * Finds different ports of `host` that are free for UDP and TCP, for nodes that will be restarted there. They are below those that
- * Linux, macOS and Windows give to sockets without a port of their own, so that no client takes one while its node is away. Another
- * server may bind one before the caller does; then the caller gets `ADDRESS_IN_USE`.
+ * Finds distinct ports of `host` that are free for both UDP and TCP, for nodes that will be restarted on them. They lie
+ * below the ephemeral port ranges of Linux, macOS and Windows, so that no client socket takes one while its node is
+ * down. Another server may bind one first; the caller then gets `ADDRESS_IN_USE`.
  *
  * @throws FlotillaError `ADDRESS_UNREACHABLE`
  */

@@ -7,17 +7,17 @@ import { parseReadyLine, type Ready, readyLine } from '../serving/ready-line.js'
 import { SHUTDOWN } from '../serving/stop-request.js';
 
 export interface LocalClusterSpec {
-  /** At least one director. All start at the same time, because directors that found a cluster wait for each other. */
+  /** At least one director. All start concurrently, because bootstrapping directors wait for each other. */
   readonly directors: readonly ProcessSpec[];
   /** Awaited between the start of the directors and that of the workers. */
   readonly prepare?: (directors: readonly Ready[]) => Promise<void>;
   /** Called once the directors are ready, with their ready lines. */
   readonly workers: (directors: readonly Ready[]) => readonly ProcessSpec[];
-  /** Time that each process has to end before it is killed, in milliseconds. */
+  /** Time for each process to exit before it is killed, in milliseconds. */
   readonly stopTimeoutMs: number;
 }
 
-/** The processes of a local cluster. A process that ends by itself is started again. */
+/** The processes of a local cluster. A process that exits unexpectedly is restarted. */
 export class LocalCluster {
   private readonly spec: LocalClusterSpec;
   private directors: ManagedProcess[] = [];
@@ -70,8 +70,7 @@ export interface ProcessSpec {
 }
 
 /**
- * A `flotilla` process that is started again when it ends by itself. Only when it ends before it was ever ready,
- * `start` fails instead.
+ * A `flotilla` process that is restarted when it exits. If it exits before it was ever ready, `start` fails instead.
  */
 class ManagedProcess {
   private readonly spec: ProcessSpec;
@@ -104,7 +103,7 @@ class ManagedProcess {
     clearTimeout(timer);
   }
 
-  /** Kills the process. It is not started again. */
+  /** Kills the process without restarting it. */
   kill(): void {
     this.isStopping = true;
     clearTimeout(this.restart);
@@ -168,14 +167,14 @@ function spawnFlotilla(args: readonly string[]): ChildProcess & { readonly stdou
     // The IPC channel closes when this process ends for any reason. The child then stops, because of
     // --exit-with-parent.
     stdio: ['ignore', 'pipe', 'inherit', 'ipc'],
-    // In a process group of its own the child does not receive Ctrl-C. This process stops its children in order.
-    // On Windows a detached child would lose the console, and with it its log, so there it ignores Ctrl-C instead.
+    // In a separate process group the child does not receive Ctrl-C, so this process can stop its children in order. On
+    // Windows a detached child would lose the console, and with it its log, so there it ignores Ctrl-C instead.
     detached: process.platform !== 'win32',
     windowsHide: true,
   }) as ChildProcess & { readonly stdout: Readable };
 }
 
-/** The delay before a process is started again. It doubles each time, until the process has run well for a while. */
+/** The delay before a process is restarted. It doubles each time, and resets after a stable run. */
 export class RestartBackoff {
   private delayMs = FIRST_DELAY_MS;
 
@@ -190,5 +189,5 @@ export class RestartBackoff {
 
 const FIRST_DELAY_MS = 250;
 const LAST_DELAY_MS = 10_000;
-/** After a run of this length the delay begins anew. */
+/** A run of this length resets the delay. */
 const STABLE_MS = 30_000;

@@ -5,7 +5,7 @@ import uPlot from 'uplot';
 export interface Series {
   readonly label: string;
   readonly values: readonly (number | null)[];
-  /** How the line is drawn, so that lines differ without colours, too. */
+  /** The dash pattern, so that lines can be distinguished without colour. */
   readonly dash?: readonly number[] | undefined;
   readonly format: (value: number) => string;
 }
@@ -50,7 +50,7 @@ export function Chart(props: {
   return <div class="chart" ref={place} role="img" aria-label={label} />;
 }
 
-/** While no pointer is over the chart, the legend has the last values. */
+/** While the pointer is outside the chart, the legend shows the latest values. */
 function show(chart: uPlot, data: uPlot.AlignedData): void {
   chart.setData(data);
   if ((chart.cursor.left ?? -1) < 0 && data[0].length > 0) chart.setLegend({ idx: data[0].length - 1 });
@@ -98,7 +98,7 @@ function optionsOf(parent: HTMLElement, series: readonly Series[]): uPlot.Option
   };
 }
 
-/** The last hour as a small line. It has no axes: the present number stands beside it. */
+/** The last hour as a sparkline. It has no axes: the current value is shown next to it. */
 export function Sparkline(props: {
   readonly values: readonly (number | null)[] | undefined;
   /** The value at the top. Default: the largest one. */
@@ -136,7 +136,9 @@ export function Sparkline(props: {
   );
 }
 
-/** Five minutes at least, so that the first figures of a new cluster fill no hour. */
+/**
+ * At least 5 minutes, and no more than is known, so that a new cluster's first values are not squeezed into an hour.
+ */
 function shownSteps(known: number): number {
   return Math.max(20, known);
 }

@@ -4,13 +4,16 @@ import { Panel } from './panel.js';
 
 type Place = { readonly x: number; readonly y: number };
 
-/** A drawing of the nodes, with the round trips between directors and from the leader to each worker, and a table of all pairs. */
+/**
+ * A diagram of the nodes, with round-trip times between directors and from the leader to each worker, and a table of
+ * all pairs.
+ */
 export function ClusterMap({ snapshot }: { readonly snapshot: ClusterSnapshot }) {
   const { nodes, paths, nodesLeftOut, transports } = snapshot;
   const directors = nodes.filter(({ role }) => role === 'director');
   const workers = nodes.filter(({ role }) => role === 'worker').slice(0, WORKERS_MAX);
   const places = new Map<string, Place>([
-    // The corners of the two rings point to opposite sides, so that fewer lines run through names.
+    // The two rings point in opposite directions, so that fewer lines cross labels.
     ...(directors.length === 1 ? ring(directors, 0, 0, 0) : ring(directors, 62, 48, firstAngle(directors, -1))),
     ...ring(workers, 172, 104, firstAngle(workers, 1)),
   ]);
@@ -27,7 +30,7 @@ export function ClusterMap({ snapshot }: { readonly snapshot: ClusterSnapshot })
         class="map"
         viewBox="0 0 420 276"
         role="img"
-        aria-label={`${leader?.id ?? 'nobody'} leads; the table has the round trips`}
+        aria-label={`leader: ${leader?.id ?? 'none'}; the table lists the round-trip times`}
       >
         {drawn.map((path) => (
           <Edge key={`${path.from} ${path.to}`} path={path} places={places} isLabelled={isBetween(path, directors)} />
@@ -76,12 +79,12 @@ function Node(props: {
   const { node, place, path } = props;
   if (place === undefined) return null;
   const { id, role, state, isLeader } = node;
-  const isWell = state === 'well' || state === 'draining';
+  const isHealthy = state === 'well' || state === 'draining';
   const detail = detailOf(node, path);
   const isAbove = place.y < CENTRE.y - 10;
   return (
     <g
-      class={`node ${role} ${isWell ? '' : 'bad'} ${isLeader ? 'leader' : ''}`}
+      class={`node ${role} ${isHealthy ? '' : 'bad'} ${isLeader ? 'leader' : ''}`}
       transform={`translate(${place.x} ${place.y})`}
     >
       {role === 'director' ? <rect x={-7} y={-7} width={14} height={14} rx={3} /> : <circle r={5.5} />}
@@ -97,7 +100,7 @@ function Node(props: {
 
 function detailOf({ role, state, isLeader }: NodeView, path: PathView | undefined): string {
   if (state !== 'well') return state;
-  if (isLeader) return 'leads';
+  if (isLeader) return 'leader';
   return role === 'worker' && path?.roundTripMs !== undefined ? ms(path.roundTripMs) : '';
 }
 
@@ -105,7 +108,7 @@ function isBetween({ from, to }: PathView, nodes: readonly NodeView[]): boolean 
   return [from, to].every((id) => nodes.some((node) => node.id === id));
 }
 
-/** Where the first of a ring lies. An odd number has a corner at the top (`side` -1) or at the bottom (1). */
+/** The angle of a ring's first node. An odd number of nodes has one at the top (`side` -1) or at the bottom (1). */
 function firstAngle({ length }: readonly NodeView[], side: 1 | -1): number {
   return (side * Math.PI) / 2 + (length % 2 === 0 ? Math.PI / length : 0);
 }
@@ -117,7 +120,9 @@ function ring(nodes: readonly NodeView[], radiusX: number, radiusY: number, firs
   });
 }
 
-/** The round trip of each pair, as the lower half of a table. Directors come first, then workers with a cut link. */
+/**
+ * The round-trip time of each pair, as a lower-triangular table. Directors come first, then workers with a broken link.
+ */
 function PathTable({ nodes, paths }: { readonly nodes: readonly NodeView[]; readonly paths: readonly PathView[] }) {
   const cut = new Set(paths.filter(({ isCut }) => isCut).flatMap(({ from, to }) => [from, to]));
   const shown = [...nodes].sort((a, b) => weight(b, cut) - weight(a, cut)).slice(0, NODES_MAX);

@@ -6,7 +6,7 @@ export function Events({ events }: { readonly events: readonly EventView[] }) {
   return (
     <Panel id="events" title="Events">
       {events.length === 0 && <p class="note">Nothing has happened since this director started.</p>}
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: who has no mouse scrolls the list with the keyboard */}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: the list must be scrollable with the keyboard */}
       <ol class="events" tabIndex={0} aria-labelledby="events-title">
         {events.map(({ id, atMs, type, text }) => (
           <li key={id}>

@@ -1,4 +1,4 @@
-/** Numbers for people: as few digits as tell the difference, and always with a unit where there is one. */
+/** Formats numbers for display, with few significant digits and with their unit, if any. */
 
 export function rate(perSecond: number | undefined): string {
   if (perSecond === undefined) return '–';

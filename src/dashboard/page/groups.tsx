@@ -62,5 +62,5 @@ function Group({ group: { name, term, leader, commitIndex, members } }: { readon
   );
 }
 
-/** A member that is this far behind answers with old data. */
+/** A member this far behind serves stale data. */
 const LAG_WARN = 1_000;

@@ -43,7 +43,7 @@ export function KeyValue(props: {
           onInput={(event) => setDraft(event.currentTarget.value)}
         />
       ) : (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: who has no mouse scrolls the value with the keyboard
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: the value must be scrollable with the keyboard
         <pre tabIndex={0}>{text}</pre>
       )}
       {item !== undefined && item.sizeBytes > SHOWN_BYTES && (
@@ -71,7 +71,7 @@ export function KeyValue(props: {
   );
 }
 
-/** JSON on one line is hard to read. It gets line breaks, unless they would be saved with the next change. */
+/** Pretty-prints JSON, unless the value is editable: the added whitespace would be saved. */
 function textOf(item: KeyView | undefined, canChange: boolean): string {
   const { value, encoding } = item ?? { value: '', encoding: 'text' };
   if (canChange || encoding === 'base64' || !/^\s*[[{]/.test(value)) return value;

@@ -5,7 +5,7 @@ import { KeyValue } from './key-value.js';
 import { ask, troubleOf } from './live.js';
 import { Panel } from './panel.js';
 
-/** The keys of the metadata by their beginning, and the value of one of them. */
+/** Lists metadata keys by prefix, and shows the value of the selected one. */
 export function Keys({ access }: { readonly access: MetadataAccess }) {
   const [prefix, setPrefix] = useState('');
   const [page, setPage] = useState<KeysPage | undefined>(undefined);

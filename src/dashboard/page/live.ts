@@ -1,11 +1,11 @@
 import { createParser } from 'eventsource-parser';
 import type { ClusterHistory, ClusterSnapshot } from '../snapshot.js';
 
-/** What the page knows, and whether it still hears from the director. */
+/** The page's data, and the state of its connection to the director. */
 export interface LiveState {
   readonly snapshot?: ClusterSnapshot;
   readonly history?: ClusterHistory;
-  /** `unauthorized` when the director wants a token. */
+  /** `unauthorized` when the director requires a token. */
   readonly connection: 'connecting' | 'live' | 'lost' | 'unauthorized';
   readonly trouble?: string;
 }
@@ -21,7 +21,7 @@ export const session = {
   },
 };
 
-/** Asks the director, with the token if there is one. */
+/** Sends a request to the director, with the token if there is one. */
 export function ask(path: string, init: RequestInit = {}): Promise<Response> {
   const { token } = session;
   const headers = { 'x-flotilla': 'dashboard', ...(token === null ? {} : { authorization: `Bearer ${token}` }) };
@@ -29,8 +29,8 @@ export function ask(path: string, init: RequestInit = {}): Promise<Response> {
 }
 
 /**
- * Follows the director's events, and connects again when they stop. They come by `fetch`, because `EventSource` cannot send a
- * token.
+ * Subscribes to the director's events, and reconnects when they stop. It uses `fetch`, because `EventSource` cannot
+ * send a token.
  */
 export function follow(onState: (change: Partial<LiveState>) => void): () => void {
   const ended = new AbortController();
@@ -46,12 +46,12 @@ async function run(onState: (change: Partial<LiveState>) => void, signal: AbortS
     const attempt = new AbortController();
     const isOver = AbortSignal.any([signal, attempt.signal]);
     let silence: ReturnType<typeof setTimeout> | undefined;
-    const heard = (): void => {
+    const resetTimeout = (): void => {
       clearTimeout(silence);
       silence = setTimeout(() => attempt.abort(), SILENCE_MS);
     };
     try {
-      heard();
+      resetTimeout();
       const response = await ask('/dashboard/live', { signal: isOver });
       if (response.status === 401) {
         onState({ connection: 'unauthorized' });
@@ -70,7 +70,7 @@ async function run(onState: (change: Partial<LiveState>) => void, signal: AbortS
       });
       const text = response.body.pipeThrough(new TextDecoderStream()).getReader();
       for (let part = await text.read(); !part.done; part = await text.read()) {
-        heard();
+        resetTimeout();
         parser.feed(part.value);
       }
       onState({ connection: 'lost', trouble: 'the director ended the connection' });
@@ -93,5 +93,5 @@ export async function troubleOf(response: Response): Promise<string> {
   }
 }
 
-/** The director sends something every two seconds. */
+/** The director sends an event every 2 seconds. */
 const SILENCE_MS = 10_000;

@@ -12,7 +12,7 @@ import { Traffic } from './traffic.js';
 import { VerdictLine } from './verdict.js';
 import { Workers } from './workers.js';
 
-/** Asks for the token of the director. */
+/** Prompts for the director's token. */
 function SignIn({ onToken }: { readonly onToken: () => void }) {
   const wasWrong = session.token !== null;
   const submit = (event: SubmitEvent): void => {

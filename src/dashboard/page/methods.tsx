@@ -2,7 +2,7 @@ import type { MethodView } from '../snapshot.js';
 import { count, ms } from './format.js';
 import { Mark, Panel } from './panel.js';
 
-/** Calls by method. Those that nobody serves come first. */
+/** Calls by method. Methods that no worker serves come first. */
 export function Methods({ methods }: { readonly methods: readonly MethodView[] }) {
   return (
     <Panel id="methods" title="Methods" note="last few minutes, times in ms">

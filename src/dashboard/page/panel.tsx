@@ -1,10 +1,10 @@
 import type { ComponentChildren } from 'preact';
 
-/** One subject of the page, with its heading. */
+/** One section of the page, with its heading. */
 export function Panel(props: {
   readonly id: string;
   readonly title: string;
-  /** What the numbers mean, beside the heading. */
+  /** Explains the numbers; shown next to the heading. */
   readonly note?: string;
   readonly children: ComponentChildren;
 }) {
@@ -20,7 +20,7 @@ export function Panel(props: {
   );
 }
 
-/** Says that something is wrong by a sign and a word, because a colour alone is not seen by everybody. */
+/** Shows a state with a symbol and a word, because not everyone can distinguish colours. */
 export function Mark({
   level,
   children,

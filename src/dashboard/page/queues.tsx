@@ -2,7 +2,7 @@ import type { QueueView } from '../snapshot.js';
 import { count } from './format.js';
 import { Panel } from './panel.js';
 
-/** The methods with slots or waiting calls. A cluster without any has no such panel. */
+/** The methods with slots or waiting calls. The panel is hidden when there are none. */
 export function Queues({ queues }: { readonly queues: readonly QueueView[] }) {
   if (queues.length === 0) return null;
   return (

@@ -9,7 +9,7 @@ const CLASSES = [
   ['bulk', 'snapshots, large payloads', [6, 3]],
 ] as const;
 
-/** The load on each traffic class, at all nodes together. */
+/** The load on each traffic class, summed over all nodes. */
 export function Traffic({ history }: { readonly history: ClusterHistory | undefined }) {
   return (
     <Panel id="traffic" title="Traffic classes" note="all nodes, last hour">

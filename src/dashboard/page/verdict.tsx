@@ -5,7 +5,7 @@ import type { LiveState } from './live.js';
 const WORDS = { well: 'Healthy', degraded: 'Degraded', down: 'Down' } as const;
 const SIGNS = { well: '✓', degraded: '!', down: '✕' } as const;
 
-/** The first line: whether the cluster is well and, if not, what to do. */
+/** The first line: whether the cluster is healthy and, if not, what to do. */
 export function VerdictLine({ state: { snapshot, connection, trouble } }: { readonly state: LiveState }) {
   const verdict = snapshot?.verdict;
   const isLost = connection === 'lost';
@@ -75,7 +75,7 @@ function Line(props: {
   );
 }
 
-/** Text between backquotes is what a user would type. */
+/** Renders text between backticks as code. */
 function withCode(text: string) {
   return text.split('`').map((part, at) => (at % 2 === 0 ? part : <code key={part}>{part}</code>));
 }

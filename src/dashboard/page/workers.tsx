@@ -12,7 +12,7 @@ const FIGURES = [
   { column: 'load', title: 'Load', now: ({ load }: NodeView) => percent(load), format: percent, top: 1 },
 ] as const;
 
-/** Each worker with its last hour. Those that are not well come first. */
+/** Each worker with its last hour. Unhealthy workers come first. */
 export function Workers(props: {
   readonly nodes: readonly NodeView[];
   readonly nodesLeftOut: number;
@@ -20,11 +20,11 @@ export function Workers(props: {
 }) {
   const { nodes, nodesLeftOut, history } = props;
   const [open, setOpen] = useState<string | undefined>(undefined);
-  const [isLong, setIsLong] = useState(false);
+  const [isExpanded, setIsExpanded] = useState(false);
   const workers = nodes
     .filter(({ role }) => role === 'worker')
     .sort((a, b) => Number(troubleOf(b) !== undefined) - Number(troubleOf(a) !== undefined));
-  const shown = isLong ? workers : workers.slice(0, SHORT);
+  const shown = isExpanded ? workers : workers.slice(0, COLLAPSED_ROWS);
   return (
     <Panel id="workers" title="Workers" note="now and over the last hour">
       {workers.length === 0 && <Mark level="bad">no worker is registered</Mark>}
@@ -56,9 +56,9 @@ export function Workers(props: {
           </tbody>
         </table>
       </div>
-      {workers.length > SHORT && (
-        <button type="button" onClick={() => setIsLong(!isLong)}>
-          {isLong ? 'Show fewer' : `Show all ${workers.length}`}
+      {workers.length > COLLAPSED_ROWS && (
+        <button type="button" onClick={() => setIsExpanded(!isExpanded)}>
+          {isExpanded ? 'Show fewer' : `Show all ${workers.length}`}
         </button>
       )}
       {nodesLeftOut > 0 && <p class="note">and {plural(nodesLeftOut, 'more worker')}, which `flotilla top` shows</p>}
@@ -143,4 +143,4 @@ function troubleOf({ state, delayMs = 0 }: NodeView): string | undefined {
   return state === 'well' || state === 'draining' ? undefined : state;
 }
 
-const SHORT = 12;
+const COLLAPSED_ROWS = 12;
