@@ -1,2 +1,2 @@
-/** Traces of calls with OpenTelemetry: the export `flotilla-rpc/tracing`. */
+/** OpenTelemetry tracing of calls: the export `flotilla-rpc/tracing`. */
 export { type Tracing, tracing } from './tracing.js';

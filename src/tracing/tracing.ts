@@ -21,12 +21,12 @@ export interface Tracing {
 }
 
 /**
- * Makes spans of OpenTelemetry for calls: `interceptors: [tracing()]` at clients, workers and directors. The span of a call
- * belongs to the trace that is active where the call is made, and the handler's span and all that it calls belong to the same
- * trace. The context travels in the headers of the call, by default as `traceparent` and `tracestate`
+ * Creates OpenTelemetry spans for calls: pass `interceptors: [tracing()]` to clients, workers and directors. A call's
+ * span belongs to the trace that is active where the call is made, as do the handler's span and the spans of the calls
+ * that it makes. The context is propagated in the call's headers, by default as `traceparent` and `tracestate`
  * (https://www.w3.org/TR/trace-context/).
  *
- * The spans go to the tracer provider that the program has registered. Without one they cost next to nothing.
+ * Spans go to the tracer provider that the program has registered. Without one they cost almost nothing.
  *
  * @throws FlotillaError `PACKAGE_MISSING` when `@opentelemetry/api` is not installed
  */
@@ -58,14 +58,14 @@ function traceClient(api: OpenTelemetry, next: ClientInvoke<ClusterCallOptions>)
   };
 }
 
-/** The active span is the parent. Where the program lost track of it, the span of the handler that makes the call is. */
+/** The parent is the active span or, if that context was lost, the span of the handler that makes the call. */
 function parentOf({ context, trace }: OpenTelemetry, { options }: ClientRequest<ClusterCallOptions>): Context {
   const active = context.active();
   if (trace.getSpan(active) !== undefined || options.context === undefined) return active;
   return handlerContext(options.context) ?? active;
 }
 
-/** Adds the context of the span to the headers, and the address of the server to the span. */
+/** Adds the context of the span to the headers, and the server's address and transport protocol to the span. */
 function carrying(
   { propagation }: OpenTelemetry,
   request: ClientRequest<ClusterCallOptions>,
@@ -79,6 +79,7 @@ function carrying(
     headers,
     onCarrier: (carrier: Carrier) => {
       const { remote } = carrier;
+      span.setAttribute('network.transport', carrier.protocol ?? 'quic');
       if (remote !== undefined) span.setAttributes({ 'server.address': remote.host, 'server.port': remote.port });
       onCarrier?.(carrier);
     },
@@ -91,7 +92,12 @@ function traceServer(api: OpenTelemetry, next: UntypedHandler, method: MethodRef
   const begin = (call: CallContext): CallSpan => {
     const parent = api.propagation.extract(api.ROOT_CONTEXT, call.headers);
     const { host, port } = call.remote;
-    const attributes = { 'client.address': host, 'client.port': port, 'flotilla.peer': call.peer.id };
+    const attributes = {
+      'client.address': host,
+      'client.port': port,
+      'flotilla.peer': call.peer.id,
+      'network.transport': call.protocol,
+    };
     const span = new CallSpan(api, parent, method, api.SpanKind.SERVER, attributes, (code) => SERVER_FAULTS.has(code));
     call.values.set(HANDLER_CONTEXT, span.context);
     return span;
@@ -131,7 +137,7 @@ const SERVER_FAULTS: ReadonlySet<RpcCode> = new Set<RpcCode>([
 ]);
 
 /**
- * The span of one call, by the semantic conventions for RPC spans of OpenTelemetry
+ * The span of one call, following the OpenTelemetry semantic conventions for RPC spans
  * (https://opentelemetry.io/docs/specs/semconv/rpc/rpc-spans/).
  */
 class CallSpan {
@@ -151,7 +157,7 @@ class CallSpan {
     isFault: (code: RpcCode) => boolean,
   ) {
     const method = name.replace(/\.(?=[^.]*$)/, '/');
-    const own = { 'rpc.system.name': 'flotilla', 'rpc.method': method, 'network.transport': 'quic' };
+    const own = { 'rpc.system.name': 'flotilla', 'rpc.method': method };
     const tracer = api.trace.getTracer('flotilla-rpc');
     this.span = tracer.startSpan(method, { kind, attributes: { ...own, ...attributes } }, parent);
     this.context = api.trace.setSpan(parent, this.span);
@@ -168,7 +174,7 @@ class CallSpan {
     this.end('OK');
   }
 
-  /** The reader of a stream has read enough. */
+  /** Called when the consumer stops reading a stream early. */
   stop(): void {
     this.end('CANCELLED');
   }
@@ -241,8 +247,8 @@ function iteratorOf(messages: AsyncIterable<unknown> | Iterable<unknown>): Async
 type OpenTelemetry = typeof import('@opentelemetry/api');
 
 /**
- * Loads the API package of OpenTelemetry, which only programs with traces have. It shares its global tracer with all other
- * copies of the package in the process.
+ * Loads the optional OpenTelemetry API package. It shares its global tracer provider with all other copies of the
+ * package in the process.
  *
  * @throws FlotillaError `PACKAGE_MISSING`
  */

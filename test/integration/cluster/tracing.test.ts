@@ -173,10 +173,11 @@ describe('tracing()', () => {
   it('has the attributes of the semantic conventions', async () => {
     await client.service(Prices).get('a');
     const [worker] = cluster.workers;
+    const engine = worker?.metrics().find(({ name }) => name === 'transport_info')?.samples[0]?.labels?.engine;
     const common = {
       'rpc.system.name': 'flotilla',
       'rpc.method': 'prices/get',
-      'network.transport': 'quic',
+      'network.transport': engine === 'none' ? 'tcp' : 'quic',
       'rpc.response.status_code': 'OK',
     };
     const caller = await spanOf(SpanKind.CLIENT);
@@ -184,6 +185,17 @@ describe('tracing()', () => {
     expect(caller.attributes).to.deep.equal({ ...common, ...address });
     const { attributes } = await spanOf(SpanKind.SERVER);
     expect(attributes).to.deep.include({ ...common, 'client.address': '127.0.0.1' });
+  });
+
+  it('reports TCP as the transport of calls that use the fallback', async () => {
+    const transport = { protocol: 'tcp' } as const;
+    await using overTcp = await Cluster.local({ workers: 0, services: [prices], transport, logger: silentLogger });
+    await overTcp.addWorker({ interceptors: [tracing()] });
+    const caller = await overTcp.client({ interceptors: [tracing()] });
+    await caller.service(Prices).get('a', { waitForReady: true });
+    for (const kind of [SpanKind.CLIENT, SpanKind.SERVER]) {
+      expect((await spanOf(kind)).attributes).to.include({ 'network.transport': 'tcp' });
+    }
   });
 
   it('records errors by their code, at the server only those that are its own', async () => {
