@@ -15,13 +15,13 @@ export interface BusyWorkersDependencies {
 }
 
 /**
- * Receives the notices of workers whose event loop a handler blocks. While they arrive, it renews the worker's lease and marks the
- * worker as busy, which clients and gossip learn from `liveness`.
+ * Receives busy notices from workers whose event loop is blocked by a handler. While notices arrive, it renews the
+ * worker's lease and marks the worker as busy, which clients and gossip learn from `liveness`.
  */
 export class BusyWorkers {
   private readonly deps: BusyWorkersDependencies;
   private readonly busy = new Map<NodeId, { readonly silence: IdleTimer; renewedMs: number }>();
-  /** The latest notice of each worker, for as long as a replay of it would pass the check of its time. */
+  /** The latest notice of each worker, kept for as long as a replay would pass the timestamp check. */
   private readonly latest = new Map<NodeId, { instance: string; sequence: number; wallMs: number }>();
   private isClosed = false;
 
@@ -29,7 +29,10 @@ export class BusyWorkers {
     this.deps = deps;
   }
 
-  /** Like that of the endpoint, which has one receiver for all datagrams. `receive` gets those that are no notices. */
+  /**
+   * Wraps the endpoint's `datagrams`, which supports only one receiver. `receive` gets all datagrams except busy
+   * notices.
+   */
   readonly datagrams: Endpoint['datagrams'] = (receive, options) =>
     this.deps.endpoint.datagrams(
       (bytes, from) => (bytes[0] === BUSY_NOTICE_BYTE ? this.receive(bytes) : receive(bytes, from)),
@@ -69,7 +72,7 @@ export class BusyWorkers {
     const nowMs = clock.nowMs();
     if (nowMs - busy.renewedMs < leaseMs / RENEWALS_PER_LEASE) return;
     busy.renewedMs = nowMs;
-    // A renewal fails without a leader, and no lease ages then.
+    // A renewal fails without a leader, but leases do not age then.
     registry.renew(worker).catch(() => undefined);
     for (const connection of endpoint.connections()) {
       if (sameAddress(connection.remote, address)) connection.keepOpen?.(nowMs + leaseMs);
@@ -86,6 +89,9 @@ export class BusyWorkers {
   }
 }
 
-/** Six notices may be lost. A worker that is killed while busy loses its calls as soon as any other does, after 800 ms. */
+/**
+ * Tolerates six lost notices. The calls of a worker that is killed while busy fail after 800 ms, as for any other
+ * worker.
+ */
 const SILENCE_MS = 650;
 const RENEWALS_PER_LEASE = 3;

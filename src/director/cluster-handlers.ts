@@ -23,7 +23,7 @@ export interface ClusterHandlersDependencies {
   readonly startedAtMs: number;
   readonly watchers: { readonly count: number };
   readonly server: () => RpcServer;
-  /** The cluster, or `undefined` while the director founds or joins it. */
+  /** The cluster, or `undefined` while the director bootstraps or joins it. */
   readonly cluster: () => ClusterRuntime | undefined;
 }
 
@@ -76,7 +76,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
   };
 }
 
-/** What only this director knows of clients and workers that fail. */
+/** Client and worker failures observed by this director. */
 function noticedBy(
   cluster: ClusterRuntime | undefined,
 ): Pick<ClusterStatus, 'missing' | 'ejections' | 'expiredWorkers' | 'lostWorkers'> {
@@ -88,7 +88,7 @@ function noticedBy(
   );
   const { ejections } = reports;
   const expiredWorkers = certificates.expired(workers);
-  // A director that got a snapshot does not know from the registry who has left.
+  // After a snapshot install, the registry does not show which workers left gracefully.
   const lostWorkers = cluster.lostWorkers.list().filter(({ id }) => gossip.node?.member(id)?.state !== 'left');
   return {
     ...(missing.length === 0 ? {} : { missing }),

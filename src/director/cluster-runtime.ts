@@ -80,33 +80,36 @@ export interface ClusterRuntimeDependencies {
   /** The address at which other nodes reach this director. */
   readonly address: SocketAddress;
   readonly version: string;
-  /** The newest commands that this director knows. Default: those of its version. The simulation of an upgrade needs earlier ones. */
+  /**
+   * The highest command level that this director supports. Default: that of its version. Upgrade simulations use lower
+   * ones.
+   */
   readonly commandLevel?: number | undefined;
   readonly cluster: ClusterRecord;
-  /** True when this start founded the cluster. */
+  /** True if this start bootstrapped the cluster. */
   readonly isNew: boolean;
   readonly memory: NodeMemory;
-  /** The founders of the cluster with their addresses, as this start names them. */
+  /** The initial directors and their addresses, from the current options. */
   readonly peers: ReadonlyMap<NodeId, SocketAddress> | undefined;
-  /** Addresses of directors of the cluster, as this start names them. */
+  /** Addresses of the cluster's directors, from the current options. */
   readonly join: readonly SocketAddress[];
   readonly storage: DirectorStorage;
   /** Calls to other nodes. The owner of the pool closes it after this object. */
   readonly channels: ChannelPool;
   readonly raft: RaftSettings;
-  /** Compresses snapshots on their way. Default: in other threads. A simulation needs it done at once. */
+  /** Compresses snapshots for transfer. Default: in other threads. Simulations need it to be synchronous. */
   readonly deflate?: ChunkDeflate | undefined;
   readonly gossip: GossipSettings;
   readonly compression: CompressionSettings;
   readonly reconnect: BackoffSettings;
-  /** The schedule of backups. */
+  /** The backup schedule. */
   readonly backups: BackupSettings;
   /** `undefined` when the data is in memory. */
   readonly dataDir: string | undefined;
   readonly machine: KvMachine;
-  /** What the director's connections may do. It gets its rules from the metadata. */
+  /** Authorises the director's connections, with rules from the metadata. */
   readonly access: AccessControl;
-  /** Ids of the clients that administer the cluster unless a rule says otherwise. `undefined` for `operator`. */
+  /** Ids of the clients that administer the cluster unless a rule overrides them. `undefined` for `operator`. */
   readonly operators: readonly string[] | undefined;
   readonly userGroups: readonly UserGroup[];
   readonly leaseMs: number;
@@ -116,13 +119,13 @@ export interface ClusterRuntimeDependencies {
   readonly watchers: { count: number };
   /** Aborted when the director stops serving. */
   readonly ending: AbortSignal;
-  /** Called when this director can acknowledge nothing more, or was removed from the cluster. */
+  /** Called when this director can no longer acknowledge writes, or was removed from the cluster. */
   readonly onFailed: (error: FlotillaError) => void;
   readonly onRemoved: (group: GroupId) => void;
 }
 
 /**
- * The parts of a director that belongs to a cluster: its Raft groups, and everything that is based on their metadata.
+ * The components that exist once a director belongs to a cluster: its Raft groups and everything built on the metadata.
  */
 export class ClusterRuntime {
   readonly groups: DirectorGroups;
@@ -242,7 +245,7 @@ export class ClusterRuntime {
         .catch((error: unknown) => logger.warn({ error }, 'the director addresses could not be saved'));
     };
     const known = new DirectorAddresses(memory.record.addresses, write, deps.peers);
-    // Directors may have moved since the last start, or the command line may name old addresses. Both are tried.
+    // Directors may have moved since the last start, or the command line may list stale addresses. Both are tried.
     for (const [peer, address] of deps.peers ?? []) if (peer !== node) known.suggest(peer, address);
     const network = new PeerNetwork({
       node,
@@ -269,7 +272,7 @@ export class ClusterRuntime {
     }
     self.learnDirectors();
     void self.findLeader();
-    // The other directors learn at once that this is a new process, and need not wait for a timeout.
+    // Connect now, so that the other directors detect the restart without waiting for a timeout.
     for (const peer of known.nodes()) network.connect(peer);
     groups.campaign(deps.isNew && cluster.members['0'] === 1);
     return self;
@@ -294,7 +297,7 @@ export class ClusterRuntime {
     this.access.use();
   }
 
-  /** Tells the others where this director serves clients of etcd. */
+  /** Publishes the URL at which this director serves etcd clients. */
   publishEtcd(url: string): void {
     if (this.record !== undefined) this.record = { ...this.record, etcd: url };
     void this.publish();
@@ -344,7 +347,7 @@ export class ClusterRuntime {
     return address === undefined ? undefined : formatAddress(address);
   }
 
-  /** Hands leadership of all groups to other directors, so that writes continue without an election. */
+  /** Transfers leadership of all groups to other directors, so that writes continue without an election. */
   async handOver(timeoutMs: number): Promise<void> {
     await Promise.all([...this.groups.all.values()].map(({ group }) => group.handOver(timeoutMs)));
   }
@@ -384,7 +387,7 @@ export class ClusterRuntime {
     }
   }
 
-  /** Adds the leader's time to commands for the metadata, also to those that other directors forward. */
+  /** Adds the leader's time to metadata commands, including those forwarded by other directors. */
   private inboxOf(group: GroupInbox): GroupInbox {
     if (group.id !== METADATA_GROUP) return group;
     return {
@@ -397,7 +400,10 @@ export class ClusterRuntime {
     };
   }
 
-  /** Whether all directors know a command level. Before any has a record, a director that bootstraps speaks for all. */
+  /**
+   * Whether all directors support a command level. Until any has a record, a bootstrapping director assumes that all
+   * match its own.
+   */
   private allKnow(level: number): boolean {
     const { isNew, join, commandLevel = COMMAND_LEVEL } = this.deps;
     return this.directory.allKnow(level) ?? (isNew && join.length === 0 && commandLevel >= level);
@@ -423,7 +429,7 @@ export class ClusterRuntime {
       knowsDenied: () => access.state !== undefined,
       others: () => this.otherNodes().flatMap((other) => this.addresses.get(other) ?? []),
       workers: () => this.registry.snapshot().workers,
-      // Members may pass on an address at which the director was before.
+      // Gossip may carry a director's previous address.
       onDirector: (id, at) => this.addresses.suggest(id, at),
     });
   }
@@ -501,8 +507,8 @@ export class ClusterRuntime {
 }
 
 /**
- * Calls a worker at its registered address. Resolves to the instance that answers, to an empty text when it does not tell
- * its instance, and to `undefined` when no answer comes within `timeoutMs` or another node is there.
+ * Pings a worker at its registered address. Resolves to the instance that responds, to an empty string if it does not
+ * report one, and to `undefined` if there is no response within `timeoutMs` or another node is at that address.
  */
 async function workerAnswers(
   channels: ChannelPool,
@@ -526,7 +532,7 @@ const KEY_STEP_LEASES = 2;
 const GRACE_ELECTIONS = 3;
 const INHERIT_RETRY_MS = 100;
 const PING = methodRef(NodeService, 'ping');
-/** The pauses between attempts to find the leader grow this many times. */
+/** Number of times that the backoff between attempts to find the leader grows. */
 const BACKOFF_STEPS = 6;
-/** After this many attempts the directors have probably moved, or there is no majority. */
+/** After this many attempts the directors have probably moved, or there is no quorum. */
 const SEARCH_AFTER = 3;

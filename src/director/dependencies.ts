@@ -18,7 +18,7 @@ import { parsePeers } from './founding/peers.js';
 import { type CheckedOptions, type DirectorOptions, ETCD_BUFFER_SHARE } from './options.js';
 import type { DirectorStorage } from './storage.js';
 
-/** The parts that a director consists of. Its sockets and its storage are already open. */
+/** The components of a director. Its sockets and storage are already open. */
 export interface DirectorDependencies
   extends Omit<
     ClusterRuntimeDependencies,
@@ -26,14 +26,14 @@ export interface DirectorDependencies
   > {
   /** Where the audit log goes. Default: to the logger. */
   readonly audit?: ((entry: AuditEntry) => void) | undefined;
-  /** Where clients of etcd are served, and the certificate for it. */
+  /** The listen address and TLS options for etcd clients. */
   readonly etcd?:
     | (Pick<EtcdGatewayOptions, 'listen' | 'httpWrites' | 'tls' | 'etcdTls' | 'bufferBytesMax'> &
         Pick<EtcdHost, 'settings'>)
     | undefined;
   /** The user's own services. */
   readonly services: readonly Implementation[];
-  /** What the handlers of these services use to call others. The director closes it. */
+  /** The client with which the handlers of these services make calls. The director closes it. */
   readonly client: NodeClient;
   readonly interceptors: readonly ServerInterceptor[];
   readonly limits: ServerLimits;
@@ -41,7 +41,7 @@ export interface DirectorDependencies
 }
 
 /**
- * Creates the parts of a director from its options. The sockets and the storage can be simulated ones.
+ * Creates the parts of a director from its options. The sockets and the storage may be simulated.
  *
  * @throws FlotillaError `ADDRESS_INVALID`, `ID_INVALID`, `OPTION_INVALID` when `advertise` or `peers` is not valid
  */
@@ -102,7 +102,7 @@ async function peersOf({ peers }: DirectorOptions, own: SocketAddress) {
 }
 
 /**
- * The address at which others reach the director. It warns if that works only on this machine, or not at all.
+ * The address at which others reach the director. Logs a warning if it works only on this machine, or not at all.
  *
  * @throws FlotillaError `ADDRESS_INVALID`
  */
@@ -121,16 +121,17 @@ function advertised(given: string | undefined, asPeer: SocketAddress | undefined
   return address;
 }
 
-/** The others need a director that returns at once, so the pauses between attempts are short. */
+/** A restarted director should rejoin quickly, so the reconnect backoff is short. */
 function peerReconnect({ baseMs, maxMs }: BackoffSettings): BackoffSettings {
   return { baseMs: Math.min(baseMs, 20), maxMs: Math.min(maxMs, 1_000) };
 }
 
 /**
- * How much memory the metadata of a director may take.
+ * How much memory the metadata of a director may use.
  *
  * @param memoryBytes memory of the machine or its container
- * @param heapBytes limit of the JavaScript heap, which has the names of the keys. The process ends at it, whatever the machine has
+ * @param heapBytes limit of the JavaScript heap, which holds the key names. The process crashes at this limit,
+ *   regardless of the machine's memory
  */
 function memoryBudget({ memoryBytesMax }: MetadataSettings, memoryBytes: number, heapBytes: number): MemoryBudget {
   const bytesMax = memoryBytesMax === 'auto' ? memoryBytes * AUTO_SHARE : memoryBytesMax;

@@ -16,7 +16,7 @@ export class DirectorCalls {
     this.deps = deps;
   }
 
-  /** @throws RpcError that of the call; `NO_LEADER` when no address is known, `CONNECTION_LOST` when it changes */
+  /** @throws RpcError the call's error; `NO_LEADER` when no address is known, `CONNECTION_LOST` when it changes */
   async unary(to: NodeId, method: MethodRef, request: unknown, options: CallOptions): Promise<unknown> {
     const address = this.deps.addressOf(to);
     if (address === undefined) throw RpcError.of('NO_LEADER', `the address of director ${to} is not known`);
@@ -36,7 +36,7 @@ export class DirectorCalls {
     }
   }
 
-  /** Ends the calls to directors that have moved to another address, because they might never be answered. */
+  /** Aborts calls to directors that have moved to another address, because they might never be answered. */
   refresh(): void {
     for (const { to, address, moved } of this.running) {
       const present = this.deps.addressOf(to);

@@ -44,13 +44,13 @@ import type { DirectorStorage } from './storage.js';
 /**
  * A director: a member of the Raft group that replicates the cluster's metadata. It also serves workers and clients.
  *
- * `Director.start` comes first and resolves when the director serves its cluster. The other methods are of three
+ * Start with `Director.start`, which resolves when the director serves its cluster. The other methods are of three
  * kinds:
  *
- * - *State*: `status`, `workers`, `clusterId`, `metadataHash`, `keyring` and `nodeStats` return at once.
- * - *Services of the cluster*: `metadata`, `membership`, and `group` and `groupStarted` for your own state machines.
- * - *The end*: `drain` hands leadership over and lets calls finish, `close` does not wait for them. Call one of the
- *   two. A director that cannot continue closes by itself and reports the reason through `failed`.
+ * - *State*: `status`, `workers`, `clusterId`, `metadataHash`, `keyring` and `nodeStats` are synchronous.
+ * - *Cluster services*: `metadata`, `membership`, and `group` and `groupStarted` for your own state machines.
+ * - *Shutdown*: `drain` transfers leadership and lets calls finish; `close` does not wait for them. Call one of the
+ *   two. A director that cannot continue closes automatically and reports the reason through `failed`.
  */
 export class Director implements AsyncDisposable {
   /**
@@ -104,19 +104,19 @@ export class Director implements AsyncDisposable {
       compression: deps.replyCompression,
     });
     this.access.denyAt([endpoint, bulkEndpoint]);
-    // Nothing closes a director whose constructor throws, so whatever starts a timer comes last.
+    // Nothing closes a director whose constructor throws, so anything that starts a timer comes last.
     this.reporter = reporterOf(this.status_);
     endpoint.listen((connection) => this.server.accept(connection));
     bulkEndpoint?.listen((connection) => this.server.accept(connection));
   }
 
   /**
-   * Starts a director: opens its sockets and storage, founds, rejoins or joins its cluster, and serves it.
+   * Starts a director: opens its sockets and storage, bootstraps, rejoins or joins its cluster, and serves it.
    *
    * @throws FlotillaError `OPTION_INVALID`, `ID_INVALID`, `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`,
-   * `CERT_MISSING`, `CERT_INVALID`, `SERVICE_INVALID`, `DATA_DIR_LOCKED`, `DATA_DIR_FOREIGN`, `FORMAT_UNSUPPORTED`,
-   * `LOG_CORRUPT`, `SNAPSHOT_CORRUPT`, `DISK_FULL`, `DISK_FAILED`, `PEERS_UNREACHABLE`, `PEERS_DISAGREE`, `MEMBER_DATA_LOST`,
-   * `NOT_ADMITTED`, `BACKUP_CORRUPT`
+   *   `CERT_MISSING`, `CERT_INVALID`, `SERVICE_INVALID`, `DATA_DIR_LOCKED`, `DATA_DIR_FOREIGN`, `FORMAT_UNSUPPORTED`,
+   *   `LOG_CORRUPT`, `SNAPSHOT_CORRUPT`, `DISK_FULL`, `DISK_FAILED`, `PEERS_UNREACHABLE`, `PEERS_DISAGREE`,
+   *   `MEMBER_DATA_LOST`, `NOT_ADMITTED`, `BACKUP_CORRUPT`
    */
   static async start(options: DirectorOptions): Promise<Director> {
     const checked = checkOptions(options);
@@ -155,30 +155,27 @@ export class Director implements AsyncDisposable {
     return this.deps.runtime.endpoint.address;
   }
 
-  /** The address for clients of etcd, with its actual port; `undefined` without the option `etcd`. */
+  /** The address for etcd clients, with its actual port; `undefined` without the option `etcd`. */
   get etcdAddress(): SocketAddress | undefined {
     return this.etcd?.address;
   }
 
-  /** Where `/readyz` and `/metrics` are answered, with the actual port; `undefined` without the option `http`. */
+  /** The address that serves `/readyz` and `/metrics`, with its actual port; `undefined` without the option `http`. */
   get httpAddress(): string | undefined {
     return this.http?.address;
   }
 
-  /** The address of the dashboard for a browser; `undefined` without the option `http`. */
+  /** The URL of the dashboard; `undefined` without the option `http`. */
   get dashboardUrl(): string | undefined {
     return this.http?.url;
   }
 
-  /** The id of the cluster, which is the same at all its directors. */
+  /** The id of the cluster, which is the same on all its directors. */
   get clusterId(): string {
     return this.member.clusterId;
   }
 
-  /**
-   * The cluster's metadata, with the same methods as at a client but without a network in between; see {@link
-   * Metadata}.
-   */
+  /** The cluster's metadata store, with the same API as on a client, but in-process; see {@link Metadata}. */
   get metadata(): Metadata {
     return this.member.userMetadata;
   }
@@ -192,8 +189,8 @@ export class Director implements AsyncDisposable {
   }
 
   /**
-   * The keys that encrypt gossip at this director, or `undefined` before the cluster has any. They are for inspection
-   * only: `flotilla keys rotate` (`client.admin.rotateGossipKeys`) replaces them at all nodes.
+   * The keys that encrypt gossip on this director, or `undefined` before the cluster has any. They are for inspection
+   * only: `flotilla keys rotate` (`client.admin.rotateGossipKeys`) replaces them on all nodes.
    */
   get keyring(): GossipNode['keyring'] | undefined {
     return this.member.gossip.node?.keyring;
@@ -225,7 +222,7 @@ export class Director implements AsyncDisposable {
   }
 
   /**
-   * Returns a hash of this director's copy of the metadata and the log index at which it was taken. Directors that
+   * Returns a hash of this director's replica of the metadata and the log index at which it was taken. Directors that
    * have applied the same log have the same hash. This reads all metadata.
    */
   metadataHash(): { readonly appliedIndex: number; readonly hash: string } {
@@ -233,7 +230,10 @@ export class Director implements AsyncDisposable {
     return { appliedIndex: metadata.group.appliedIndex, hash: metadata.machine.stateHash() };
   }
 
-  /** Whether the cluster or the deny list of this node refuses the certificate with this SHA-256 fingerprint, in lower-case digits. */
+  /**
+   * Whether the certificate with this SHA-256 fingerprint (lower-case hex) is on the deny list of the cluster or of
+   * this node.
+   */
   isDenied(fingerprint: string): boolean {
     return this.deps.runtime.endpoint.trust.denied.has(fingerprint);
   }
@@ -243,12 +243,12 @@ export class Director implements AsyncDisposable {
     return statusOf(this.status_);
   }
 
-  /** Returns what the director measures; `formatMetrics` makes text of it. */
+  /** Returns the director's metrics; `formatMetrics` renders them as text. */
   metrics(): readonly Metric[] {
     return measureDirector(this.status_);
   }
 
-  /** Why the director cannot serve at the moment, as `/readyz` says; `undefined` while it can. */
+  /** Why the director is not ready, as reported by `/readyz`; `undefined` if it is ready. */
   notReady(): string | undefined {
     return directorProblem(this.deps.runtime, this.server.draining, this.status());
   }
@@ -259,7 +259,7 @@ export class Director implements AsyncDisposable {
   }
 
   /**
-   * Hands leadership to another director, refuses new calls and watches, ends the existing watches, waits at most
+   * Transfers leadership to another director, rejects new calls and watches, ends the existing watches, waits at most
    * `timeoutMs` for in-flight calls, releases the locks and leaderships of `metadata`, and closes. Workers and clients
    * continue with another director, or wait until this one returns.
    *
@@ -281,7 +281,7 @@ export class Director implements AsyncDisposable {
     return idle;
   }
 
-  /** Closes the director without waiting for calls in progress. Idempotent. */
+  /** Closes the director without waiting for in-flight calls. Idempotent. */
   close(): Promise<void> {
     this.closing ??= this.shutDown();
     return this.closing;
@@ -313,7 +313,7 @@ export class Director implements AsyncDisposable {
       signal: this.ending.signal,
     });
     const cluster = await this.entry.enter();
-    this.assertGoesOn();
+    this.assertNotClosing();
     this.opening = ClusterRuntime.open({
       ...this.deps,
       cluster,
@@ -329,18 +329,17 @@ export class Director implements AsyncDisposable {
       },
     });
     this.cluster = await memory.usedBy(this.deps.version, this.opening);
-    this.assertGoesOn();
+    this.assertNotClosing();
     this.raftService = this.cluster.network.service();
     await this.cluster.settle(SETTLE_ELECTIONS * raft.electionTimeoutMs);
-    this.assertGoesOn();
-    // The registry of a new cluster may lack workers that are alive, because they were registered in an earlier
-    // cluster that was not durable.
+    this.assertNotClosing();
+    // The registry of a new cluster may lack live workers that were registered with a previous in-memory cluster.
     const graceMs = isNew && this.deps.join.length === 0 ? this.deps.leaseMs + RETURN_MS : 0;
     this.implementations = this.cluster.implementations(this.startedAtMs + graceMs);
     this.etcd = await startEtcd(this.deps, this.cluster, this.access, this.audit);
   }
 
-  /** Returns everything that a director serves. Some services answer with an error until it belongs to a cluster. */
+  /** Returns all services of a director. Some return errors until it belongs to a cluster. */
   private services(): Implementation[] {
     const threaded = this.deps.services.find((implementation) => 'inThreads' in implementation);
     if (threaded !== undefined) {
@@ -385,19 +384,22 @@ export class Director implements AsyncDisposable {
    * The disk may have failed before the director has started. @throws FlotillaError the reason of the failure, or
    * `CLOSED`
    */
-  private assertGoesOn(): void {
+  private assertNotClosing(): void {
     if (this.closing === undefined) return;
     throw this.failure ?? new FlotillaError('CLOSED', 'the director was closed before it had started');
   }
 
-  /** Ends a director that was removed from the cluster, when it has handed leadership over and answered its last calls. */
+  /**
+   * Stops a director that was removed from the cluster, after it has transferred leadership and answered its last
+   * calls.
+   */
   private async leave(): Promise<void> {
     const message = `director ${this.id} was removed from the cluster; its data directory can no longer be used`;
     await pause(this.deps.runtime.clock, LINGER_MS);
     if (this.closing === undefined) this.end(new FlotillaError('MEMBER_UNKNOWN', message));
   }
 
-  /** Closes the director after a failure, because it can acknowledge nothing more. */
+  /** Closes the director after a failure, because it can no longer acknowledge writes. */
   private end(error: FlotillaError): void {
     const { logger } = this.deps.runtime;
     logger.error({ code: error.code, error: error.message }, 'the director is stopping');
@@ -409,8 +411,8 @@ export class Director implements AsyncDisposable {
   }
 
   /**
-   * A hanging disk does not keep the process from closing, because nothing that is still unwritten has been
-   * acknowledged. But the data directory stays locked, because the hanging writes may still happen.
+   * A hung disk does not block shutdown, because unwritten data has not been acknowledged. The data directory stays
+   * locked, though, because the pending writes may still complete.
    */
   private async shutDown(): Promise<void> {
     const { clock, logger } = this.deps.runtime;
@@ -420,7 +422,7 @@ export class Director implements AsyncDisposable {
     await this.deps.client.close();
     this.audit.close();
     this.reporter.close();
-    // A cluster that did not open has closed what it had.
+    // A cluster that failed to open has already cleaned up.
     const closed = Promise.resolve(this.opening).then(
       (cluster) => cluster?.close(),
       () => undefined,
@@ -442,9 +444,9 @@ export class Director implements AsyncDisposable {
 const WAIT_OPTIONS = new OptionReader('OPTION_INVALID', { timeoutMs: OPTION.duration });
 /** Time for the last replies to arrive. */
 const LINGER_MS = 100;
-/** Workers that have lost their director look for one at growing intervals. This is about the longest. */
+/** Approximately the longest backoff of workers that are reconnecting to a director. */
 const RETURN_MS = 8_000;
 /** The number of election timeouts for which a starting director waits for a leader. */
 const SETTLE_ELECTIONS = 20;
-/** A working disk finishes all its writes in less time. */
+/** A healthy disk completes all pending writes in less time. */
 const CLOSE_TIMEOUT_MS = 15_000;

@@ -8,7 +8,7 @@ import type { DirectorDependencies } from './dependencies.js';
 import { changeMembers } from './handlers.js';
 
 /**
- * Starts the gateway for clients of etcd, if the options ask for it. Its code is loaded only now, so that other directors do not need it.
+ * Starts the etcd gateway, if it is enabled. Its code is loaded lazily, so that other directors do not pay for it.
  *
  * @throws FlotillaError `ADDRESS_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`
  */
@@ -50,12 +50,12 @@ export async function startEtcd(
 }
 
 /**
- * Leases of etcd need commands that older directors do not know. The level of a new cluster is raised shortly after its start,
- * so this waits for that a little.
+ * etcd leases need commands that older directors do not support. A new cluster raises its feature level shortly after
+ * it starts, so this waits briefly for that.
  */
 async function untilCapable({ metadata }: ClusterRuntime, clock: Clock): Promise<void> {
   const endMs = clock.nowMs() + CAPABLE_MS;
-  while (metadata.machine.level < COMMAND_LEVEL && clock.nowMs() < endMs) await pause(clock, LOOK_MS);
+  while (metadata.machine.level < COMMAND_LEVEL && clock.nowMs() < endMs) await pause(clock, CHECK_MS);
 }
 
 function membersOf(cluster: ClusterRuntime): EtcdMember[] {
@@ -71,4 +71,4 @@ function membersOf(cluster: ClusterRuntime): EtcdMember[] {
 }
 
 const CAPABLE_MS = 3_000;
-const LOOK_MS = 20;
+const CHECK_MS = 20;

@@ -24,7 +24,7 @@ export interface DirectorGossipDependencies {
   readonly onDirector: (id: NodeId, address: SocketAddress) => void;
 }
 
-/** Takes part in the cluster's gossip, from when the cluster has keys for it until the director closes. */
+/** Runs this director's gossip, from when the cluster has gossip keys until the director closes. */
 export class DirectorGossip {
   private readonly deps: DirectorGossipDependencies;
   private gossip: GossipNode | undefined;
@@ -72,7 +72,10 @@ export class DirectorGossip {
     });
   }
 
-  /** Tells the other members that this director leaves. Those that have not heard of it after `timeoutMs` notice it by probes. */
+  /**
+   * Announces that this director is leaving. Members that have not received this after `timeoutMs` detect it by
+   * probing.
+   */
   async leave(timeoutMs: number): Promise<void> {
     const waited = new AbortController();
     await Promise.race([this.gossip?.leave(), pause(this.deps.runtime.clock, Math.max(0, timeoutMs), waited.signal)]);
@@ -109,7 +112,7 @@ export class DirectorGossip {
     this.startedOrClosed.resolve();
   }
 
-  /** Some registered workers from which gossip has heard nothing. They tell the others. */
+  /** A sample of the registered workers that gossip does not consider alive. They spread the news to the others. */
   private workersToMeet(gossip: GossipNode): NodePlace[] {
     const { workers, runtime } = this.deps;
     const unknown = workers().filter(({ id }) => gossip.member(id)?.state !== 'alive');
@@ -117,5 +120,5 @@ export class DirectorGossip {
   }
 }
 
-/** With three, one or two workers that have failed do no harm. */
+/** A sample of three tolerates one or two failed workers. */
 const MET_MAX = 3;

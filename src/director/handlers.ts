@@ -75,7 +75,7 @@ export function implementDirector(deps: DirectorHandlersDependencies): Implement
   });
 }
 
-/** A director may speak only for the id in its certificate. */
+/** A director may act only as the id in its certificate. */
 function authorizeDirector({ peer }: CallContext, node: string): void {
   if (peer.role === 'director' && peer.id === node) return;
   throw RpcError.of(
@@ -85,8 +85,8 @@ function authorizeDirector({ peer }: CallContext, node: string): void {
 }
 
 /**
- * Changes the directors of the cluster, with everything that belongs to it: claims of the founders before a director is
- * added, and the announcements and the address of one that is removed.
+ * Changes the directors of the cluster, including the related bookkeeping: it records the founders' claims before an
+ * addition, and deletes the announcements and address of a removed director.
  *
  * @throws RpcError as `Membership.change`
  */
@@ -97,10 +97,10 @@ export async function changeMembers(
   { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<MembershipReply> {
   const deadlineMs = clock.nowMs() + timeoutMs;
-  // These steps before the change can be repeated, because existing claims and withdrawn announcements are left
-  // as they are.
+  // These preparatory steps are idempotent, so they can be retried.
   if (request.action === 'add') await retryTransient(clock, deadlineMs, () => admission.claimForFounders());
-  // No group may begin with a director that is about to leave, because it would be a voter that never answers.
+  // No group may be bootstrapped with a director that is about to leave, because it would be a voter that never
+  // answers.
   if (isLeaving(request)) {
     await retryTransient(clock, deadlineMs, () => groupRecords.withdraw(request.node, () => true));
   }

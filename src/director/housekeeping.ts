@@ -33,16 +33,16 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
     isMine,
     work: () => raiseLevel(cluster, deps),
     whenFailed: 'the feature level could not be raised yet',
-    triggers: (look) => [group.onLeadership(look), directory.onChange(look)],
+    triggers: (trigger) => [group.onLeadership(trigger), directory.onChange(trigger)],
     clock,
     logger,
   });
-  levelRaiser.look();
+  levelRaiser.trigger();
   const directoryCleaner = new RecurringTask({
     isMine,
     work: () => cleanDirectory(cluster),
     whenFailed: 'the record of a removed director could not be deleted yet',
-    triggers: (look) => [group.onLeadership(look)],
+    triggers: (trigger) => [group.onLeadership(trigger)],
     clock,
     logger,
   });
@@ -56,8 +56,8 @@ export function startHousekeeping(cluster: KeptCluster, deps: HousekeepingDepend
 }
 
 /**
- * Raises the feature level of the cluster as soon as all directors know a newer one; see `ClusterLevel`. Until then,
- * every director can return to the version that it ran before.
+ * Raises the feature level of the cluster as soon as all directors support a newer one; see `ClusterLevel`. Until then,
+ * every director can be rolled back to its previous version.
  */
 async function raiseLevel(cluster: KeptCluster, { version, runtime }: HousekeepingDependencies): Promise<undefined> {
   const { groups, metadata, directory } = cluster;
@@ -65,7 +65,7 @@ async function raiseLevel(cluster: KeptCluster, { version, runtime }: Housekeepi
   const { level, unchanged } = directory.commandLevelOf(directors);
   const before = metadata.machine.level;
   if (level <= before) return;
-  // A director that has returned to an older version meanwhile has written another record.
+  // A director that was rolled back meanwhile has rewritten its record, which fails the comparison.
   const thenOps = [levelPut({ level, version })];
   const { answer } = await metadata.execute({ type: 'txn', compare: unchanged, thenOps, elseOps: [] });
   if (answer.type === 'txn' && answer.succeeded)
@@ -73,17 +73,17 @@ async function raiseLevel(cluster: KeptCluster, { version, runtime }: Housekeepi
 }
 
 /**
- * Deletes the records of directors that are no members any more, so that clients are not sent to them. Usually the director
- * that was asked for the removal does that. But it cannot write when it has removed itself, and it may end in between.
+ * Deletes the records of directors that are no longer members, so that clients are not sent to them. Usually the
+ * director that handled the removal does this, but it cannot write after removing itself, and it may crash first.
  */
 async function cleanDirectory({ groups, directory }: KeptCluster): Promise<number> {
   const { config, configIndex, commit } = groups.metadata.status();
   if (config.outgoing.length > 0 || configIndex > commit) return CHANGING_MS;
   const gone = directory.list().filter(({ id }) => !config.members.some(({ node }) => node === id));
   await Promise.all(gone.map(({ id }) => directory.remove(id)));
-  return LOOK_MS;
+  return CHECK_MS;
 }
 
-/** The pause while a change of the members is under way. */
+/** The check interval during a membership change. */
 const CHANGING_MS = 100;
-const LOOK_MS = 10_000;
+const CHECK_MS = 10_000;

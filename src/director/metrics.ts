@@ -21,7 +21,7 @@ import { type ClusterHandlersDependencies, statusOf } from './cluster-handlers.j
 import type { ClusterRuntime } from './cluster-runtime.js';
 import { measuredGroups, workMetrics } from './groups/work-metrics.js';
 
-/** Turns the status of a director into metrics. Those about its Raft groups have the label `group`. */
+/** Converts the status of a director to metrics. Those about its Raft groups have the label `group`. */
 export function directorMetrics(status: ClusterStatus): Metric[] {
   const { active, draining } = status.workers;
   return [
@@ -133,7 +133,7 @@ function lagOf(groups: readonly GroupStatus[]): Metric {
   return { name: 'raft_member_lag_entries', type: 'gauge', help, samples };
 }
 
-/** Makes the reports that `flotilla top` and the dashboard show. */
+/** Creates the reporter for the data that `flotilla top` and the dashboard show. */
 export function reporterOf({ runtime, server, cluster }: ClusterHandlersDependencies): NodeReporter {
   return new NodeReporter({
     ...runtime,
@@ -166,7 +166,7 @@ function waitingOf(groups: readonly WaitingGroup[]): Metric {
   };
 }
 
-/** Turns the counters of all groups into metrics: one metric for each counter, with one sample for each label. */
+/** Converts the counters of all groups to metrics: one metric for each counter, with one sample for each label. */
 function groupCounters(all: readonly GroupStatus[]): Metric[] {
   const metrics = new Map<string, Metric>();
   for (const { label, groups } of measuredGroups(all)) {
@@ -197,7 +197,7 @@ function metadataMetrics(metadata: MetadataStatus | undefined): Metric[] {
   ];
 }
 
-/** All directors know how the last scheduled backups went, so that an alert needs only one of them. */
+/** All directors report the outcome of the latest scheduled backups, so an alert needs only one of them. */
 function backupMetrics(backups: BackupStatus | undefined, wallMs: number): Metric[] {
   if (backups === undefined) return [];
   const { intervalMs, last, failure } = backups;
@@ -215,12 +215,12 @@ function backupMetrics(backups: BackupStatus | undefined, wallMs: number): Metri
   ];
 }
 
-/** Returns everything that a director measures. */
+/** Returns all metrics of a director. */
 export function measureDirector(deps: ClusterHandlersDependencies): Metric[] {
   const { runtime } = deps;
   const cluster = deps.cluster();
   const status = statusOf(deps);
-  const { disk: room } = status;
+  const { disk } = status;
   const groups = [...(cluster?.groups.all.values() ?? [])];
   return [
     ...commonMetrics(runtime, 'director'),
@@ -231,16 +231,16 @@ export function measureDirector(deps: ClusterHandlersDependencies): Metric[] {
     ...workMetrics(groups),
     ...(cluster === undefined ? [] : countersOf(cluster.network.counters, 'raft_network_')),
     ...gossipMetrics(cluster?.gossip.node),
-    ...(room === undefined
+    ...(disk === undefined
       ? []
       : [
-          single('gauge', 'disk_free_bytes', 'Free space of the disk with the data directory.', room.freeBytes),
-          single('gauge', 'disk_size_bytes', 'Size of the disk with the data directory.', room.sizeBytes),
+          single('gauge', 'disk_free_bytes', 'Free space of the disk with the data directory.', disk.freeBytes),
+          single('gauge', 'disk_size_bytes', 'Size of the disk with the data directory.', disk.sizeBytes),
         ]),
   ];
 }
 
-/** Names briefly why a director cannot serve at the moment; `undefined` while it can. */
+/** Briefly describes why a director is not ready; `undefined` if it is ready. */
 export function directorProblem(
   runtime: Pick<NodeRuntime, 'endpoint' | 'clock'>,
   isDraining: boolean,
@@ -262,5 +262,5 @@ export function directorProblem(
   return certificateProblem(runtime);
 }
 
-/** A director that lags this much behind would answer with old data. */
+/** A director that lags by this many entries would serve stale data. */
 const BEHIND_ENTRIES = 1_000;

@@ -4,7 +4,7 @@ import type { DurableRecord } from '../storage/index.js';
 
 const clusterSchema = v.object({
   id: v.string(),
-  /** The data ids of the founders, by node. Empty at a director that joined later. */
+  /** The data ids of the founders, by node. Empty on a director that joined later. */
   founders: v.record(v.string(), v.string()),
   /** The member id of this director in each group, by group id. */
   members: v.record(v.string(), v.pipe(v.number(), v.safeInteger(), v.minValue(1))),
@@ -65,7 +65,7 @@ export class NodeMemory {
     return this.present;
   }
 
-  /** Notes which version of Flotilla uses the directory, when it has been opened. Rejects as `opening` does. */
+  /** Records which version of Flotilla uses the directory, once it has been opened. Rejects as `opening` does. */
   async usedBy<T>(release: string, opening: Promise<T>): Promise<T> {
     const opened = await opening.catch((error: unknown) => {
       throw withRelease(error, this.present);

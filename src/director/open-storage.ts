@@ -37,11 +37,11 @@ export async function openStorage(
 }
 
 /**
- * Prepares an empty data directory, so that the cluster founded with it begins with the content of a backup. Do this
- * with the same file for every director of `peers`.
+ * Prepares an empty data directory, so that a new cluster is bootstrapped from a backup. Do this with the same file for
+ * every director of `peers`.
  *
- * @throws FlotillaError `BACKUP_CORRUPT`, `SNAPSHOT_CORRUPT`, `FORMAT_UNSUPPORTED`, `DATA_DIR_FOREIGN` when it belongs to a
- * cluster already, `DATA_DIR_LOCKED`
+ * @throws FlotillaError `BACKUP_CORRUPT`, `SNAPSHOT_CORRUPT`, `FORMAT_UNSUPPORTED`, `DATA_DIR_FOREIGN` when it belongs
+ *   to a cluster already, `DATA_DIR_LOCKED`
  */
 export async function restoreBackup(backup: Buffer, dataDir: string): Promise<BackupHeader> {
   const header = await tryBackup(bufferSource(backup), systemCrc32);
@@ -79,7 +79,7 @@ export async function writeInitialBackup(
   }
 }
 
-/** The place of a data directory: on the real disk, or on a simulated one. */
+/** The location of a data directory, on a real or simulated disk. */
 export interface DataDirectory {
   /** Opens one of its directories, which is created if it does not exist. The name of the data directory itself is ''. */
   directory(name: string): Promise<FileSystem>;
@@ -136,7 +136,7 @@ export async function openDiskStorage(
   }
 }
 
-/** Simulated disks have no space that the system knows. */
+/** `undefined` for simulated disks, which the operating system does not know. */
 function spaceOf(path: string): DiskSpace | undefined {
   try {
     const { bavail, blocks, bsize } = statfsSync(path);
@@ -146,7 +146,7 @@ function spaceOf(path: string): DiskSpace | undefined {
   }
 }
 
-/** The reader of a snapshot copies each part that it gets. */
+/** The snapshot reader copies each part, so parts are kept small. */
 async function* inParts(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < bytes.length; at += PART_BYTES) yield bytes.subarray(at, at + PART_BYTES);
 }

@@ -17,11 +17,11 @@ import type { Peers } from './founding/peers.js';
 import { checkUserGroups, type UserGroup } from './storage.js';
 
 /**
- * The options of a director. The groups of `Options` can be given too, for example `{ raft: { electionTimeoutMs: 300
- * } }`.
+ * The options of a director. The option groups of `Options` are accepted too, for example
+ * `{ raft: { electionTimeoutMs: 300 } }`.
  */
 export interface DirectorOptions extends Options {
-  /** The id of the director. Default: the id in its certificate, from which it must not differ. */
+  /** The id of the director. It must match the id in its certificate, which is the default. */
   readonly id?: string | undefined;
   /** The address to listen on, `HOST:PORT`. Port 0 chooses a free one. */
   readonly listen: string;
@@ -41,9 +41,9 @@ export interface DirectorOptions extends Options {
   readonly dataDir?: string | undefined;
   /**
    * The directors of a new cluster by id, including this one. All of them must be started with the same `peers`, and
-   * must run at the same time once. After that, the data directory contains the cluster, and new addresses given here
-   * are tried when the known ones are out of date. A function receives the director's own address and may wait for
-   * the others. Default: a cluster of this director alone.
+   * must all be running for the bootstrap. After that, the data directory records the membership, and new addresses
+   * given here are tried when the known ones are out of date. A function receives the director's own address and may
+   * wait for the others. Default: a single-director cluster.
    */
   readonly peers?: Peers | ((own: string) => Promise<Peers>) | undefined;
   /**
@@ -52,49 +52,50 @@ export interface DirectorOptions extends Options {
   readonly join?: string | readonly string[] | undefined;
   readonly tls: TlsOptions;
   /**
-   * `HOST:PORT` at which the director serves the metadata to clients of etcd v3. Port 0 chooses a free one. Clients need a
-   * certificate, except on loopback; `http://HOST:PORT` also allows plaintext elsewhere, `https://` nowhere. Default: the
-   * director does not serve them.
+   * `HOST:PORT` at which the director serves the metadata to etcd v3 clients. Port 0 chooses a free one. Clients need a
+   * certificate, except on loopback; `http://HOST:PORT` also allows plaintext on other interfaces, and `https://`
+   * always requires TLS. Default: disabled.
    */
   readonly etcd?: string | undefined;
   /**
-   * Whether clients of `etcd` may also write with plain HTTP requests, such as those of `curl`, without a certificate or token.
-   * Default false: such requests only read.
+   * Whether etcd clients may also write with plain HTTP requests, such as those of `curl`, without a certificate or
+   * token. Default false: such requests are read-only.
    */
   readonly etcdHttpWrites?: boolean | undefined;
-  /** Certificates for clients of `etcd` that keep their own credentials. Default: TLS as between nodes. */
+  /**
+   * Certificates for etcd clients that keep their existing credentials. Default: the same TLS setup as between nodes.
+   */
   readonly etcdTls?: EtcdTlsOptions | undefined;
   /** Your own services, which the director offers in addition to those of the framework. */
   readonly services?: readonly Implementation[] | undefined;
-  /** Your own state machines, each replicated in its own Raft group. They must be the same at all directors. */
+  /** Your own state machines, each replicated in its own Raft group. They must be the same on all directors. */
   readonly groups?: readonly UserGroup[] | undefined;
   readonly interceptors?: readonly ServerInterceptor[] | undefined;
   /**
-   * Ids of the client certificates that administer the cluster: members, keys, backups, rules. A `*` at the end stands for
-   * all ids with this beginning. They must be the same at all directors. A rule that was set with `flotilla access` or
+   * Ids of the client certificates that administer the cluster: members, keys, backups, rules. A trailing `*` matches
+   * any id with that prefix. They must be the same on all directors. A rule that was set with `flotilla access` or
    * `client.admin.setAccess` takes precedence. Default: `operator`.
    */
   readonly operators?: readonly string[] | undefined;
   /**
-   * The longest time in which a client that watches something hears nothing from the director, in milliseconds. Default
-   * 1,000. All watches of a connection share the heartbeats. Clients give up a director that is silent for two and a half
-   * times as long.
+   * Heartbeat interval for clients with open watches, in milliseconds. Default 1,000. All watches on a connection share
+   * the heartbeats. Clients abandon a director that sends nothing for 2.5 times as long.
    */
   readonly heartbeatMs?: number | undefined;
-  /** How often the keys of session tickets are replaced, in milliseconds. Default 3,600,000. 0 keeps them for ever. */
+  /** How often the TLS session ticket keys are rotated, in milliseconds. Default 3,600,000. 0 disables rotation. */
   readonly ticketRotationMs?: number | undefined;
   /** Address for the dashboard, `/livez`, `/readyz`, `/metrics` and `/status` over HTTP. Default: none. */
   readonly http?: DirectorHttpOption | undefined;
   /**
-   * Gets one entry for each administrative act, change of rules and denied call. It must not throw. Default: they are
-   * written to `logger`, as the field `audit`.
+   * Receives one audit entry for each administrative action, rule change and denied call. It must not throw. Default:
+   * they are written to `logger`, as the field `audit`.
    */
   readonly audit?: ((entry: AuditEntry) => void) | undefined;
   /** Default: `standardLogger`, which writes warnings, errors and failed handlers to standard error. */
   readonly logger?: Logger | undefined;
 }
 
-/** The checked options of a director, with defaults for those that were not given. */
+/** The validated options of a director, with defaults applied. */
 export interface CheckedOptions {
   readonly given: DirectorOptions;
   readonly settings: DirectorSettings;
@@ -185,5 +186,5 @@ const OWN: OwnOptions<DirectorOptions> = {
   logger: true,
 };
 
-/** The part of the memory for buffers that is for clients of etcd, if the director serves them. */
+/** The fraction of the buffer memory that goes to etcd clients, if the director serves them. */
 export const ETCD_BUFFER_SHARE = 0.5;

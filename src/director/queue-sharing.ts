@@ -9,8 +9,8 @@ export interface SharingCluster {
 }
 
 /**
- * Sends the sums of this director's clients' queues to the other directors, so that each knows those of the whole cluster. It
- * sends once a second, and nothing while no call is in a queue.
+ * Sends the aggregated queue statistics of this director's clients to the other directors, so that each has
+ * cluster-wide totals. It sends once per second, and nothing while all queues are empty.
  */
 export function startQueueSharing(
   { reports, directory, channels }: SharingCluster,

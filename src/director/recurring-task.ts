@@ -1,41 +1,44 @@
 import { type Clock, type Logger, RpcError, type Timer } from '../base/index.js';
 
 export interface RecurringTaskOptions {
-  /** Whether this director has to look at all. Most tasks are for the leader. */
+  /** Whether the task applies to this director. Most tasks run only on the leader. */
   readonly isMine: () => boolean;
   /**
-   * Does what is due. It returns the time until the next look, in milliseconds, or `undefined` when only a call of `look`
-   * can bring new work.
+   * Does the work that is due. Returns the delay until the next run in milliseconds, or `undefined` to wait for the
+   * next call of `trigger`.
    */
   readonly work: () => Promise<number | undefined>;
-  /** What the log says when the work has failed. It is repeated after a second. */
+  /** The log message for a failed run, which is retried after a second. */
   readonly whenFailed: string;
-  /** Subscribes `look` to the changes that can bring work. Returns the functions that end the subscriptions. */
-  readonly triggers?: (look: () => void) => readonly (() => void)[];
+  /** Subscribes `trigger` to the changes that can create work. Returns the functions that unsubscribe it. */
+  readonly triggers?: (trigger: () => void) => readonly (() => void)[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * Work that a director does by itself whenever it is due: when something changes, after a while, and again after a failure. It
- * never runs twice at the same time.
+ * A background task of a director. It runs when something changes, periodically, and after a failure, but never
+ * concurrently with itself.
  */
 export class RecurringTask {
   private readonly options: RecurringTaskOptions;
   private readonly stops: readonly (() => void)[];
   private timer: Timer | undefined;
   private isWorking = false;
-  /** `look` was called while the work was in progress, which may not have seen the change. */
+  /** `trigger` was called during a run, which may have missed the change. */
   private hasChanged = false;
   private isClosed = false;
 
   constructor(options: RecurringTaskOptions) {
     this.options = options;
-    this.stops = options.triggers?.(() => this.look()) ?? [];
+    this.stops = options.triggers?.(() => this.trigger()) ?? [];
   }
 
-  /** Looks for work after `delayMs`, and not in this turn, because listeners are called while an entry is being applied. */
-  look(delayMs = 0): void {
+  /**
+   * Schedules a run after `delayMs`. It is never synchronous, because listeners are called while an entry is being
+   * applied.
+   */
+  trigger(delayMs = 0): void {
     const { clock, isMine } = this.options;
     if (this.isWorking) {
       this.hasChanged = true;
@@ -68,7 +71,7 @@ export class RecurringTask {
       this.isWorking = false;
     }
     if (this.hasChanged) nextMs = Math.min(nextMs ?? 0, RETRY_MS);
-    if (nextMs !== undefined) this.look(nextMs);
+    if (nextMs !== undefined) this.trigger(nextMs);
   }
 }
 

@@ -5,11 +5,11 @@ import type { DurableRecord } from '../storage/index.js';
 /** The storage for everything that must survive the director's process. */
 export interface DirectorStorage {
   readonly record: DurableRecord;
-  /** Returns the stores of one group without opening them. Every call returns the same place. */
+  /** Returns the stores of one group without opening them. Every call returns the same location. */
   group(id: GroupId): Promise<GroupStores>;
-  /** Returns the backup with which a new cluster begins, or `undefined`. */
+  /** Returns the backup from which a new cluster is bootstrapped, or `undefined`. */
   initialState(): Promise<InitialState | undefined>;
-  /** Returns the space of the disk; missing for storage in memory. */
+  /** Returns the free and total disk space. Not implemented by in-memory storage. */
   room?(): DiskSpace | undefined;
   /** Releases the storage for other processes. Idempotent. */
   close(): Promise<void>;
@@ -56,7 +56,7 @@ export function volatileStorage(newStores: () => GroupStores): DirectorStorage {
 
 /** A user's own Raft group. Every director of the cluster runs it, with its own instance of the state machine. */
 export interface UserGroup {
-  /** An id from 1 to 65,535, which must be the same at all directors and must never change. */
+  /** An id from 1 to 65,535, which must be the same on all directors and must never change. */
   readonly id: number;
   /** The name in status and logs. Default: `group-ID`. */
   readonly name?: string | undefined;

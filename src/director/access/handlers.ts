@@ -38,7 +38,7 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
         const message = `while etcd authentication is enabled, roles control the permissions of ${who}; use \`etcdctl role\` and \`etcdctl user\``;
         throw RpcError.of('INPUT_INVALID', message);
       }
-      // Whatever was stored can be removed.
+      // A stored rule can always be removed, even if it is invalid.
       if (rights !== undefined || !records.control.state?.rules.some((rule) => rule.who === who))
         checkRule({ who, rights: rights ?? [] });
       if (!records.rulesWith(who, rights).may(peer, ADMINISTER)) {
@@ -80,7 +80,7 @@ export function implementAccess(deps: AccessHandlersDependencies): Implementatio
   });
 }
 
-/** Yields the state whenever it has changed, and signs of life if the connection has none of its own. */
+/** Yields the state on every change, and heartbeats unless the connection provides them. */
 async function* watchAccess(
   { records: { control }, contact, clock, ending }: AccessHandlersDependencies,
   context: CallContext,
@@ -90,7 +90,7 @@ async function* watchAccess(
   let sent = -1;
   try {
     while (!signal.aborted) {
-      // A director without a leader may not know the newest rules.
+      // A director without a leader may have stale rules.
       if (contact.lost) throw RpcError.of('NO_LEADER', 'this director has lost contact with the leader');
       const { version } = control;
       if (version !== sent) yield stateFor(control, context);
@@ -103,7 +103,7 @@ async function* watchAccess(
   }
 }
 
-/** Clients have to know which workers are not to be trusted, but not what others may do. No etcd user calls a worker. */
+/** Clients need the deny list to distrust workers, but not the permissions of others. etcd users never call workers. */
 function stateFor({ state }: AccessControl, { peer }: CallContext): Partial<AccessState> {
   const { rules = [], denied = [] } = state ?? {};
   return { rules: peer.role === 'client' ? [] : rules.filter(({ who }) => !who.startsWith(ETCD_USERS)), denied };

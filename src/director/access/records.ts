@@ -32,16 +32,17 @@ export interface AccessRecordsDependencies {
   readonly metadata: Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
   readonly directory: Pick<DirectorDirectory, 'list'>;
   readonly storage: Pick<DirectorStorage, 'initialState'>;
-  /** What this director's connections ask. It gets the rules and the deny list after each change. */
+  /** Authorises this director's connections. It receives the rules and the deny list after each change. */
   readonly control: AccessControl;
-  /** Ids of the clients that administer the cluster unless a rule says otherwise. `undefined` for the usual one. */
+  /** Ids of the clients that administer the cluster unless a rule overrides them. `undefined` for the default. */
   readonly operators: readonly string[] | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 /**
- * The rules, the deny list, etcd's users and roles, and the limits for keys in the replicated metadata: one key for each of them.
+ * The access rules, the deny list, etcd's users and roles, and the key quotas in the replicated metadata, each under
+ * its own key.
  */
 export class AccessRecords {
   readonly control: AccessControl;
@@ -77,7 +78,7 @@ export class AccessRecords {
     return this.accounts;
   }
 
-  /** Puts the rules into force, once this director's copy of the metadata is up to date. */
+  /** Starts enforcing the rules. Call it once this director's replica is up to date. */
   use(): void {
     this.isInUse = true;
     this.apply();
@@ -144,14 +145,15 @@ export class AccessRecords {
 
   /**
    * Stores {@link INHERITED_RULE} if the data comes from 0.1.0: a director of that release is in the directory, or the
-   * cluster was bootstrapped from one of its backups. This happens once per cluster, so a rule that was removed stays removed, and it
-   * never replaces a rule. The transaction uses only commands of level 1, which directors of 0.1.0 apply too.
+   * cluster was bootstrapped from a 0.1.0 backup. This happens once per cluster, so a rule that was removed stays
+   * removed, and it never replaces a rule. The transaction uses only commands of level 1, which directors of 0.1.0
+   * apply too.
    */
   private async storeInheritedRule(): Promise<void> {
     const { metadata, directory, storage } = this.deps;
     const key = RULES_PREFIX + INHERITED_RULE.who;
     await metadata.group.readBarrier('linearizable');
-    // Access rules were enforced by all directors, or an operator has begun to use them.
+    // Either all directors have enforced access rules, or an operator has started using them.
     if (metadata.machine.level > 1 || this.rules.records.size > 0) return;
     if (!directory.list().some(({ commandLevel }) => commandLevel === 1)) {
       const backup = await storage.initialState();
@@ -189,7 +191,7 @@ function isInherited(rule: AccessRule | undefined): boolean {
   return rule?.who === INHERITED_RULE.who && rule.rights.join() === INHERITED_RULE.rights.join();
 }
 
-/** A rule that cannot be read gives no rights, because ignoring it could give more than it did. */
+/** An unreadable rule grants no permissions, because ignoring it could grant more than it did. */
 function decodeRule({ key, value }: KeyValue): AccessRule {
   const rights = readJson(value, (json): unknown => json);
   const isReadable = Array.isArray(rights) && rights.every((right) => typeof right === 'string');
@@ -208,7 +210,7 @@ function decodeDenied({ key, value }: KeyValue): DeniedCertificate {
   return { fingerprint: key.slice(DENIED_PREFIX.length), note: typeof note === 'string' ? note : '' };
 }
 
-/** Where these records are, in the order of the keys. Backups contain them. */
+/** The key ranges of these records, in key order. Backups contain them. */
 export const ACCESS_KEYS = {
   rules: { from: `${RESERVED_PREFIX}access/`, to: `${RESERVED_PREFIX}access0` },
   denied: { from: `${RESERVED_PREFIX}denied/`, to: `${RESERVED_PREFIX}denied0` },
@@ -216,7 +218,10 @@ export const ACCESS_KEYS = {
 } as const;
 const RULES_PREFIX = ACCESS_KEYS.rules.from;
 const DENIED_PREFIX = ACCESS_KEYS.denied.from;
-/** Exists once the cluster has inherited its rule. Backups lack it, because those that name a release inherit nothing. */
+/**
+ * Exists once the cluster has inherited its rule. Backups omit it, because a backup that records its release inherits
+ * nothing.
+ */
 const INHERITED_KEY = `${RESERVED_PREFIX}inherited/access`;
 /** The permissions that Flotilla 0.1.0, which has no access rules, gives to every client unless `operators` is set. */
 const INHERITED_RULE: AccessRule = { who: 'client:*', rights: [...CLIENT_RIGHTS, ADMINISTER] };

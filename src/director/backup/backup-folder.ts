@@ -7,16 +7,16 @@ import { type BackupSource, checkBackup } from './backup.js';
 import { inBackground } from './in-background.js';
 
 export interface BackupFolderOptions {
-  /** It is created when it does not exist. */
+  /** Created if it does not exist. */
   readonly path: string;
   /** Backups of other clusters in the same folder are left alone. */
   readonly clusterId: string;
-  /** How many backups stay. */
+  /** Number of backups to keep. */
   readonly keepCount: number;
-  /** Older ones are removed; 0 means any age. */
+  /** Older backups are removed; 0 disables the age limit. */
   readonly keepMs: number;
   readonly clock: Clock;
-  /** Returns the space of the disk. Default: ask the system. */
+  /** Returns the free and total disk space. Default: query the operating system. */
   readonly spaceOf?: ((path: string) => Promise<DiskSpace>) | undefined;
 }
 
@@ -37,8 +37,8 @@ export class BackupFolder {
   }
 
   /**
-   * Writes a backup, reads it again from the disk, and verifies all that a director needs that begins with it. The file gets its
-   * name only after that. It is given up before the disk is full.
+   * Writes a backup, reads it back from disk, and verifies everything that a restore needs. Only then is the file
+   * renamed to its final name. The write is aborted before the disk fills up.
    *
    * @throws FlotillaError `DISK_FULL`, `FILE_UNUSABLE`, `BACKUP_CORRUPT`, `SNAPSHOT_CORRUPT`, and what `chunks` throws
    */
@@ -61,8 +61,8 @@ export class BackupFolder {
   }
 
   /**
-   * Removes the backups that are too many or too old. The newest one always stays. What an interrupted attempt has left is
-   * removed as well.
+   * Removes backups beyond the count or age limit, and partial files of interrupted attempts. The newest backup is
+   * always kept.
    */
   async prune(): Promise<void> {
     const { path, keepCount, keepMs, clock } = this.options;
@@ -81,7 +81,7 @@ export class BackupFolder {
   }
 
   private async fill(partial: string, chunks: AsyncIterable<Uint8Array>): Promise<number> {
-    await this.assertRoom();
+    await this.assertFreeSpace();
     const file = await this.usable(() => open(partial, 'w', 0o600));
     let sizeBytes = 0;
     try {
@@ -90,7 +90,7 @@ export class BackupFolder {
         const isPast = (everyBytes: number): boolean => sizeBytes % everyBytes < chunk.length;
         sizeBytes += chunk.length;
         if (isPast(SYNC_BYTES)) await this.usable(() => syncFileData(file));
-        if (isPast(CHECK_BYTES)) await this.assertRoom();
+        if (isPast(CHECK_BYTES)) await this.assertFreeSpace();
       }
       await this.usable(() => syncFile(file));
       return sizeBytes;
@@ -100,7 +100,7 @@ export class BackupFolder {
   }
 
   /** @throws FlotillaError `DISK_FULL` */
-  private async assertRoom(): Promise<void> {
+  private async assertFreeSpace(): Promise<void> {
     const { path, spaceOf = systemSpace } = this.options;
     const { freeBytes, sizeBytes } = await this.usable(() => spaceOf(path));
     const neededBytes = Math.min(RESERVE_BYTES, sizeBytes * RESERVE_SHARE);
@@ -134,7 +134,7 @@ async function systemSpace(path: string): Promise<DiskSpace> {
   return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
 }
 
-/** A backup in a file, of which one part at a time is in memory. Reading it leaves most of the event loop to other work. */
+/** A backup file, read one part at a time. Reading is throttled to leave most of the event loop to other work. */
 function fileSource(path: string, sizeBytes: number, clock: Clock): BackupSource {
   return { sizeBytes, read: (from, to) => inBackground(clock, partsOf(path, from, to), 'using') };
 }
@@ -155,11 +155,11 @@ async function* partsOf(path: string, from: number, to: number): AsyncGenerator<
 }
 
 const MiB = 1_048_576;
-/** How much is written between two syncs. The log of the director often has the same disk, and its syncs wait for these. */
+/** Bytes written between fsyncs. The Raft log often shares the disk, and its fsyncs wait for these. */
 const SYNC_BYTES = 1 * MiB;
-/** How much is written between two looks at the free space. */
+/** Bytes written between checks of the free space. */
 const CHECK_BYTES = 16 * MiB;
-/** The part of the disk that backups leave free, and the most that this can be. */
+/** The fraction of the disk that backups leave free, capped at `RESERVE_BYTES`. */
 const RESERVE_SHARE = 0.05;
 const RESERVE_BYTES = 1_024 * MiB;
 const PART_BYTES = 65_536;

@@ -14,9 +14,9 @@ import { ACCESS_KEYS } from '../access/records.js';
 import { inBackground } from './in-background.js';
 
 /**
- * The header of a backup. A backup consists of one line of text (`flotilla-backup 1 {json}`), a snapshot of a
- * metadata machine, and the SHA-256 of both. It contains what users stored, the rules and the deny list, but not the other
- * records of the cluster (members, registrations, keys), because a new cluster creates its own.
+ * The header of a backup. A backup consists of one line of text (`flotilla-backup 1 {json}`), a snapshot of a metadata
+ * machine, and the SHA-256 of both. It contains the users' data, the rules and the deny list, but not the other records
+ * of the cluster (members, registrations, keys), because a new cluster creates its own.
  */
 export interface BackupHeader {
   readonly clusterId: string;
@@ -49,7 +49,7 @@ export class Backup {
   }
 }
 
-/** The bytes of the backup that has this header and this snapshot. */
+/** Yields the bytes of a backup with this header and snapshot. */
 export async function* sealBackup(
   header: BackupHeader,
   snapshot: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
@@ -64,7 +64,7 @@ export async function* sealBackup(
   yield hash.digest();
 }
 
-/** Whether the first bytes of a file are those of a backup, of whatever format. */
+/** Whether a file starts like a backup of any format version. */
 export function isBackup(head: Buffer): boolean {
   return head.toString('latin1', 0, MAGIC.length) === MAGIC;
 }
@@ -82,15 +82,15 @@ export function openBackup(bytes: Buffer): { header: BackupHeader; checksum: str
   return { header, checksum: hash.toString('hex'), snapshot: content.subarray(line.end + 1) };
 }
 
-/** The bytes of a backup in parts, so that it need not be in memory. */
+/** A backup that is read in parts, so that it need not fit in memory. */
 export interface BackupSource {
   readonly sizeBytes: number;
-  /** The bytes from `from` up to `to`, without the one at `to`. Each part is valid until the next one is requested. */
+  /** The bytes from `from` (inclusive) to `to` (exclusive). Each part is valid until the next one is requested. */
   read(from: number, to: number): AsyncIterable<Uint8Array>;
 }
 
 /**
- * Does with a backup what a director does that begins with it, so that a backup which passes can be used.
+ * Verifies a backup by loading it, exactly as a restore would.
  *
  * @throws FlotillaError `BACKUP_CORRUPT`, `FORMAT_UNSUPPORTED`, `SNAPSHOT_CORRUPT`
  */
@@ -99,8 +99,8 @@ export async function tryBackup(source: BackupSource, checksum: Checksum): Promi
 }
 
 /**
- * Verifies a backup that this version has written as strictly as {@link tryBackup}, without loading it: the metadata would need its
- * memory a second time.
+ * Verifies a backup written by this version as strictly as {@link tryBackup}, but without loading it, which would
+ * double the memory used by the metadata.
  *
  * @throws FlotillaError `BACKUP_CORRUPT`, `FORMAT_UNSUPPORTED`, `SNAPSHOT_CORRUPT`
  */
@@ -130,7 +130,7 @@ export function bufferSource(bytes: Buffer): BackupSource {
     read: async function* (from, to) {
       for (let at = from; at < to; at += PART_BYTES) {
         yield bytes.subarray(at, Math.min(to, at + PART_BYTES));
-        await setImmediate(); // The process does other work in between.
+        await setImmediate(); // Yield to the event loop.
       }
     },
   };
@@ -153,7 +153,7 @@ export function verifyBackup(bytes: Buffer): BackupHeader {
 
 /** The first line of a backup. */
 interface FirstLine {
-  /** Where it ends. */
+  /** Offset of its end. */
   readonly end: number;
   readonly json: string;
 }
@@ -188,7 +188,7 @@ function parseHeader(text: string): BackupHeader | undefined {
   }
 }
 
-/** Whether a backup has the key: it is not one of the reserved ones that a new cluster must not have. */
+/** Whether a key belongs in a backup: all user keys, and the reserved keys in `KEPT`. */
 function isUsers(key: string): boolean {
   return !key.startsWith(RESERVED_PREFIX) || KEPT.some(({ from, to }) => key >= from && key < to);
 }

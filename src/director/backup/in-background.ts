@@ -1,11 +1,11 @@
 import { type Clock, pause } from '../../base/index.js';
 
 /**
- * Passes on the parts of a long work. After each millisecond of work it pauses for three times as long, so that calls find the event
- * loop free most of the time. A part has to take less than a millisecond.
+ * Throttles a long-running job. After each millisecond of work it pauses for three times as long, so the event loop is
+ * free for calls most of the time. Each part must take less than a millisecond.
  *
- * @param work whether the event loop is busy with `making` the parts or with `using` them. The other side waits for a disk or a
- * receiver, which costs nobody anything
+ * @param work whether the CPU time goes into `making` the parts or `using` them. The other side only waits for a disk
+ *   or a receiver, and is not counted
  */
 export async function* inBackground<T>(
   clock: Clock,
@@ -29,5 +29,5 @@ export async function* inBackground<T>(
 
 const WORK_MS = 1;
 const PAUSE_FACTOR = 3;
-/** The process may have stood still during the work. */
+/** Caps the pause, because the process may have been suspended during the work. */
 const PAUSE_MS_MAX = 20;

@@ -4,7 +4,7 @@ import { VERSION } from '../../node/index.js';
 import { systemCrc32 } from '../../system/index.js';
 import { type BackupHeader, bufferSource, isBackup, sealBackup, tryBackup } from './backup.js';
 
-/** The verified content with which a new cluster is to begin. */
+/** The verified data from which a new cluster is bootstrapped. */
 export interface Restorable {
   readonly header: BackupHeader;
   /** What an etcd snapshot contained; missing for a backup. */
@@ -23,7 +23,7 @@ export interface EtcdSummary {
 export type RestoreProgress = (step: string, doneBytes: number, totalBytes: number) => void;
 
 /**
- * Verifies a backup, or converts an etcd snapshot into one. The code for etcd is loaded only in that case.
+ * Verifies a backup, or converts an etcd snapshot into one. The etcd code is loaded only in that case.
  *
  * @throws FlotillaError `BACKUP_CORRUPT`, `SNAPSHOT_CORRUPT`, `FORMAT_UNSUPPORTED`, `IMPORT_UNSUPPORTED`
  */
@@ -56,7 +56,7 @@ function whyForeign(head: Buffer): string {
   return 'it does not begin like a backup or an etcd snapshot; give what `flotilla backup` or `etcdctl snapshot save` wrote';
 }
 
-/** How etcd's database, a file of bbolt, is recognised. */
+/** The magic number of bbolt, etcd's database format. */
 const BOLT_MAGIC = Buffer.from('edda0ced', 'hex');
 const BOLT_MAGIC_AT = 16;
 const HEAD_BYTES = BOLT_MAGIC_AT + BOLT_MAGIC.length;

@@ -24,7 +24,7 @@ export interface ScheduledBackupsDependencies {
   readonly node: NodeId;
   readonly clusterId: string;
   readonly settings: BackupSettings;
-  /** The data directory of the director; `undefined` when it keeps its data in memory. */
+  /** The data directory of the director; `undefined` for in-memory storage. */
   readonly dataDir: string | undefined;
   readonly backup: Pick<Backup, 'chunks'>;
   readonly metadata: Pick<MetadataStore, 'execute' | 'machine' | 'watch'>;
@@ -33,8 +33,9 @@ export interface ScheduledBackupsDependencies {
 }
 
 /**
- * Makes backups on a schedule. All directors with the option know from the metadata when the last one was made, and one of them
- * makes the next: the same as before, so that its folder has all of them, unless that one fails or is gone.
+ * Takes scheduled backups. All directors with the option read the time of the last backup from the metadata, and one of
+ * them takes the next. The previous director is preferred, so that its folder holds all backups, unless it has failed
+ * or is gone.
  */
 export class ScheduledBackups {
   private readonly deps: ScheduledBackupsDependencies;
@@ -43,7 +44,7 @@ export class ScheduledBackups {
   private readonly folder: BackupFolder;
   private readonly intervalMs: number;
   private readonly ending = new AbortController();
-  /** When this director has last seen a change of the records. */
+  /** When this director last saw the records change. */
   private changedMs: number;
 
   constructor(deps: ScheduledBackupsDependencies) {
@@ -63,12 +64,12 @@ export class ScheduledBackups {
     });
     this.watched = new WatchedRecords(metadata, BACKUP_PREFIX, decodeRecord, () => {
       this.changedMs = clock.nowMs();
-      this.task.look();
+      this.task.trigger();
     });
-    this.task.look();
+    this.task.trigger();
   }
 
-  /** How the last attempts went, wherever they were made; `undefined` before the first one. */
+  /** The outcome of the latest attempts on any director; `undefined` before the first one. */
   get status(): BackupStatus | undefined {
     return this.watched.records.get(OUTCOME)?.outcome;
   }
@@ -81,13 +82,13 @@ export class ScheduledBackups {
 
   private async makeWhenDue(): Promise<number> {
     const { node, clock } = this.deps;
-    const by = this.watched.records.get(TURN)?.by;
+    const by = this.watched.records.get(LOCK)?.by;
     const silentMs = clock.nowMs() - this.changedMs;
-    if (by !== undefined && by !== node && silentMs < TURN_MS) return TURN_MS - silentMs;
+    if (by !== undefined && by !== node && silentMs < LOCK_TTL_MS) return LOCK_TTL_MS - silentMs;
     const waitMs = this.untilDueMs();
     if (waitMs > 0) return waitMs;
-    if (await this.takeTurn(this.unchanged())) await this.make();
-    return LOOK_AGAIN_MS;
+    if (await this.acquireLock(this.unchanged())) await this.make();
+    return RECHECK_MS;
   }
 
   private untilDueMs(): number {
@@ -95,26 +96,26 @@ export class ScheduledBackups {
     const { intervalMs } = this;
     const { last, failure } = this.status ?? {};
     if (failure === undefined && last === undefined) return 0;
-    const pauseMs = Math.min(intervalMs, PATIENCE_MS);
+    const pauseMs = Math.min(intervalMs, RETRY_DELAY_MS);
     const dueMs = failure === undefined ? (last?.atMs ?? 0) + intervalMs : failure.atMs + pauseMs;
-    // After a failure, another director has the first chance.
+    // After a failure, another director tries first.
     const isFirst = failure === undefined ? last?.director === node : failure.director !== node;
     const waitMs = dueMs - clock.wallMs() + (isFirst ? 0 : pauseMs);
     // The clock may have been set back.
     return Math.min(waitMs, intervalMs + pauseMs);
   }
 
-  /** Holds while no other director has begun or ended a backup. */
+  /** Conditions that hold if no other director has started or finished a backup. */
   private unchanged(): Comparison[] {
-    return [TURN, OUTCOME].map((name) => {
+    return [LOCK, OUTCOME].map((name) => {
       const operand = this.watched.revisionOf(name);
       return { target: 'modRevision', key: BACKUP_PREFIX + name, operator: '=', operand } as const;
     });
   }
 
-  /** Returns false when another director was faster. */
-  private async takeTurn(compare: readonly Comparison[]): Promise<boolean> {
-    const thenOps = [jsonPut(BACKUP_PREFIX + TURN, { by: this.deps.node })];
+  /** Acquires or renews the backup lock. Returns false if another director was faster. */
+  private async acquireLock(compare: readonly Comparison[]): Promise<boolean> {
+    const thenOps = [jsonPut(BACKUP_PREFIX + LOCK, { by: this.deps.node })];
     const { answer } = await this.deps.metadata.execute({ type: 'txn', compare, thenOps, elseOps: [] });
     return answer.type === 'txn' && answer.succeeded;
   }
@@ -123,15 +124,15 @@ export class ScheduledBackups {
     const { node, metadata, clock, logger } = this.deps;
     const { intervalMs } = this;
     const { last } = this.status ?? {};
-    // The others wait as long as the record is written again.
+    // The other directors wait as long as the lock is renewed.
     const renewal = new RecurringTask({
       isMine: () => !this.ending.signal.aborted,
-      work: async () => ((await this.takeTurn([])) ? RENEWAL_MS : undefined),
+      work: async () => ((await this.acquireLock([])) ? RENEWAL_MS : undefined),
       whenFailed: 'the backup lock could not be renewed',
       clock,
       logger,
     });
-    renewal.look(RENEWAL_MS);
+    renewal.trigger(RENEWAL_MS);
     let outcome: BackupStatus;
     try {
       const { file, sizeBytes, revision } = await this.store();
@@ -149,9 +150,9 @@ export class ScheduledBackups {
     } finally {
       renewal.close();
     }
-    const free = { type: 'delete', range: singleKey(BACKUP_PREFIX + TURN), returnPrevious: false } as const;
+    const free = { type: 'delete', range: singleKey(BACKUP_PREFIX + LOCK), returnPrevious: false } as const;
     const thenOps = [jsonPut(BACKUP_PREFIX + OUTCOME, outcome), free];
-    // Without this record the next attempt would follow at once.
+    // Without this record the next attempt would start immediately.
     await retryTransient(clock, clock.nowMs() + intervalMs, async () => {
       if (!this.ending.signal.aborted) await metadata.execute({ type: 'txn', compare: [], thenOps, elseOps: [] });
     });
@@ -161,7 +162,7 @@ export class ScheduledBackups {
     const { settings, backup } = this.deps;
     const { signal } = this.ending;
     const { folder, command } = settings;
-    // What an interrupted attempt has left takes space.
+    // Free the space left by interrupted attempts.
     await this.folder.prune();
     const stored = await this.folder.write(until(signal, backup.chunks()));
     try {
@@ -181,7 +182,7 @@ async function* until(signal: AbortSignal, chunks: AsyncIterable<Uint8Array>): A
   }
 }
 
-/** One of the two records: whose turn it is, or how the last attempts went. */
+/** One of the two records: the holder of the backup lock, or the outcome of the latest attempts. */
 interface BackupRecord {
   readonly by?: string | undefined;
   readonly outcome?: BackupStatus | undefined;
@@ -189,7 +190,7 @@ interface BackupRecord {
 
 function decodeRecord({ key, value }: KeyValue): BackupRecord | undefined {
   return readJson(value, (content) => {
-    if (key === BACKUP_PREFIX + TURN) return v.parse(v.object({ by: v.string() }), content);
+    if (key === BACKUP_PREFIX + LOCK) return v.parse(v.object({ by: v.string() }), content);
     return { outcome: v.parse(outcomeSchema, content) };
   });
 }
@@ -201,32 +202,32 @@ const outcomeSchema = v.object({
   failure: v.exactOptional(v.object({ ...attemptEntries, message: v.string() })),
 });
 const BACKUP_PREFIX = `${RESERVED_PREFIX}backup/`;
-const TURN = 'turn';
+const LOCK = 'turn';
 const OUTCOME = 'outcome';
-/** A director that has not renewed its turn for so long is gone. */
-const TURN_MS = 60_000;
+/** A director that has not renewed the backup lock for this long is considered gone. */
+const LOCK_TTL_MS = 60_000;
 const RENEWAL_MS = 15_000;
-/** The pause after a failure, and how much later than the usual director another one begins. */
-const PATIENCE_MS = 300_000;
-const LOOK_AGAIN_MS = 1_000;
+/** The delay after a failure, and the head start of the preferred director. */
+const RETRY_DELAY_MS = 300_000;
+const RECHECK_MS = 1_000;
 const MESSAGE_MAX = 500;
 
 /**
- * Runs the command of the options for a backup that was verified, in a shell, with its path as `FLOTILLA_BACKUP`.
+ * Runs the configured shell command for a verified backup, with the file's path in `FLOTILLA_BACKUP`.
  *
  * @throws FlotillaError `FILE_UNUSABLE` when the command fails, takes more than an hour, or `signal` is aborted
  */
 async function passToCommand(command: string, file: string, signal: AbortSignal): Promise<void> {
   const ending = AbortSignal.any([signal, AbortSignal.timeout(COMMAND_TIMEOUT_MS)]);
   const env = { ...process.env, FLOTILLA_BACKUP: file };
-  // It leads a process group, so that what the shell has started ends with it.
+  // Use a separate process group, so that the shell's children are killed with it.
   const child = spawn(command, { shell: true, env, detached: true, stdio: ['ignore', 'ignore', 'pipe'] });
   const stop = (): void => endGroup(child);
   ending.addEventListener('abort', stop);
   if (ending.aborted) stop();
-  let said = '';
+  let stderr = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(-TEXT_MAX);
+    stderr = (stderr + text).slice(-TEXT_MAX);
   });
   const why = await new Promise<string | undefined>((resolve) => {
     child.once('error', (error) => resolve(error.message));
@@ -237,7 +238,7 @@ async function passToCommand(command: string, file: string, signal: AbortSignal)
   });
   ending.removeEventListener('abort', stop);
   if (why === undefined) return;
-  const last = said.trim().split('\n').at(-1) ?? '';
+  const last = stderr.trim().split('\n').at(-1) ?? '';
   throw new FlotillaError('FILE_UNUSABLE', `the backup command failed: ${why}${last === '' ? '' : `: ${last}`}`);
 }
 
@@ -246,7 +247,7 @@ function endGroup({ pid }: ChildProcess): void {
   try {
     process.kill(process.platform === 'win32' ? pid : -pid, 'SIGKILL');
   } catch {
-    // It has just ended.
+    // The process has already exited.
   }
 }
 

@@ -13,13 +13,13 @@ export type DirectorHttpOption =
   | string
   | (Exclude<HttpOption, string> & {
       /**
-       * What the dashboard may do with the keys of the metadata: `none`, `read` (also the default) or `write`. With client
-       * certificates, the rights of each certificate limit it further.
+       * What the dashboard may do with metadata keys: `none`, `read` (default) or `write`. With client certificates,
+       * the permissions of each certificate limit it further.
        */
       readonly metadata?: MetadataAccess | undefined;
     });
 
-/** The parts of a director that its endpoint shows. */
+/** The components of a director that its HTTP endpoint exposes. */
 export interface DirectorHttpParts {
   readonly director: Omit<Parameters<typeof serveHttp>[1], 'status'> & { status(): ClusterStatus };
   readonly deps: { readonly runtime: NodeRuntime; readonly channels: ChannelPool };
@@ -74,7 +74,7 @@ export async function openDirectorHttp(
   return { address: endpoint.address, url: endpoint.url, close };
 }
 
-/** Who has no certificate of the cluster: a program on the same machine, or the holder of the token. */
+/** The identity of callers without a cluster certificate: local programs and holders of the token. */
 const ANONYMOUS = {
   role: 'client',
   id: nodeId('http'),

@@ -26,9 +26,9 @@ export interface EventLogDependencies {
 }
 
 /**
- * The last events of the cluster, which are the same at all directors and survive restarts. Every director notes what it sees. The
- * leader writes its notes to the metadata, where new ones take the places of the oldest. A new leader adds what it has noted while
- * there was none.
+ * The latest cluster events, which are the same on all directors and survive restarts. Every director records what it
+ * observes. The leader writes its events to a ring buffer in the metadata. A new leader adds what it recorded while
+ * there was no leader.
  */
 export class EventLog {
   private readonly deps: EventLogDependencies;
@@ -36,7 +36,7 @@ export class EventLog {
   private readonly task: RecurringTask;
   private readonly stored: WatchedRecords<StoredEvent>;
   private readonly stops: readonly (() => void)[];
-  /** Notes from this time on are this director's to write; `Infinity` while another one leads. */
+  /** This director must store the events from this time on; `Infinity` while another director is the leader. */
   private sinceMs = Number.POSITIVE_INFINITY;
 
   constructor(deps: EventLogDependencies) {
@@ -53,14 +53,14 @@ export class EventLog {
     });
     this.feed = new EventFeed(
       () => clock.wallMs(),
-      () => this.task.look(GATHER_MS),
+      () => this.task.trigger(GATHER_MS),
     );
     const follow = (): void => this.onLeadership();
     follow();
     this.stops = [metadata.group.onLeadership(follow), followCluster(cluster, this.feed)];
   }
 
-  /** The newest first: those of the cluster, and what only this director has seen. */
+  /** The stored cluster events and those that only this director has seen, newest first. */
   latest(): readonly EventView[] {
     const stored = [...this.stored.records.values()];
     const own = this.feed.latest().filter((event) => !isAmong(event, stored));
@@ -78,9 +78,9 @@ export class EventLog {
     const { cluster, clock } = this.deps;
     const { leader, isLeading } = cluster.metadata.group.leadership;
     if (leader !== undefined && !isLeading) this.sinceMs = Number.POSITIVE_INFINITY;
-    // The last leader may have failed before it could write its last notes.
+    // The last leader may have failed before it could write its last events.
     else if (this.sinceMs === Number.POSITIVE_INFINITY) this.sinceMs = clock.wallMs() - OVERLAP_MS;
-    if (isLeading) this.task.look(GATHER_MS);
+    if (isLeading) this.task.trigger(GATHER_MS);
   }
 
   private async write(): Promise<undefined> {
@@ -96,7 +96,7 @@ export class EventLog {
   }
 }
 
-/** Whether the event was stored already, perhaps as another director saw it a little earlier or later. */
+/** Whether the event is already stored, possibly by another director with a slightly different time. */
 function isAmong({ type, text, atMs }: EventView, stored: readonly StoredEvent[]): boolean {
   return stored.some((event) => {
     // A term has one leader.
@@ -105,7 +105,7 @@ function isAmong({ type, text, atMs }: EventView, stored: readonly StoredEvent[]
 }
 
 interface StoredEvent extends Omit<EventView, 'id'> {
-  /** Counts all events of the cluster. */
+  /** Sequence number across all events of the cluster. */
   readonly number: number;
 }
 
@@ -116,7 +116,7 @@ function decodeEvent({ value }: KeyValue): StoredEvent | undefined {
 const eventSchema = v.object({ number: v.number(), atMs: v.number(), type: v.string(), text: v.string() });
 const EVENTS_PREFIX = `${RESERVED_PREFIX}events/`;
 const EVENTS_MAX = 100;
-/** Events of the same moment share a write. */
+/** Events within this window are batched into one write. */
 const GATHER_MS = 1_000;
 const OVERLAP_MS = 5_000;
 const SAME_MS = 60_000;
@@ -130,7 +130,7 @@ export interface FollowedCluster {
   readonly ticketKeys: TicketKeys;
 }
 
-/** Writes what this director sees of its cluster into a feed. Returns a function that ends it. */
+/** Writes the cluster events that this director observes to a feed. Returns a function that stops it. */
 function followCluster(cluster: FollowedCluster, feed: EventFeed): () => void {
   const stops = [...followLeaders(cluster, feed), followWorkers(cluster, feed), ...followKeys(cluster, feed)];
   let hasEnded = false;
@@ -181,7 +181,7 @@ function followKeys({ gossipKeys, ticketKeys }: FollowedCluster, feed: EventFeed
   let { currentId } = ticketKeys;
   return [
     gossipKeys.changes.add((next) => {
-      // The first keys of a cluster replace none.
+      // The initial keys are not a rotation.
       if (version !== undefined && next !== version) feed.add('rotated', `the gossip keys are at version ${next}`);
       version = next;
     }),
@@ -206,7 +206,7 @@ function addMembership(event: MembershipEvent, feed: EventFeed): void {
   const name = `${role} ${id}`;
   if (event.type === 'suspected') feed.add('suspected', `${name} does not answer probes`);
   else if (event.type === 'recovered') feed.add('recovered', `${name} answers again`);
-  // The registry tells when workers join and leave.
+  // The registry reports when workers join and leave.
   else if (role === 'worker') return;
   else if (event.type === 'failed') feed.add('failed', `${name} was declared dead`);
   else if (event.type === 'joined') feed.add('joined', `${name} joined`);

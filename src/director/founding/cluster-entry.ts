@@ -33,13 +33,13 @@ export interface ClusterEntryDependencies extends Pick<GroupsDependencies, 'stor
   /** Directors of the cluster to which this one was added. */
   readonly join: readonly SocketAddress[];
   readonly channels: ChannelPool;
-  /** The longest wait for the other directors. 0 means no limit. */
+  /** Maximum time to wait for the other directors. 0 means no limit. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
 }
 
 /**
- * Makes a director a member of a cluster. It is one already, founds a cluster with its peers, or was added to an
+ * Makes a director a cluster member: it resumes its membership, bootstraps a cluster with its peers, or joins an
  * existing one.
  */
 export class ClusterEntry {
@@ -65,10 +65,10 @@ export class ClusterEntry {
     const { memory, join } = this.deps;
     const { cluster } = memory.record;
     if (cluster !== undefined) return cluster;
-    return join.length > 0 ? await this.join() : await this.found();
+    return join.length > 0 ? await this.join() : await this.bootstrap();
   }
 
-  private async found(): Promise<ClusterRecord> {
+  private async bootstrap(): Promise<ClusterRecord> {
     const { node, address, memory, runtime, timeoutMs, signal, storage, machine, channels } = this.deps;
     const peers = this.deps.peers ?? new Map([[node, address]]);
     if (!peers.has(node)) {
@@ -103,7 +103,7 @@ export class ClusterEntry {
 
   private async join(): Promise<ClusterRecord> {
     const { memory, runtime, storage } = this.deps;
-    // This refuses logs of another cluster before the cluster assigns a member id to this directory.
+    // This rejects logs of another cluster before the cluster assigns a member id to this directory.
     await prepareGroups(storage, this.groupIds(), runtime);
     const { clusterId, members, addresses } = await this.askForAdmission();
     // The director may be a member of groups that its options do not contain yet.
@@ -127,7 +127,7 @@ export class ClusterEntry {
         return decodeAdmissionReply(await askDirector(channels, { address, id: undefined }, ADMIT, request));
       } catch (thrown) {
         const error = RpcError.from(thrown);
-        const final = refusal(error);
+        const final = permanentError(error);
         if (final !== undefined) throw final;
         if (signal.aborted) throw new FlotillaError('CLOSED', 'the director was closed before it had joined');
         if (clock.nowMs() >= deadlineMs) {
@@ -146,8 +146,8 @@ export class ClusterEntry {
   }
 }
 
-/** Returns the error to throw when a director refuses for good, or `undefined` when another attempt may succeed. */
-function refusal(error: RpcError): FlotillaError | undefined {
+/** Returns the error to throw for a permanent rejection, or `undefined` when another attempt may succeed. */
+function permanentError(error: RpcError): FlotillaError | undefined {
   const { message } = error;
   if (error.reason === 'MEMBER_UNKNOWN') return new FlotillaError('NOT_ADMITTED', message, { cause: error });
   if (error.reason === 'MEMBER_CLAIMED') return new FlotillaError('MEMBER_DATA_LOST', message, { cause: error });

@@ -13,12 +13,12 @@ import {
 } from '../../base/index.js';
 import { backoffMs } from '../../rpc/index.js';
 
-/** The data ids of the directors that found a cluster, by node. */
+/** The data ids of a cluster's initial directors (its founders), by node. */
 export type Founders = Readonly<Record<string, string>>;
 
 export interface FoundingDependencies {
   readonly self: { readonly node: NodeId; readonly dataId: string };
-  /** The checksum of the backup with which the cluster begins, or an empty string. */
+  /** The checksum of the backup from which the cluster is bootstrapped, or an empty string. */
   readonly initial: string;
   /** All directors of the new cluster, including this one. */
   readonly peers: ReadonlyMap<NodeId, SocketAddress>;
@@ -26,20 +26,19 @@ export interface FoundingDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The longest wait for the other directors. 0 means no limit. */
+  /** Maximum time to wait for the other directors. 0 means no limit. */
   readonly timeoutMs: number;
   /** Aborting this signal ends the wait. */
   readonly signal: AbortSignal;
 }
 
 /**
- * A new cluster begins when each director of `--peers` has exchanged introductions with all others. So each knows
- * which data directories take part, and that none of them belonged to the cluster before. A director that lost its
- * disk and is started with its old command line is therefore recognised, and cannot vote a second time under its old
- * id.
+ * Bootstraps a cluster once each director in `--peers` has exchanged introductions with all others. Each then knows
+ * which data directories take part, and that none of them belonged to the cluster before. A director that lost its disk
+ * and restarts with its old command line is therefore detected, and cannot vote twice under its old id.
  *
- * The first director that has met all others may begin. A later one is then told that it belongs to the cluster, with
- * its own data id.
+ * The first director that has reached all others may proceed. The others then learn from it that they belong to the
+ * cluster, with their data ids.
  */
 export class Founding {
   private readonly deps: FoundingDependencies;
@@ -145,7 +144,7 @@ export class Founding {
   }
 }
 
-/** Returns the id of the cluster, which all founders compute equally. */
+/** Returns the id of the cluster, which is the same on all founders. */
 export function clusterIdOf(founders: Founders): string {
   const hash = createHash('sha256');
   for (const [node, dataId] of Object.entries(founders).sort()) hash.update(`${node}=${dataId}\n`);

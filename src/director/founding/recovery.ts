@@ -19,10 +19,10 @@ export interface RecoveryOptions {
   readonly logger?: Logger;
 }
 
-/** What a surviving director has. Everything that the cluster acknowledged after its last entry is lost. */
+/** The state of a surviving director. Everything that the cluster acknowledged after its last entry is lost. */
 export interface RecoveryReport {
   readonly director: string;
-  /** The id of the cluster that has lost its majority. */
+  /** The id of the cluster that has lost its quorum. */
   readonly formerClusterId: string;
   /** The id of the new cluster; `undefined` after a dry run. */
   readonly clusterId: string | undefined;
@@ -45,13 +45,12 @@ export interface RecoveredGroup {
 }
 
 /**
- * Makes a stopped director the only voter of a cluster with a new id, after the majority of the directors was lost for
- * good. It keeps all data that is in its directory, with revisions and leases. Directors of the former cluster are
- * refused from then on; they have to be added again with empty directories. Run it again after a crash that interrupted
- * it.
+ * Makes a stopped director the only voter of a cluster with a new id, after a majority of the directors is permanently
+ * lost. It keeps all data in its directory, including revisions and leases. Directors of the former cluster are
+ * rejected from then on; they have to be added again with empty directories. If a crash interrupts it, run it again.
  *
  * @throws FlotillaError `FILE_UNUSABLE`, `DATA_DIR_LOCKED` while the director runs, `DATA_DIR_FOREIGN` when it never
- * belonged to a cluster, `MEMBER_DATA_LOST`, `MEMBER_UNKNOWN`, `LOG_CORRUPT`, `SNAPSHOT_CORRUPT`, `DISK_FAILED`
+ *   belonged to a cluster, `MEMBER_DATA_LOST`, `MEMBER_UNKNOWN`, `LOG_CORRUPT`, `SNAPSHOT_CORRUPT`, `DISK_FAILED`
  */
 export async function recoverCluster(dataDir: string, options: RecoveryOptions = {}): Promise<RecoveryReport> {
   const { dryRun = false, logger = silentLogger } = options;
@@ -101,7 +100,7 @@ async function readGroups(storage: DirectorStorage, { members }: ClusterRecord):
   return found;
 }
 
-/** Computes the metadata after the last entry. This also shows that a director can start with them. */
+/** Computes the metadata after the last entry. This also proves that a director can start from this data. */
 async function replay(storage: DirectorStorage, found: ReadonlyMap<GroupId, GroupRemains>): Promise<KvMachine> {
   const machine = new KvMachine(systemCrc32);
   const remains = found.get(METADATA_GROUP);
@@ -123,7 +122,8 @@ async function takeOver(
   lost: readonly NodeId[],
 ): Promise<string> {
   const id = Buffer.from(systemRandom.bytes(CLUSTER_ID_BYTES)).toString('hex');
-  // The new id comes first. If the rest fails, the director has no majority, and does not talk to the lost ones either.
+  // Write the new id first. If the rest fails, the director has no quorum, but does not talk to the lost directors
+  // either.
   await memory.write({ cluster: { ...cluster, id }, addresses: {} });
   for (const group of groups) {
     const { store, snapshots } = await storage.group(group);

@@ -16,13 +16,14 @@ export interface GroupAdmissionDependencies {
 }
 
 /**
- * Makes this director a member of a group that began without it. It asks the others one by one for its member id, and
- * asks to be added as a learner if it has none. A membership that `flotilla member add --group` created is used.
+ * Makes this director a member of a group that was bootstrapped without it. It asks the others one by one for its
+ * member id, and asks to be added as a learner if it has none. An existing membership from
+ * `flotilla member add --group` is reused.
  *
  * @param signal ends the request with `CANCELLED_BY_CALLER`
  * @returns its member id, which now belongs to its data directory
  * @throws RpcError `MEMBER_CLAIMED` when another data directory has used that id, otherwise the error of the last
- * director asked
+ *   director asked
  */
 export async function askForGroup(
   deps: GroupAdmissionDependencies,
@@ -38,7 +39,7 @@ export async function askForGroup(
     } catch (thrown) {
       const error = RpcError.from(thrown);
       if (error.reason === 'MEMBER_CLAIMED') throw error;
-      // A refusal by a director that runs the group says more than the answer of one that does not run it.
+      // A rejection by a director that runs the group is more informative than the reply of one that does not.
       if (error.reason !== 'GROUP_UNKNOWN' || last.reason === 'NO_LEADER') last = error;
     }
   }

@@ -30,7 +30,7 @@ export interface GroupsDependencies {
   readonly userGroups: readonly UserGroup[];
   /** The member id of this director in each group, by group id. */
   readonly members: Readonly<Record<string, number>>;
-  /** Called when the disk has failed, so that nothing more can be acknowledged. */
+  /** Called when the disk has failed, so that writes can no longer be acknowledged. */
   readonly onFailed: (error: FlotillaError) => void;
   /** Called when this director is no longer a member of the group. */
   readonly onRemoved: (group: GroupId) => void;
@@ -57,7 +57,7 @@ export class DirectorGroups {
     this.metadata = metadata;
   }
 
-  /** Opens the stores and creates the groups. Call `start` to let them take part. */
+  /** Opens the stores and creates the groups. Call `start` to run them. */
   static async open(deps: GroupsDependencies): Promise<DirectorGroups> {
     const all = new Map<GroupId, NamedGroup>();
     for (const { id, name, machine } of allGroups(deps)) {
@@ -86,10 +86,10 @@ export class DirectorGroups {
   }
 
   /**
-   * Starts all groups together when all are loaded. A group that took part earlier would ask for votes again and again,
-   * because the other directors cannot connect to this one yet.
+   * Starts all groups together once all are loaded. A group that started earlier would keep requesting votes, because
+   * the other directors cannot connect to this one yet.
    *
-   * @param attach connects a group to the network. It is called for later groups too
+   * @param attach connects a group to the network. It is also called for groups that are added later
    */
   async start(attach: (group: GroupInbox) => void): Promise<void> {
     this.attach = attach;
@@ -126,7 +126,7 @@ export class DirectorGroups {
   }
 }
 
-/** Writes the initial state of every group of a new cluster. Repeat it after a crash. */
+/** Writes the initial state of every group of a new cluster. Call it again after a crash. */
 export async function foundGroups(
   deps: Pick<GroupsDependencies, 'storage' | 'machine' | 'userGroups'> & {
     readonly runtime: Pick<NodeRuntime, 'clock' | 'logger'>;
@@ -140,8 +140,8 @@ export async function foundGroups(
 }
 
 /**
- * Prepares the stores before this director is a member of the groups, and refuses data that is already there. Repeat
- * it after a crash.
+ * Prepares the stores before this director is a member of the groups, and rejects existing data. Call it again after a
+ * crash.
  *
  * @throws FlotillaError `DATA_DIR_FOREIGN`, and those of the stores
  */
@@ -178,7 +178,7 @@ async function openGroup(
 ): Promise<RaftGroup> {
   const { runtime, node, storage, network, options, onFailed, onRemoved } = deps;
   const { store, snapshots } = await storage.group(id);
-  // The member id is the log index of the entry that added the member. Earlier configurations say nothing about it.
+  // The member id is the log index of the entry that added the member. Earlier configurations are irrelevant.
   const watchConfig = (config: ClusterConfig, index: LogIndex) => {
     if ((index as number) >= member && !isMember(config, member)) onRemoved(id);
   };
@@ -193,7 +193,7 @@ async function openGroup(
     options,
     onFailed,
     isPrepared: true,
-    // The others judge by its answers whether a director is alive, and it hardly ever has nothing to do.
+    // The metadata group never quiesces: its replies show that a director is alive, and it is rarely idle.
     mayBeQuiet: id !== METADATA_GROUP,
     clock: runtime.clock,
     random: runtime.random,
@@ -205,10 +205,10 @@ async function openGroup(
 }
 
 /**
- * Does something with all groups, several at a time, because most of it is waiting for the disk. Logs the progress every
- * two seconds. After an error it begins with no other group.
+ * Runs `work` for all groups concurrently, because it mostly waits for the disk. Logs progress every two seconds. After
+ * an error it starts no further group.
  *
- * @param done what is true of a group afterwards, for the log
+ * @param done the verb for the progress log, such as `loaded`
  */
 async function forEachGroup<Group>(
   groups: readonly Group[],
@@ -228,6 +228,6 @@ async function forEachGroup<Group>(
 }
 
 const FIRST_FOUNDER = 1;
-/** The disk makes the writes of several groups durable at once. With more, there is no gain, and each needs memory. */
+/** The disk can commit the fsyncs of several groups together. More concurrency gains nothing and uses more memory. */
 const CONCURRENCY = 16;
 const REPORT_MS = 2_000;

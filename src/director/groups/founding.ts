@@ -13,7 +13,7 @@ export interface GroupFoundingDependencies {
 }
 
 /**
- * Starts groups that were added to the options of an existing cluster. When all voters of the metadata group have
+ * Bootstraps groups that were added to the options of an existing cluster. When all voters of the metadata group have
  * announced a group, the leader records its founders.
  */
 export function startGroupFounder(deps: GroupFoundingDependencies): RecurringTask {
@@ -21,20 +21,23 @@ export function startGroupFounder(deps: GroupFoundingDependencies): RecurringTas
   const task = new RecurringTask({
     isMine: () => group.leadership.isLeading && records.announced().length > 0,
     work: async () => {
-      for (const id of records.announced()) await foundWhenComplete(deps, id);
-      // The voters may change without a change of the announcements, so this looks again after a while.
+      for (const id of records.announced()) await bootstrapWhenComplete(deps, id);
+      // The voters may change without a change of the announcements, so recheck periodically.
       return RECHECK_MS;
     },
     whenFailed: 'a group could not be bootstrapped yet',
-    triggers: (look) => [group.onLeadership(look), records.onChange(look)],
+    triggers: (trigger) => [group.onLeadership(trigger), records.onChange(trigger)],
     clock,
     logger,
   });
-  task.look();
+  task.trigger();
   return task;
 }
 
-async function foundWhenComplete({ status, records, logger }: GroupFoundingDependencies, id: number): Promise<void> {
+async function bootstrapWhenComplete(
+  { status, records, logger }: GroupFoundingDependencies,
+  id: number,
+): Promise<void> {
   const { config, configIndex, commit } = status();
   // During a membership change the future voters are not known yet.
   if (config.outgoing.length > 0 || configIndex > commit) return;
@@ -47,7 +50,7 @@ async function foundWhenComplete({ status, records, logger }: GroupFoundingDepen
 
 /**
  * Returns the voters that were not started with a group. Announcements of an earlier membership of a director do not
- * count, because it has another data directory now.
+ * count, because it has a different data directory now.
  */
 export function notAnnounced(
   { voters, members }: Pick<RaftGroupStatus['config'], 'voters' | 'members'>,
@@ -55,7 +58,7 @@ export function notAnnounced(
 ): NodeId[] {
   return members
     .filter(({ id }) => voters.includes(id))
-    .filter(({ id, node }) => !announcements.some((said) => said.node === node && said.member === id))
+    .filter(({ id, node }) => !announcements.some((each) => each.node === node && each.member === id))
     .map(({ node }) => node);
 }
 

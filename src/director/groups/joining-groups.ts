@@ -17,20 +17,20 @@ export interface JoiningGroupsDependencies extends GroupRemovalsDependencies {
   readonly records: GroupRecords;
   /** Returns the configuration of the metadata group, as far as this director knows it. */
   readonly config: () => ClusterConfig;
-  /** Returns this director's member id in a group that began without it; see `askForGroup`. */
+  /** Returns this director's member id in a group that was bootstrapped without it; see `askForGroup`. */
   readonly askForGroup: (group: number, signal: AbortSignal) => Promise<number>;
   readonly random: Random;
-  /** Called when the disk has failed, so that nothing more can be acknowledged. */
+  /** Called when the disk has failed, so that writes can no longer be acknowledged. */
   readonly onFailed: (error: FlotillaError) => void;
 }
 
 /**
- * Starts the groups that were added to the options of an existing cluster, in which this director is not a member
- * yet. It announces them, and founds them together with the other voters when all have announced them. If a group
- * began without this director, it joins that group.
+ * Starts the groups that were added to the options of an existing cluster, in which this director is not a member yet.
+ * It announces them, and bootstraps them together with the other voters when all have announced them. If a group was
+ * bootstrapped without this director, it joins that group.
  *
- * A member id is valid from when `node.json` contains it. Until then the group does not run here, and its initial
- * state may be written again.
+ * A member id is valid once `node.json` contains it. Until then the group does not run here, and its initial state may
+ * be written again.
  */
 export class JoiningGroups {
   private readonly deps: JoiningGroupsDependencies;
@@ -47,7 +47,7 @@ export class JoiningGroups {
     this.removals = new GroupRemovals(deps);
   }
 
-  /** Starts the work in the background. Call it when the director takes part in the metadata group. */
+  /** Starts the work in the background. Call it when the director has started the metadata group. */
   start(): void {
     const { userGroups, groups } = this.deps;
     for (const { id } of this.notRun()) {
@@ -57,32 +57,26 @@ export class JoiningGroups {
     this.working = Promise.all([
       this.keepRecords(),
       this.removals.watch(this.ended.signal),
-      ...late.map((group) => this.bringIn(group)),
+      ...late.map((group) => this.joinGroup(group)),
     ]);
   }
 
-  /** Called when the log of a running group says that this director was removed from it. */
+  /** Called when the log of a running group shows that this director was removed from it. */
   noticeRemoval(id: GroupId): void {
     this.removals.notice(id);
   }
 
-  /** Returns the groups that have begun and will run here soon. Membership changes must wait for them. */
+  /** Returns the groups that have been bootstrapped and will run here soon. Membership changes must wait for them. */
   coming(): GroupId[] {
     return this.begun().filter((id) => !this.isStuck(id));
   }
 
-  /**
-   * Returns the groups in which this director cannot take part until somebody intervenes, so that waiting is of no
-   * use.
-   */
+  /** Returns the groups that this director cannot join without operator intervention, so waiting is pointless. */
   stuck(): GroupId[] {
     return [...this.begun().filter((id) => this.isStuck(id)), ...this.removals.ids()];
   }
 
-  /**
-   * Returns the reason why a group of the options does not run here, or `undefined` when the options do not contain
-   * it.
-   */
+  /** Returns why a configured group does not run here, or `undefined` if the group is not configured. */
   whyAbsent(id: number): RpcError | undefined {
     const { userGroups, records } = this.deps;
     if (!userGroups.some((group) => group.id === id)) return undefined;
@@ -145,14 +139,14 @@ export class JoiningGroups {
     }
   }
 
-  /** Waits for disk writes in progress, but not for answers of other directors. */
+  /** Waits for pending disk writes, but not for replies from other directors. */
   async close(): Promise<void> {
     this.ended.abort();
     this.changed();
     await this.working;
   }
 
-  /** Returns the groups of the options that have begun but do not run here. */
+  /** Returns the configured groups that have been bootstrapped but do not run here. */
   private begun(): GroupId[] {
     const { userGroups, groups, records } = this.deps;
     return userGroups
@@ -162,7 +156,7 @@ export class JoiningGroups {
 
   private isStuck(id: number): boolean {
     const problem = this.problems.get(id);
-    return problem !== undefined && !isPassing(problem);
+    return problem !== undefined && !isTransient(problem);
   }
 
   /** Returns the groups of which this data directory is a member, but which the options do not contain. */
@@ -180,30 +174,30 @@ export class JoiningGroups {
   }
 
   /**
-   * Corrects the records of earlier starts: withdraws announcements of groups that the options no longer contain, and
-   * adds missing records of groups that began with the cluster.
+   * Reconciles the records of earlier starts: withdraws announcements of groups that the options no longer contain, and
+   * adds missing records of groups that were bootstrapped with the cluster.
    */
   private async keepRecords(): Promise<void> {
     const { node, records, userGroups, memory } = this.deps;
-    await this.repeat(async () => {
+    await this.retry(async () => {
       await this.unlessEnded(records.withdraw(node, (group) => !userGroups.some(({ id }) => id === group)));
       const { founders = {}, members = {} } = memory.record.cluster ?? {};
-      // A founder of the cluster knows the groups that began with it. Groups that began later have records already.
+      // A founder knows the groups that were bootstrapped with the cluster. Later groups already have records.
       const ids = Object.keys(founders).length === 0 ? [] : Object.keys(members).map(Number);
       const groups = ids.filter((id) => id !== METADATA_GROUP);
       await this.unlessEnded(records.ensure(groups, founders));
     });
   }
 
-  private async bringIn(group: UserGroup): Promise<void> {
+  private async joinGroup(group: UserGroup): Promise<void> {
     const { records, groups, logger } = this.deps;
     let member: number | undefined;
     while (records.founding(group.id) === undefined && !this.ended.signal.aborted) {
-      await this.repeat(() => this.announce(group));
-      // The announcement may have been withdrawn by an attempt to remove this director that was not completed.
-      await this.untilBegun(group.id, ANNOUNCE_AGAIN_MS);
+      await this.retry(() => this.announce(group));
+      // The announcement may have been withdrawn by an incomplete attempt to remove this director.
+      await this.untilBootstrapped(group.id, ANNOUNCE_AGAIN_MS);
     }
-    await this.repeat(async () => {
+    await this.retry(async () => {
       member ??= await this.becomeMember(group);
       await groups.add(group, member);
       this.problems.delete(group.id);
@@ -226,7 +220,7 @@ export class JoiningGroups {
     const nodes = Object.keys(founders).sort() as NodeId[];
     const founder = nodes.indexOf(node) + 1;
     let member = founder;
-    // If another data directory of this director took part in the founding, it may have voted as that member, so this
+    // If another data directory of this director took part in the bootstrap, it may have voted as that member, so this
     // director must become a new member. The same holds if it was removed before it started the group.
     const isFounder = founders[node] === dataId;
     if (!isFounder || isFounderGone(await viewsOf(id, this.ended.signal), founder, nodes.length)) {
@@ -262,8 +256,8 @@ export class JoiningGroups {
     }
   }
 
-  /** Repeats `attempt` until it succeeds or the director closes. */
-  private async repeat(attempt: () => Promise<void>, group?: number): Promise<void> {
+  /** Retries `attempt` until it succeeds or the director closes. */
+  private async retry(attempt: () => Promise<void>, group?: number): Promise<void> {
     const { clock, random } = this.deps;
     const { signal } = this.ended;
     for (let attempts = 0; !signal.aborted; attempts += 1) {
@@ -284,11 +278,11 @@ export class JoiningGroups {
     const { message } = error;
     const code = error instanceof RpcError ? error.reason : error.code;
     if (code === 'DISK_FAILED' && error instanceof FlotillaError) {
-      // It is not known whether the write has happened, so it must not be repeated.
+      // The outcome of the write is unknown, so it must not be retried.
       this.ended.abort();
       this.changed();
       onFailed(error);
-    } else if (group === undefined || isPassing(error)) {
+    } else if (group === undefined || isTransient(error)) {
       logger.debug({ code, group, error: message }, 'the configured groups have not been joined yet');
     } else if (this.problems.get(group)?.message !== message) {
       logger.error({ code, group, error: message }, 'this director cannot join a configured group');
@@ -296,18 +290,18 @@ export class JoiningGroups {
     if (group !== undefined) this.problems.set(group, error);
   }
 
-  /** Waits until the group has begun, but at most for `timeoutMs`. */
-  private async untilBegun(group: number, timeoutMs: number): Promise<void> {
+  /** Waits until the group has been bootstrapped, but at most for `timeoutMs`. */
+  private async untilBootstrapped(group: number, timeoutMs: number): Promise<void> {
     const { records, clock } = this.deps;
     const done = new AbortController();
-    const look = (): void => {
+    const check = (): void => {
       if (records.founding(group) !== undefined || this.ended.signal.aborted) done.abort();
     };
-    const stopListening = records.onChange(look);
-    this.ended.signal.addEventListener('abort', look, { once: true });
-    look();
+    const stopListening = records.onChange(check);
+    this.ended.signal.addEventListener('abort', check, { once: true });
+    check();
     await pause(clock, timeoutMs, done.signal);
-    this.ended.signal.removeEventListener('abort', look);
+    this.ended.signal.removeEventListener('abort', check);
     stopListening();
   }
 
@@ -325,7 +319,7 @@ export class JoiningGroups {
   }
 }
 
-function isPassing(error: RpcError | FlotillaError): boolean {
+function isTransient(error: RpcError | FlotillaError): boolean {
   return error instanceof RpcError && error.retryable;
 }
 
@@ -333,6 +327,6 @@ function notRunMessage(id: number): string {
   return `this director is a member of group ${id} and was started without it (option groups): the others count it as down`;
 }
 
-/** Short pauses suffice for failures that pass by themselves. Longer ones follow when somebody has to intervene. */
+/** Short delays suit transient failures. The longer ones apply when an operator has to intervene. */
 const BACKOFF = { baseMs: 100, maxMs: 5_000 };
 const ANNOUNCE_AGAIN_MS = 60_000;

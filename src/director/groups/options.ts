@@ -1,6 +1,6 @@
 /**
- * Creates the complete options of Raft groups and of the network between directors. They consist of the settings that
- * users can change, and of limits that are the same in every cluster.
+ * Creates the complete options of Raft groups and of the network between directors. They combine user settings with
+ * fixed limits.
  */
 import { LIMITS } from '../../base/index.js';
 import type { CompressionSettings, RaftSettings } from '../../config/index.js';
@@ -49,7 +49,7 @@ export function peerNetworkOptions(
   compression: CompressionSettings,
 ): PeerNetworkOptions {
   return {
-    // This is four times the limit for bytes in flight of one group.
+    // Four times the in-flight byte limit of one group.
     peerBytesMax: 16 * MiB,
     processBytesMax: 64 * MiB,
     // A leader needs answers within an election timeout anyway.

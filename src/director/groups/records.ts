@@ -13,7 +13,7 @@ import {
 import { jsonPut, readJson } from '../json-records.js';
 import { founderClaims } from '../members/member-id-claims.js';
 
-/** The announcement of a director that was started with a group that has not begun. */
+/** Announces that a director was started with a group that has not been bootstrapped. */
 export interface GroupAnnouncement {
   readonly node: NodeId;
   /**
@@ -22,20 +22,20 @@ export interface GroupAnnouncement {
    */
   readonly member: number;
   readonly dataId: string;
-  /** The name of the group at this director. */
+  /** The name of the group on this director. */
   readonly name: string;
 }
 
-/** The record of a group that has begun. */
+/** The record of a group that has been bootstrapped. */
 export interface GroupFounding {
   /** The data ids of the founders, by node. Their member ids are 1 to n, in the order of the nodes' names. */
   readonly founders: Readonly<Record<string, string>>;
 }
 
 /**
- * The records of the users' groups in the metadata. `\0groups/<id>` names the founders of a group that has begun. It
- * is written once and never changes, together with the claims of the founders' data directories to their member ids.
- * `\0groups/<id>/<node>` announces that a director was started with a group that has not begun.
+ * The metadata records of the user's groups. `\0groups/<id>` lists the founders of a bootstrapped group. It is
+ * immutable, and is written together with the claims of the founders' data directories to their member ids.
+ * `\0groups/<id>/<node>` announces that a director was started with a group that has not been bootstrapped.
  */
 export class GroupRecords {
   private readonly metadata: GroupRecordsDependencies;
@@ -49,13 +49,13 @@ export class GroupRecords {
     });
   }
 
-  /** Returns the record of a group that has begun, as far as this director knows. */
+  /** Returns the record of a bootstrapped group, as far as this director knows. */
   founding(group: number): GroupFounding | undefined {
     const found = this.watched.records.get(String(group));
     return found?.type === 'founding' ? found : undefined;
   }
 
-  /** Returns the ids of groups that were announced but have not begun. */
+  /** Returns the ids of groups that were announced but not yet bootstrapped. */
   announced(): number[] {
     const ids = new Set<number>();
     for (const record of this.watched.records.values()) if (record.type === 'announcement') ids.add(record.group);
@@ -71,7 +71,10 @@ export class GroupRecords {
     return this.listeners.add(listener);
   }
 
-  /** Announces a group, unless it has begun or the announcement exists. @throws RpcError as `MetadataStore.execute` */
+  /**
+   * Announces a group, unless it has been bootstrapped or the announcement exists. @throws RpcError as
+   * `MetadataStore.execute`
+   */
   async announce(group: number, own: GroupAnnouncement): Promise<void> {
     await this.metadata.group.readBarrier('linearizable');
     const known = this.announcements(group).find(({ node }) => node === own.node);
@@ -94,9 +97,10 @@ export class GroupRecords {
   }
 
   /**
-   * Starts a group with the directors that announced it, unless it has begun or one of the announcements has changed.
+   * Bootstraps a group with the directors that announced it, unless it is already bootstrapped or one of the
+   * announcements has changed.
    *
-   * @returns whether this call started it
+   * @returns whether this call bootstrapped it
    * @throws RpcError as `MetadataStore.execute`
    */
   async found(group: number, by: readonly GroupAnnouncement[]): Promise<boolean> {
@@ -111,7 +115,7 @@ export class GroupRecords {
   }
 
   /**
-   * Adds the records of groups that began together with the cluster, where they are missing. @throws RpcError as
+   * Adds the records of groups that were bootstrapped with the cluster, where they are missing. @throws RpcError as
    * `MetadataStore.execute`
    */
   async ensure(groups: readonly number[], founders: Readonly<Record<string, string>>): Promise<void> {
@@ -136,7 +140,7 @@ export class GroupRecords {
     return found?.type === 'announcement' ? found.revision : 0;
   }
 
-  /** Executes `thenOps` if none of the groups has begun. @returns whether they were executed */
+  /** Executes `thenOps` if none of the groups has been bootstrapped. @returns whether they were executed */
   private async writeOnce(
     groups: readonly number[],
     thenOps: readonly TxnOp[],
@@ -180,8 +184,8 @@ function decodeRecord({ key, value, modRevision }: KeyValue): Stored | undefined
   const [id = '', node] = key.slice(GROUPS_PREFIX.length).split('/');
   return readJson(value, (json): Stored => {
     if (node === undefined) return { type: 'founding', ...v.parse(foundingSchema, json) };
-    const said = v.parse(announcementSchema, json);
-    return { type: 'announcement', group: Number(id), node: node as NodeId, ...said, revision: modRevision };
+    const announced = v.parse(announcementSchema, json);
+    return { type: 'announcement', group: Number(id), node: node as NodeId, ...announced, revision: modRevision };
   });
 }
 

@@ -17,8 +17,8 @@ export interface GroupRemovalsDependencies {
 }
 
 /**
- * Finds running groups from which this director was removed. It reports those of the user. Without the metadata group, it
- * belongs to the cluster no longer.
+ * Detects running groups from which this director was removed. Removal from a user's group is reported; removal from
+ * the metadata group ends its membership of the cluster.
  */
 export class GroupRemovals {
   private readonly deps: GroupRemovalsDependencies;
@@ -49,18 +49,18 @@ export class GroupRemovals {
   }
 
   /**
-   * Looks for removals until `signal` is aborted. A director that was removed while it was down is not told, so it
+   * Checks for removals until `signal` is aborted. A director that was removed while it was down is not notified, so it
    * asks the others when a group has no leader.
    */
   async watch(signal: AbortSignal): Promise<void> {
     const { groups, clock } = this.deps;
     while (!signal.aborted) {
-      await Promise.all([...groups.all.keys()].map((id) => this.look(id, signal)));
-      await pause(clock, LOOK_MS, signal);
+      await Promise.all([...groups.all.keys()].map((id) => this.check(id, signal)));
+      await pause(clock, CHECK_MS, signal);
     }
   }
 
-  private async look(id: GroupId, signal: AbortSignal): Promise<void> {
+  private async check(id: GroupId, signal: AbortSignal): Promise<void> {
     const wasRemoved = await this.wasRemoved(id, signal).catch(() => false);
     if (id === METADATA_GROUP) {
       if (wasRemoved) this.deps.onRemoved(id);
@@ -87,4 +87,4 @@ function removedMessage(id: number): string {
   );
 }
 
-const LOOK_MS = 30_000;
+const CHECK_MS = 30_000;

@@ -27,8 +27,8 @@ export const TUNABLE = [
 type Store = Pick<MetadataStore, 'execute' | 'group' | 'machine' | 'watch'>;
 
 /**
- * The options of this director's Raft groups, of which some can change at run time. What an operator sets is a record in the
- * metadata for each option. It holds for all directors and overrides their own options until it is reset.
+ * The options of this director's Raft groups, some of which can change at run time. Each value that an operator sets is
+ * a metadata record. It applies to all directors and overrides their own options until it is reset.
  */
 export class GroupTuning {
   /** The groups read these options whenever they need them. */
@@ -52,7 +52,7 @@ export class GroupTuning {
     this.apply();
   }
 
-  /** What operators have set, by the names of the options. */
+  /** The values that operators have set, by option name. */
   get changes(): Readonly<Record<string, unknown>> {
     return Object.fromEntries(this.records?.records ?? []);
   }
@@ -93,7 +93,7 @@ function check(option: string, value: unknown): void {
   if (problem !== undefined) throw RpcError.of('INPUT_INVALID', problem);
 }
 
-/** Says what is wrong with the value of an option; `undefined` when it is right. */
+/** Describes why an option value is invalid; `undefined` if it is valid. */
 function problemOf(option: string, value: unknown): string | undefined {
   if (!isTunable(option)) return `option ${option} cannot change at run time; these can: ${TUNABLE.join(', ')}`;
   try {

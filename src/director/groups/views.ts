@@ -11,19 +11,19 @@ export interface GroupViews {
   readonly views: readonly GroupView[];
 }
 
-/** The state of a group at one director that runs it. */
+/** The state of a group on one director that runs it. */
 export interface GroupView {
   readonly commitIndex: number;
-  /** The ids of the group's members. Empty at a director that has received no configuration yet. */
+  /** The ids of the group's members. Empty on a director that has received no configuration yet. */
   readonly members: readonly number[];
 }
 
 /**
- * Returns a function that asks all other directors for the members of a group, by their status. This needs no leader and
- * changes nothing, but the answers may be out of date. A director of another cluster, which may be at a former address of
- * one of this cluster, does not count.
+ * Returns a function that asks all other directors for the members of a group, through their status. This needs no
+ * leader and changes nothing, but the answers may be stale. A director of another cluster, which may have taken over a
+ * former address, is ignored.
  *
- * A status has all groups. So questions about several groups at the same time are one request to each director.
+ * A status covers all groups, so concurrent queries for several groups share one request per director.
  */
 export function groupViewer(
   deps: GroupAdmissionDependencies,

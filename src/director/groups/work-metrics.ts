@@ -3,7 +3,7 @@ import { durations, type LabelledLatency, type Metric, sizes } from '../../obser
 import type { GroupDurations } from '../../raft/index.js';
 import type { NamedGroup } from './director-groups.js';
 
-/** What the members of Raft groups at this director do: how long it takes, what waits, and why leaders change. */
+/** Metrics of this director's Raft groups: durations, queue lengths, and the reasons for leader changes. */
 export function workMetrics(groups: readonly NamedGroup[]): Metric[] {
   if (groups.length === 0) return [];
   const of = (name: string, help: string, part: keyof GroupDurations): Metric =>
@@ -30,7 +30,7 @@ function histogramsOf(all: readonly NamedGroup[], part: keyof GroupDurations): L
   });
 }
 
-/** How many commands wait. */
+/** The number of queued and proposed commands. */
 function waiting(groups: readonly NamedGroup[]): Metric {
   const samples = groups.flatMap(({ name, group }) => {
     const { queuedProposals, pendingProposals } = group.status();
@@ -61,10 +61,11 @@ export interface MeasuredGroups<Group> {
 }
 
 /**
- * Gives the first groups a label each, and all others one together. Counters and histograms make 160 samples for each label: with one
- * for each of 1,000 groups, a scrape had 13 MB and stopped the director for a second, which is longer than an election timeout.
+ * Limits label cardinality: the first groups get a label each, and all others share one. Counters and histograms
+ * produce 160 samples per label, so with 1,000 labels a scrape would be 13 MB and block the director for a second,
+ * which is longer than an election timeout.
  *
- * @param all in the order in which they were started, so that no group changes its label while the process runs
+ * @param all in start order, so that no group changes its label while the process runs
  */
 export function measuredGroups<Group extends { readonly name: string }>(
   all: readonly Group[],

@@ -7,7 +7,7 @@ export interface GossipKeysDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The time for all nodes to learn of one step before the next. It must be longer than two lease periods. */
+  /** Time for all nodes to learn of one rotation step before the next. It must be longer than two lease periods. */
   readonly stepMs: number;
   /** Called with each new set of keys, including the first. It must not throw. */
   readonly onKeys: (keys: GossipKeySet) => void;
@@ -15,16 +15,15 @@ export interface GossipKeysDependencies {
 
 /** The keys that encrypt gossip datagrams. The first one is used for sending. */
 export interface GossipKeySet {
-  /** Grows with every step. */
+  /** Increases with every rotation step. */
   readonly version: number;
   readonly keys: readonly Uint8Array[];
 }
 
 /**
- * The gossip keys of the cluster, stored in the metadata under `\0gossip/keys`. Directors read them there, and
- * workers receive them with their leases. Rotation needs no downtime, because every node accepts all keys that it
- * has. The leader makes the steps: all nodes get the new key, then all use it for sending, then the old one is
- * removed.
+ * The gossip keys of the cluster, stored in the metadata under `\0gossip/keys`. Directors read them there, and workers
+ * receive them with their leases. Rotation needs no downtime, because every node accepts all keys that it has. The
+ * leader drives the steps: all nodes get the new key, then all use it for sending, then the old one is removed.
  */
 export class GossipKeys {
   /** Called when this director learns of new keys. */
@@ -81,7 +80,7 @@ export class GossipKeys {
     this.plan(this.deps.stepMs);
   }
 
-  /** The leader makes the next step when all nodes have had time to learn of the last one. */
+  /** The leader takes the next step once all nodes have had time to learn of the previous one. */
   private plan(delayMs: number): void {
     const { metadata, clock, stepMs } = this.deps;
     this.timer?.cancel();
@@ -89,7 +88,7 @@ export class GossipKeys {
     if (this.isClosed || !metadata.group.leadership.isLeading) return;
     const { stored } = this;
     if (stored?.step === 'stable') return;
-    // A new leader does not know when the last step was made, so it waits for the whole time again.
+    // A new leader does not know when the last step was taken, so it waits the full interval again.
     const waitMs = stored === undefined ? 0 : Math.max(delayMs, stepMs);
     this.timer = clock.setTimer(waitMs, () => void this.advance(), { unref: true });
   }

@@ -27,7 +27,7 @@ export interface TicketKeysDependencies {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** How often the master key is replaced. 0 keeps the first one for ever. */
+  /** How often the master key is replaced. 0 keeps the first one forever. */
   readonly rotationMs: number;
   /** Called with each new key of this director, including the first. It must not throw. */
   readonly onKey: (key: TicketKey) => void;
@@ -35,12 +35,12 @@ export interface TicketKeysDependencies {
 
 /**
  * The keys that encrypt TLS session tickets. Each node has its own key, so a ticket is valid only at the node that
- * issued it, even after a restart of that node. This matters because a ticket contains the certificate of the client:
- * a node that could issue tickets for another one could pretend to be anybody there.
+ * issued it, even after a restart of that node. This matters because a ticket contains the certificate of the client: a
+ * node that could issue tickets for another one could impersonate any client there.
  *
  * All keys are derived from one master key, which is stored in the metadata under `\0ticketKeys/master` and never
- * leaves the directors. Workers receive their keys with their leases. The leader replaces the master key from time to
- * time, so that a stolen key opens only recent 0-RTT data. The previous one is not stored, because an endpoint can use
+ * leaves the directors. Workers receive their keys with their leases. The leader rotates the master key periodically,
+ * so that a stolen key decrypts only recent 0-RTT data. The previous one is not stored, because an endpoint can use
  * only one key.
  */
 export class TicketKeys implements WorkerTicketKeys {
@@ -49,7 +49,7 @@ export class TicketKeys implements WorkerTicketKeys {
   private readonly deps: TicketKeysDependencies;
   private readonly watched: WatchedRecords<MasterKey>;
   private readonly stopListening: () => void;
-  /** The cluster time while this director leads. */
+  /** The cluster time while this director is the leader. */
   private time: ClusterTime | undefined;
   private timer: Timer | undefined;
   /** The last two master keys that this process has seen, the current one first. */
@@ -130,8 +130,8 @@ export class TicketKeys implements WorkerTicketKeys {
   }
 
   /**
-   * Plans the next master key, if this director leads. The age of the present one is measured in cluster time, which
-   * continues when leaders change.
+   * Schedules the next master key if this director is the leader. The age of the current key is measured in cluster
+   * time, which continues across leader changes.
    */
   private plan(): void {
     const { clock, rotationMs } = this.deps;
@@ -139,8 +139,8 @@ export class TicketKeys implements WorkerTicketKeys {
     this.timer = undefined;
     const { master, time } = this;
     if (this.isClosed || time === undefined || (master !== undefined && rotationMs === 0)) return;
-    // Cluster time advances with the commands that contain it, so the time of a new leader may be before the key was
-    // made.
+    // Cluster time advances with the commands that contain it, so the time of a new leader may precede the creation of
+    // the key.
     const ageMs = master === undefined ? rotationMs : Math.max(0, time.at(clock.nowMs()) - master.madeAtMs);
     this.timer = clock.setTimer(Math.max(0, rotationMs - ageMs), () => void this.make(time), { unref: true });
   }
@@ -176,7 +176,7 @@ interface MasterKey extends TicketKey {
   readonly madeAtMs: number;
 }
 
-/** No id contains a slash. */
+/** Unambiguous, because ids contain no slash. */
 function workerName(id: NodeId, certificate: NodeId): string {
   return id === certificate ? id : `${certificate}/${id}`;
 }

@@ -16,12 +16,12 @@ export interface AdmissionDependencies {
 }
 
 /**
- * Tells directors that were added their member ids, and gives each id to one data directory only.
+ * Gives newly added directors their member ids, and binds each id to one data directory.
  *
- * The votes and acknowledgements of a member are stored in its data directory. Therefore the first directory that
- * asks for a member id owns it for good, which a record in the metadata says. If that directory is lost, the next one
- * is refused: the director must be removed and added again, and so gets a new id. The founders' claims are recorded
- * before the first director is added.
+ * A member's votes and acknowledgements are stored in its data directory. The first directory that requests a member id
+ * therefore owns it permanently, as recorded in the metadata. If that directory is lost, its replacement is rejected:
+ * the director must be removed and added again, which gives it a new id. The founders' claims are recorded before the
+ * first director is added.
  */
 export class Admission {
   private readonly deps: AdmissionDependencies;
@@ -31,12 +31,12 @@ export class Admission {
   }
 
   /**
-   * Returns the member ids of a director that was added, in all groups that run here. With `group`, a running
-   * director asks only for that group. A director may start when it is a member of the metadata group, and joins the
-   * others by itself.
+   * Returns the member ids of a director that was added, in all groups that run here. With `group`, a running director
+   * asks only for that group. A director may start when it is a member of the metadata group, and joins the others
+   * automatically.
    *
    * @throws RpcError `MEMBER_UNKNOWN`, `MEMBER_CLAIMED`, `MEMBERSHIP_BUSY`, `NO_LEADER`, `GROUP_UNKNOWN`,
-   * `GROUP_WAITING`
+   *   `GROUP_WAITING`
    */
   async admit({ node, dataId, address, group: only }: AdmissionRequest): Promise<AdmissionReply> {
     const { groups, cluster, addresses } = this.deps;
@@ -65,7 +65,7 @@ export class Admission {
   }
 
   /**
-   * Records the founders' claims. This must happen before the first director is added, and works at any director that
+   * Records the founders' claims. This must happen before the first director is added, and works on any director that
    * knows the founders.
    */
   async claimForFounders(): Promise<void> {
@@ -75,7 +75,7 @@ export class Admission {
     for (const [at, node] of nodes.entries()) {
       await this.claim(METADATA_GROUP, at + 1, { node, dataId: cluster.founders[node] ?? '' });
     }
-    // This includes groups that do not run here. The claims for later groups were recorded when these began.
+    // This includes groups that do not run here. The claims for later groups were recorded when they were bootstrapped.
     const groups = Object.keys(cluster.members).map(Number);
     await records.ensure(
       groups.filter((id) => id !== METADATA_GROUP),

@@ -1,14 +1,14 @@
 import { formatAddress, type NodeId, nodeId, parseAddress, type SocketAddress, sameAddress } from '../../base/index.js';
 
 /**
- * The addresses of the cluster's directors. What a director says about itself is used at once. What others say about
- * it is only a suggestion, because it may be out of date. `DirectorSearch` tries the suggestions.
+ * The addresses of the cluster's directors. An address that a director reports for itself is used immediately. One that
+ * others report may be stale, so it is only a suggestion, which `DirectorSearch` tries.
  */
 export class DirectorAddresses {
   private readonly known = new Map<NodeId, SocketAddress>();
   /** The suggested addresses, with the newest first. */
   private readonly suggested = new Map<NodeId, readonly SocketAddress[]>();
-  /** The addresses that this process was started with, by director. They may be newer than all that is stored. */
+  /** The addresses that this process was started with, by director. They may be newer than the stored ones. */
   private readonly given: ReadonlyMap<NodeId, SocketAddress>;
   private readonly onChange: (addresses: Readonly<Record<string, string>>) => void;
 
@@ -34,7 +34,7 @@ export class DirectorAddresses {
     return [...this.known.keys()];
   }
 
-  /** Called when the director itself has told its address, or has answered there. */
+  /** Called when the director itself has reported its address, or has answered there. */
   learn(node: NodeId, address: SocketAddress): void {
     const known = this.known.get(node);
     if (known !== undefined && sameAddress(known, address)) return;
@@ -43,7 +43,7 @@ export class DirectorAddresses {
     this.onChange(this.toRecord());
   }
 
-  /** Called when somebody else has told the address of a director. */
+  /** Called when another node has reported the address of a director. */
   suggest(node: NodeId, address: SocketAddress): void {
     const known = this.known.get(node);
     if (known === undefined) {
@@ -68,5 +68,5 @@ export class DirectorAddresses {
   }
 }
 
-/** This limits the number of places where a search asks for one director. */
+/** Limits the number of addresses that a search tries per director. */
 const SUGGESTIONS_MAX = 3;

@@ -30,7 +30,7 @@ export interface DirectorSearchDependencies {
   readonly addresses: DirectorAddresses;
   /** Further addresses at which any of the directors may answer. */
   readonly seeds: readonly SocketAddress[];
-  /** Asks a director for the addresses of all. Rejects when another director or nobody answers there. */
+  /** Asks a director for the addresses of all directors. Rejects if the expected director does not respond there. */
   readonly ask: (director: DirectorPlace) => Promise<readonly DirectorLocation[]>;
   readonly clock: Clock;
   /** Called when a director was found at an address that was not known. */
@@ -38,15 +38,15 @@ export interface DirectorSearchDependencies {
 }
 
 /**
- * Finds directors that have moved while this one was away, by asking those that it still reaches. When two directors
- * have moved, neither knows the address of the other, and only a third one can tell them.
+ * Finds directors that moved while this one was down or unreachable, by asking those that it can still reach. If two
+ * directors have both moved, neither knows the other's address, and only a third one can provide it.
  */
 export class DirectorSearch {
   private readonly deps: DirectorSearchDependencies;
   private running: Promise<void> | undefined;
-  /** The directors that the present search has asked, with their addresses, and whether they have answered there. */
+  /** The directors that the current search has asked, with their addresses, and whether they have answered there. */
   private readonly asked = new Map<string, Promise<boolean>>();
-  /** What the present search has begun. It grows while others suggest further addresses. */
+  /** The tasks of the current search. The list grows as directors suggest further addresses. */
   private readonly tasks: Promise<void>[] = [];
 
   constructor(deps: DirectorSearchDependencies) {
@@ -54,8 +54,8 @@ export class DirectorSearch {
   }
 
   /**
-   * Asks all other directors at all their possible addresses, also at those that are suggested meanwhile. If a search is in
-   * progress, this waits for it. Never rejects.
+   * Asks all other directors at all their possible addresses, including those suggested meanwhile. If a search is
+   * already running, this waits for it. Never rejects.
    */
   run(): Promise<void> {
     this.running ??= this.askAll().finally(() => {
@@ -99,7 +99,7 @@ export class DirectorSearch {
     onFound(id);
   }
 
-  /** Returns whether the director is there. What it says about others is only a suggestion. */
+  /** Returns whether the director responds there. The addresses that it reports for others are only suggestions. */
   private async ask(place: DirectorPlace): Promise<boolean> {
     const { node, addresses, ask } = this.deps;
     try {
@@ -114,7 +114,7 @@ export class DirectorSearch {
   }
 }
 
-/** Makes one call to a director, which need not run yet. @throws RpcError that of the call */
+/** Makes one call to a director, which may not be running yet. @throws RpcError the call's error */
 export async function askDirector(
   channels: ChannelPool,
   { id, address }: DirectorPlace,
@@ -125,7 +125,7 @@ export async function askDirector(
   return await channels.ask({ address, role: 'director', id }, method, request, options);
 }
 
-/** Asks a director for the addresses of all directors. @throws RpcError that of the call */
+/** Asks a director for the addresses of all directors. @throws RpcError the call's error */
 export async function askForDirectors(channels: ChannelPool, place: DirectorPlace): Promise<DirectorLocation[]> {
   const reply = (await askDirector(channels, place, MEMBERS, {})) as { readonly members?: unknown };
   return Array.isArray(reply.members) ? reply.members.flatMap(locationIn) : [];

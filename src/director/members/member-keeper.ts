@@ -17,9 +17,9 @@ export interface MemberKeeperDependencies {
 }
 
 /**
- * Keeps the members of the groups that this director leads as the options wish: learners that have caught up become voters while
- * there are too few, and take the places of voters that are gone. It makes one change at a time, and none while the directors run
- * different versions.
+ * Reconciles the members of the groups that this director leads with the options: caught-up learners are promoted while
+ * there are too few voters, and replace voters that are gone. It makes one change at a time, and none while the
+ * directors run different versions.
  */
 export function startMemberKeeper(deps: MemberKeeperDependencies): RecurringTask {
   const { raft, clock, logger } = deps;
@@ -27,13 +27,13 @@ export function startMemberKeeper(deps: MemberKeeperDependencies): RecurringTask
     isMine: () => raft.members.voters > 0 || raft.members.replaceAfterMs > 0,
     work: async () => {
       for (const named of deps.groups()) if (named.group.leadership.isLeading) await improve(deps, named);
-      return LOOK_MS;
+      return CHECK_MS;
     },
     whenFailed: 'the members could not be changed yet',
     clock,
     logger,
   });
-  task.look(LOOK_MS);
+  task.trigger(CHECK_MS);
   return task;
 }
 
@@ -63,7 +63,10 @@ function membersOf({ node, clock }: MemberKeeperDependencies, group: RaftGroup):
   });
 }
 
-/** Directors that stop for an upgrade come back. Those that are gone do not count, because they may never be upgraded. */
+/**
+ * Directors that stop for an upgrade come back, so they must not be replaced. Only running directors are compared,
+ * because the others may never be upgraded.
+ */
 function isUpgrading(deps: MemberKeeperDependencies, members: readonly SeenMember[], silenceMsMax: number): boolean {
   const running = new Set(members.filter(({ silentMs }) => silentMs <= silenceMsMax).map(({ node }) => node));
   const versions = deps.directory.list().flatMap(({ id, version }) => (running.has(id) ? [version] : []));
@@ -75,37 +78,37 @@ export interface SeenMember {
   readonly id: MemberId;
   readonly node: NodeId;
   readonly isVoter: boolean;
-  /** It has nearly the whole log and answers quickly. Only learners need it. */
+  /** It has nearly the whole log and answers quickly. Only relevant for learners. */
   readonly isCaughtUp: boolean;
   /** Time since its last answer; 0 for the leader itself. */
   readonly silentMs: number;
 }
 
-interface MembershipWishes {
-  /** How many voters there should be; 0 leaves that to operators. */
+interface MembershipTargets {
+  /** Target number of voters; 0 leaves it to operators. */
   readonly voters: number;
-  /** A voter that is silent for longer changes places with a learner; 0 means never. */
+  /** A voter that is unresponsive for longer is swapped with a learner; 0 means never. */
   readonly replaceAfterMs: number;
-  /** A voter that is silent for longer does not count as running. */
+  /** A voter that is unresponsive for longer does not count as running. */
   readonly silenceMsMax: number;
 }
 
 interface NextChange {
   readonly changes: readonly MemberChange[];
   readonly promoted: NodeId;
-  /** The voter whose place it takes. */
+  /** The voter that it replaces. */
   readonly demoted: NodeId | undefined;
 }
 
 /**
- * Returns the next change that brings a group closer to what the options wish, or `undefined` when nothing can be done now. After
- * it, the group survives at least as many further failures as before.
+ * Returns the next change that brings a group closer to the configured membership, or `undefined` if none is possible
+ * now. The change never reduces the group's fault tolerance.
  *
- * A voter that is gone becomes a learner in the same step in which another one takes its place. So the number of voters stays,
- * and if the director returns, it waits to replace the next one.
+ * A voter that is gone is demoted to learner in the same step that promotes its replacement. The number of voters thus
+ * stays the same, and if the director returns, it serves as the next spare.
  */
-export function nextChange(members: readonly SeenMember[], wishes: MembershipWishes): NextChange | undefined {
-  const { voters: wanted, replaceAfterMs, silenceMsMax } = wishes;
+export function nextChange(members: readonly SeenMember[], targets: MembershipTargets): NextChange | undefined {
+  const { voters: wanted, replaceAfterMs, silenceMsMax } = targets;
   const voters = members.filter(({ isVoter }) => isVoter);
   const spare = members.find(({ isVoter, isCaughtUp }) => !isVoter && isCaughtUp);
   if (spare === undefined) return undefined;
@@ -122,10 +125,10 @@ export function nextChange(members: readonly SeenMember[], wishes: MembershipWis
   return { changes: [promote, { type: 'demote', id: gone.id }], promoted: spare.node, demoted: gone.node };
 }
 
-/** How many of the running voters may fail before the group takes no more writes. It is negative when too few run. */
+/** How many of the running voters may fail before the group loses its quorum. Negative if it has already lost it. */
 export function failuresSurvived(voters: readonly SeenMember[], runs: (voter: SeenMember) => boolean): number {
   return voters.filter(runs).length - (Math.floor(voters.length / 2) + 1);
 }
 
-const LOOK_MS = 2_000;
+const CHECK_MS = 2_000;
 const CHANGE_MS = 10_000;

@@ -14,7 +14,7 @@ export interface MembershipDependencies {
   readonly groups: Pick<DirectorGroups, 'all' | 'get'>;
   /** Returns the groups that will run here soon. A change waits for them. */
   readonly coming: () => readonly GroupId[];
-  /** Returns the groups in which this director cannot take part until somebody intervenes. It cannot change them. */
+  /** Returns the groups that this director cannot join without operator intervention. It cannot change them. */
   readonly stuck: () => readonly GroupId[];
   /** Forwards a request to the leader of a group. */
   readonly forward: (
@@ -30,9 +30,8 @@ export interface MembershipDependencies {
 type GroupResult = MembershipReply['groups'][number];
 
 /**
- * Changes the members of the cluster's groups. Any director can be asked, and the leader of each group makes the
- * change for that group. Every request can be repeated: what it has changed already is left as it is, and the reply says
- * so.
+ * Changes the members of the cluster's groups. Any director can be asked, and the leader of each group makes the change
+ * for that group. Requests are idempotent: completed changes are skipped, and the reply reports that.
  */
 export class Membership {
   private readonly deps: MembershipDependencies;
@@ -60,34 +59,34 @@ export class Membership {
       if (id === undefined) return { groups: results };
       done.add(id);
       const result = await this.changeGroup(id, request, deadlineMs);
-      // If only the metadata group needed no change, the request concerned groups that began later.
+      // If only the metadata group needed no change, the request concerned groups that were bootstrapped later.
       if (result !== undefined && (result.unchanged === undefined || results.length === 0)) results.push(result);
     }
   }
 
   private async next(request: MembershipRequest, done: ReadonlySet<GroupId>, deadlineMs: number) {
     const { groups, clock } = this.deps;
-    const look = (): GroupId | undefined => this.groupsOf(request).find((id) => !done.has(id));
-    const id = look();
+    const findNext = (): GroupId | undefined => this.groupsOf(request).find((id) => !done.has(id));
+    const id = findNext();
     if (id !== METADATA_GROUP || request.action !== 'remove' || request.group !== undefined) return id;
-    // A group may have begun with this director in the meantime. It must leave that group before it leaves the
-    // metadata group.
+    // A group may have been bootstrapped with this director in the meantime. It must leave that group before it leaves
+    // the metadata group.
     const timeoutMs = Math.max(0, deadlineMs - clock.nowMs());
     await groups.get(METADATA_GROUP).readBarrier('linearizable', { timeoutMs });
-    return look();
+    return findNext();
   }
 
   /**
    * Returns the groups to change, with the metadata group last. A director that is added may start when it is in the
-   * metadata group, and one that is removed stops when it has left it, but the other groups may need its vote to
-   * remove it. The order also allows an interrupted removal to be repeated.
+   * metadata group, and one that is removed stops when it has left it, but the other groups may need its vote to remove
+   * it. The order also allows an interrupted removal to be retried.
    */
   private groupsOf({ action, node, group }: MembershipRequest): GroupId[] {
     if (group !== undefined) return [group as GroupId];
     const { groups, coming, node: self } = this.deps;
     const stuck = this.deps.stuck();
     // A director that is missing in a group can be added or promoted later. But a removed director that stays a voter
-    // of a group may block that group for ever. Only a director that removes itself may skip the groups that it has
+    // of a group may block that group forever. Only a director that removes itself may skip the groups that it has
     // left.
     const undecided = stuck.filter((id) => node !== self || !groups.all.has(id));
     if (action === 'remove' && undecided.length > 0) {
@@ -110,7 +109,7 @@ export class Membership {
       try {
         const result = await this.once(id, groups.get(id), request, leftMs);
         if (result === undefined) return undefined;
-        // An earlier attempt with an unknown result has made the change.
+        // An earlier attempt with an unknown outcome made the change.
         if (result.unchanged !== undefined && isUncertain) return { group: id };
         if (result.unchanged === undefined) logger.info({ ...request, ...result }, 'membership changed');
         return result;
@@ -214,7 +213,7 @@ function changesFor(
 
 /** There is nothing to change in a group. */
 interface NoChange {
-  /** The group is as the request wants it. */
+  /** The group is already in the requested state. */
   readonly isMet: boolean;
   readonly why: string;
 }
