@@ -1,7 +1,7 @@
 import nacl from 'tweetnacl';
 import { RpcError } from '../base/index.js';
 
-/** Puts the {@link clusterTag} before each gossip message for a lane, and checks it on each that arrives. */
+/** Prefixes each gossip message on a lane with the {@link clusterTag}, and checks the tag of incoming messages. */
 export class ClusterEnvelope {
   private readonly tag: Buffer;
 

@@ -10,13 +10,13 @@ export interface ClusterMember {
   readonly address: SocketAddress;
   /**
    * Another address at which a node with this id has announced itself. The member has moved there, or two nodes use one
-   * id. It replaces `address` when nobody answers there any more.
+   * id. It replaces `address` once that stops responding.
    */
   readonly otherAddress: SocketAddress | undefined;
   /** The role that the member announces; `undefined` when this version does not know it. */
   readonly role: NodeRole | undefined;
   readonly tags: Tags;
-  /** Grows whenever the member refutes an accusation or changes its tags. Only the member itself raises it. */
+  /** Increases whenever the member refutes an accusation or changes its tags. Only the member itself raises it. */
   readonly incarnation: number;
   /** A `suspect` has not answered probes, but may still refute. Prefer other members. */
   readonly state: MemberState;
@@ -26,15 +26,14 @@ export interface ClusterMember {
    */
   readonly health: number;
   /**
-   * How unusually late the member answers this node's probes: 1 for the slowest tenth, 2 for the slowest hundredth, and
-   * so on.
+   * How unusually late the member answers this node's probes: 1 for the slowest 10 %, 2 for the slowest 1 %, and so on.
    */
   readonly phi: number;
-  /** The mean of recent round trips of this node's probes, in milliseconds; `undefined` before the first one. */
+  /** The mean round-trip time of this node's recent probes, in milliseconds; `undefined` before the first one. */
   readonly roundTripMs: number | undefined;
   /**
-   * How many probes of this node in a row the member has not answered directly. It grows while the member is alive, too, if
-   * datagrams between the two nodes are lost and others have to ask for this node.
+   * Number of consecutive probes from this node that the member has not answered directly. It also grows for a live
+   * member if datagrams between the two nodes are lost and only indirect probes succeed.
    */
   readonly missedProbes: number;
   readonly isSelf: boolean;
@@ -44,7 +43,7 @@ export interface ClusterMember {
 export interface ClusterMemberEvent {
   readonly type: MemberEventType;
   readonly member: ClusterMember;
-  /** Time by the wall clock. */
+  /** Wall-clock time. */
   readonly atMs: number;
 }
 

@@ -80,13 +80,13 @@ export class DatagramLink {
 const SESSION_BYTES = 16;
 /** Releases up to 0.2.0 send datagrams of this size by default. */
 const ACCEPTED_BYTES_MIN = 1_350;
-/** Decrypting this many datagrams of the default size takes about two percent of a processor. */
+/** Decrypting this many datagrams of the default size takes about 2 % of a core. */
 const FAILURES_PER_SECOND_MAX = 1_000;
 
 /**
- * Limits the processor time that a node spends on datagrams it cannot decrypt. Each attempt costs about ten
- * microseconds. Above `failuresPerSecond` failed attempts, datagrams from addresses that have never sent a valid one
- * are tried at most at that rate. New members can join all the same, because they do so over lanes.
+ * Limits the CPU time that a node spends on datagrams it cannot decrypt. Each attempt costs about 10 µs. Above
+ * `failuresPerSecond` failed attempts, datagrams from addresses that have never sent a valid one are tried at most at
+ * that rate. New members can still join, because they do so over lanes.
  */
 class DatagramLimiter {
   private readonly failures: RateLimiter;

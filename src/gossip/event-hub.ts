@@ -1,6 +1,6 @@
 import { FlotillaError, type Logger } from '../base/index.js';
 
-/** Passes events to listeners at once, and queues them for async iterators. */
+/** Passes events to listeners synchronously, and queues them for async iterators. */
 export class EventHub<E extends { readonly type: string }> {
   private readonly logger: Logger;
   private readonly listeners = new Set<{ readonly type: string | undefined; readonly listener: (event: E) => void }>();

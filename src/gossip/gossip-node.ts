@@ -115,7 +115,7 @@ export class GossipNode {
     return this.core.liveCount;
   }
 
-  /** How slow this node seems to be itself; see `GossipCore.awareness`. 0 is healthy. */
+  /** The local health score of this node; see `GossipCore.awareness`. 0 is healthy. */
   get awareness(): number {
     return this.core.awareness;
   }
@@ -156,7 +156,8 @@ export class GossipNode {
   }
 
   /**
-   * Exchanges what is known with these workers, once. Call this for workers that may look for this node where it no longer is.
+   * Runs one push-pull exchange with each of these workers. Use it for workers that may have a stale address of this
+   * node.
    */
   meet(workers: readonly NodePlace[]): void {
     this.checkNotClosed();
@@ -164,8 +165,8 @@ export class GossipNode {
   }
 
   /**
-   * Announces that this node leaves the cluster. Resolves when that was sent often enough or `leaveTimeoutMs` is over.
-   * Call `close` then.
+   * Announces that this node leaves the cluster. Resolves when that was sent often enough or `leaveTimeoutMs` has
+   * elapsed. Call `close` then.
    */
   async leave(): Promise<void> {
     if (this.isClosed || this.hasLeft) return;
@@ -175,7 +176,7 @@ export class GossipNode {
   }
 
   /**
-   * Stops at once. Without an earlier `leave`, the others have to detect it by probes. Iterators of events end.
+   * Stops immediately. Without an earlier `leave`, the others have to detect it by probing. Event iterators end.
    * Idempotent.
    */
   close(): void {
@@ -190,7 +191,7 @@ export class GossipNode {
   }
 
   /**
-   * Replaces this node's tags. Other members learn it within some rounds of gossip.
+   * Replaces this node's tags. Other members learn it within a few gossip rounds.
    *
    * @throws FlotillaError `OPTION_INVALID`
    */
@@ -200,7 +201,8 @@ export class GossipNode {
   }
 
   /**
-   * Refutes suspicions on behalf of the members for which `isAlive` returns true: those that cannot answer, but are known to live.
+   * Refutes suspicions on behalf of the members for which `isAlive` returns true: those that cannot answer, but are
+   * known to be alive.
    *
    * @internal
    */
@@ -249,13 +251,13 @@ export class GossipNode {
     this.pump();
   }
 
-  /** Carries out the effects of the core. A listener may call methods of this node, which pump by themselves. */
+  /** Carries out the effects of the core. A listener may call methods of this node, which call `pump` re-entrantly. */
   private pump(): void {
     if (this.isClosed) return;
     const { datagrams, exchanges, fallbacks, events, leaveDone } = this.core.drain();
     for (const datagram of datagrams) {
       this.link.send(datagram);
-      this.calls.repeatOverTcp(datagram);
+      this.calls.resendOverTcp(datagram);
     }
     for (const exchange of exchanges) this.calls.exchange(exchange);
     for (const fallback of fallbacks) this.calls.probe(fallback);
@@ -355,20 +357,20 @@ export interface GossipNodeOptions {
   readonly keyring: Keyring;
   readonly options: GossipOptions;
   /**
-   * Largest difference between the clocks of two members, and largest age of a datagram, in milliseconds. With a larger
-   * value, a node has to remember datagrams for longer to detect replays. With a smaller one, a member whose clock is
-   * wrong cannot exchange datagrams.
+   * Maximum clock skew between two members, and maximum age of a datagram, in milliseconds. With a larger value, a node
+   * has to remember datagrams for longer to detect replays. With a smaller one, a member whose clock is wrong cannot
+   * exchange datagrams.
    */
   readonly clockToleranceMs: number;
-  /** The endpoint of the node. Gossip datagrams use its port from the construction on. */
+  /** The endpoint of the node. Gossip datagrams use its port as soon as the node is constructed. */
   readonly endpoint: Pick<Endpoint, 'datagrams'>;
   /** Channels to other nodes, for push-pull exchanges and fallback probes. Its owner closes it. */
   readonly channels: ChannelPool;
   readonly clock: Clock;
-  /** In production, `bytes` must come from the operating system. Otherwise nonces could repeat. */
+  /** In production, `bytes` must come from the operating system. Otherwise nonces could be reused. */
   readonly random: Random;
   readonly logger: Logger;
-  /** Whether the node has the deny list of the cluster yet. Until then it tells nobody the keys. Default: it has. */
+  /** Whether the node has the deny list of the cluster yet. Until then it does not hand out the keys. Default: true. */
   readonly knowsDenied?: (() => boolean) | undefined;
   /** Members known from an earlier run. They count as alive until probes fail, and cause no `joined` events. */
   readonly known?: readonly Alive[] | undefined;
@@ -387,7 +389,7 @@ export interface EventOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What the gossip of a node has counted, and its view of the cluster. */
+/** The gossip counters and membership gauges of a node. */
 export function gossipMetrics(gossip: GossipNode | undefined): Metric[] {
   if (gossip === undefined) return [];
   const { core, datagrams } = gossip.counters;
@@ -404,7 +406,10 @@ export function gossipMetrics(gossip: GossipNode | undefined): Metric[] {
   ];
 }
 
-/** How datagrams get from this node to each other member that is alive: directors first, because all see them. */
+/**
+ * Round-trip times and missed probes from this node to each live member. Directors come first, because all nodes see
+ * them.
+ */
 export function pathsOf(
   gossip: Pick<GossipNode, 'members'> | undefined,
 ): { readonly to: NodeId; readonly roundTripMs?: number; readonly missed: number }[] {

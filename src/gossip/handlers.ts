@@ -21,7 +21,7 @@ export interface GossipHandlersDependencies {
   checkOpen(): void;
 }
 
-/** The handlers of {@link GossipService}. A caller can speak only for the node that its certificate names. */
+/** The handlers of {@link GossipService}. A caller can act only as the node that its certificate names. */
 export function implementGossip(deps: GossipHandlersDependencies): Implementation {
   const { core, envelope, clock, checkOpen } = deps;
   const limiters = new Map<string, RateLimiter>();
@@ -30,7 +30,7 @@ export function implementGossip(deps: GossipHandlersDependencies): Implementatio
     if (limiters.size >= LIMITERS_MAX) limiters.clear();
     const own = limiters.get(peer.fingerprint) ?? new RateLimiter(clock, OWN_MS_PER_SECOND);
     limiters.set(peer.fingerprint, own);
-    // One long push leaves its sender in debt, and not all others.
+    // A large push puts only its sender's budget in debt, not the shared one.
     if (own.admit(costMs) && all.admit(Math.min(costMs, OWN_MS_PER_SECOND))) return;
     throw RpcError.of('OVERLOADED', 'the node has reached its rate limit for state exchanges');
   };
@@ -84,10 +84,10 @@ function checkMember({ peer }: CallContext): void {
   if (peer.role === 'client') throw RpcError.of('FORBIDDEN', `${peer.id} is a client; only members gossip`);
 }
 
-/** Estimates of what a node does in a millisecond: to list members for an answer, and to merge those of a push. */
+/** Estimated throughput per millisecond: members listed for a reply, and bytes merged from a push. */
 const MEMBERS_PER_MS = 1_000;
 const PUSHED_BYTES_PER_MS = 2_048;
-/** How many milliseconds of each second the exchanges of one certificate may take, and those of all. */
+/** Time budget for exchanges in milliseconds per second, per certificate and in total. */
 const OWN_MS_PER_SECOND = 200;
 const ALL_MS_PER_SECOND = 500;
 const LIMITERS_MAX = 4_096;

@@ -34,8 +34,7 @@ export interface MemberCallsOptions {
 }
 
 /**
- * The calls to other members over control lanes: push-pull exchanges and fallback probes. Their number at a time is
- * limited.
+ * The calls to other members over control lanes: push-pull exchanges and fallback probes. Their concurrency is limited.
  */
 export class MemberCalls {
   readonly counters = { exchanges: 0, exchangesFailed: 0, probes: 0, probesFailed: 0, overLimit: 0 };
@@ -51,7 +50,7 @@ export class MemberCalls {
     this.options = options;
   }
 
-  /** @param role that of the peer, if it is no member yet */
+  /** @param role the peer's role, if it is not a member yet */
   exchange({ to, peer }: Exchange, role?: NodeRole): void {
     if (!this.admit()) return;
     this.counters.exchanges += 1;
@@ -71,10 +70,10 @@ export class MemberCalls {
   }
 
   /**
-   * Repeats the pings and news of a datagram as a probe, if its receiver is called over TCP and has not answered the last
-   * datagram. Without UDP, news would otherwise use up its retransmissions on datagrams that never arrive.
+   * Resends the pings and news of a datagram as a probe, if its receiver is called over TCP and has not answered the
+   * last datagram. Without UDP, news would otherwise use up its retransmissions on datagrams that never arrive.
    */
-  repeatOverTcp({ to, receiver: peer, messages }: OutgoingDatagram): void {
+  resendOverTcp({ to, receiver: peer, messages }: OutgoingDatagram): void {
     if (!this.overTcp.has(peer) || this.running >= RUNNING_MAX / 2) return;
     const { core, exchangeTimeoutMs: timeoutMs } = this.options;
     const { meanMs, missed } = core.pathTo(peer);
@@ -150,7 +149,7 @@ export class MemberCalls {
       if (entries.length > 0) {
         await channel.unary(PUSH, envelope.wrap(encodeExchangePush({ sender: core.self.id, entries })), options);
       }
-      // A long answer may not have all that differs. Another exchange gets the rest.
+      // A large reply may have been truncated. Another exchange fetches the rest.
       if (!(answer instanceof Uint8Array) || answer.length < GOSSIP_BOUNDS.exchangeBytesMax / 2) return;
     }
   }
@@ -193,7 +192,7 @@ const PUSH = methodRef(GossipService, 'push');
 const PROBE = methodRef(GossipService, 'probe');
 /** Roles that a member at a seed address can have. */
 const SEED_ROLES: readonly NodeRole[] = ['director', 'worker'];
-/** Calls at the same time. A node has only one probe under way, so most of them are exchanges. */
+/** Maximum number of concurrent calls. A node has only one probe in flight, so most of them are exchanges. */
 const RUNNING_MAX = 32;
 /** Enough to transfer the largest possible state: 16,384 members with the longest tags take 14 MiB. */
 const EXCHANGE_ROUNDS_MAX = 8;

@@ -9,7 +9,10 @@ export interface MergeParts {
   pump(): void;
 }
 
-/** Merges the members that another node has sent. Thousands of new ones take long, so the event loop does other work in between. */
+/**
+ * Merges the members that another node has sent. Thousands of new ones are slow to merge, so this yields to the event
+ * loop in between.
+ */
 export async function mergeEntries(
   { sender, entries }: ExchangePush,
   { core, clock, pump }: MergeParts,
@@ -22,9 +25,12 @@ export async function mergeEntries(
   }
 }
 
-/** Leaves out the live members that a node has just named in the same way. A node that joins would send it all of them back. */
-export function newTo({ entries: told }: ExchangePush, entries: readonly StateEntry[]): StateEntry[] {
-  const alive = new Map(told.filter(({ state }) => state === 'alive').map(({ facts }) => [facts.id, facts]));
+/**
+ * Filters out the live members that the peer has just sent with identical data. Otherwise a joining node would send all
+ * of them back.
+ */
+export function newTo({ entries: received }: ExchangePush, entries: readonly StateEntry[]): StateEntry[] {
+  const alive = new Map(received.filter(({ state }) => state === 'alive').map(({ facts }) => [facts.id, facts]));
   return entries.filter(({ state, facts }) => {
     const known = alive.get(facts.id);
     if (state !== 'alive' || known?.incarnation !== facts.incarnation) return true;
@@ -32,5 +38,5 @@ export function newTo({ entries: told }: ExchangePush, entries: readonly StateEn
   });
 }
 
-/** So many new members take about a millisecond. */
+/** Merging this many new members takes about a millisecond. */
 const STEP_ENTRIES = 100;

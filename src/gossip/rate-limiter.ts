@@ -1,6 +1,6 @@
 import type { Clock } from '../base/index.js';
 
-/** A token bucket that admits `perSecond` operations per second, and as many at once after an idle second. */
+/** A token bucket that admits `perSecond` operations per second, with a burst of the same size. */
 export class RateLimiter {
   private readonly clock: Clock;
   private readonly perSecond: number;

@@ -24,6 +24,6 @@ export const GossipService = defineService('flotilla.gossip', {
   push: unary<Uint8Array, Uint8Array>(),
   /** A probe of a member that did not answer datagrams, with `encodeDatagram` in both directions. */
   probe: unary<Uint8Array, Uint8Array>(),
-  /** Gives the keys to a director or worker that wants to join, or that has missed a change of the keys. */
+  /** Gives the keys to a director or worker that is joining or has missed a key rotation. */
   secrets: unary<Record<string, never>, GossipSecrets>(),
 });

@@ -6,7 +6,7 @@ export const GOSSIP_BOUNDS = {
   incarnationMax: 0xffff_ffff,
   /** Number of tags of one member, including the reserved one for its role. */
   tagsMax: LIMITS.workerTagsMax + 1,
-  /** Encoded size of the tags of one member. An `alive` with this many still fits into a datagram. */
+  /** Encoded size of the tags of one member. An `alive` of this size still fits into a datagram. */
   tagsBytesMax: LIMITS.workerTagsBytesMax,
   /** Number of messages in one datagram. */
   datagramMessagesMax: 1_024,
@@ -17,7 +17,7 @@ export const GOSSIP_BOUNDS = {
   exchangeBytesMax: 2 * 1_024 * 1_024,
   /** Number of members that one node stores. Others are ignored and counted in `membersRefused`. */
   membersMax: 16_384,
-  /** Number of probes that one node relays for others at the same time. */
+  /** Number of concurrent probes that one node relays for others. */
   relaysMax: 1_024,
   /**
    * Encoded size of a probe over a lane and of its answer. With 8 bytes or more per message it stays within

@@ -3,9 +3,9 @@ import { messageSize } from './codec/datagram-codec.js';
 import type { News } from './messages.js';
 
 /**
- * News that waits for room in outgoing datagrams (SWIM, section 4.1). Critical news goes first: suspicions, deaths,
- * refutations and departures. Within each priority, the news that was sent least often goes first. There is at most one
- * entry for each member: newer news about it replaces the older.
+ * Membership updates (news) that wait to be piggybacked on outgoing datagrams (SWIM, section 4.1). Critical news goes
+ * first: suspicions, deaths, refutations and departures. Within each priority, the news that was sent least often goes
+ * first. There is at most one entry for each member: newer news about it replaces the older.
  *
  * ```
  *   critical:  sent 0 times: a - b     sent once: c     sent twice: -   ...
@@ -34,7 +34,7 @@ export class BroadcastQueue {
     this.append(entry);
   }
 
-  /** Removes the news about a member, if there is any. */
+  /** Removes the news about a member, if any. */
   drop(subject: NodeId): void {
     const entry = this.bySubject.get(subject);
     if (entry === undefined) return;
@@ -43,37 +43,37 @@ export class BroadcastQueue {
   }
 
   /**
-   * Adds news that fits into `roomBytes` to `out`, and counts it as sent. News that was sent `limit` times leaves the
+   * Adds news that fits into `budgetBytes` to `out`, and counts it as sent. News that was sent `limit` times leaves the
    * queue. Returns the number of bytes used. The cost depends on the number of messages added, not on the queue's
    * length.
    */
-  collect(roomBytes: number, limit: number, out: News[]): number {
-    let room = roomBytes;
-    for (const lists of this.listsByPriority) room = this.collectFrom(lists, room, limit, out);
+  collect(budgetBytes: number, limit: number, out: News[]): number {
+    let leftBytes = budgetBytes;
+    for (const lists of this.listsByPriority) leftBytes = this.collectFrom(lists, leftBytes, limit, out);
     for (const entry of this.collected) this.countSend(entry, limit);
     this.collected.length = 0;
-    return roomBytes - room;
+    return budgetBytes - leftBytes;
   }
 
-  private collectFrom(lists: readonly Entry[], roomBytes: number, limit: number, out: News[]): number {
-    let room = roomBytes;
+  private collectFrom(lists: readonly Entry[], budgetBytes: number, limit: number, out: News[]): number {
+    let leftBytes = budgetBytes;
     let misfits = 0;
     for (let sends = 0; sends < lists.length; sends += 1) {
       const head = lists[sends] as Entry;
       for (let entry = head.next; entry !== head; entry = entry.next) {
-        if (room < SMALLEST_NEWS_BYTES || misfits > MISFITS_MAX) return room;
+        if (leftBytes < SMALLEST_NEWS_BYTES || misfits > MISFITS_MAX) return leftBytes;
         if (sends >= limit) {
-          this.collected.push(entry); // the cluster has shrunk, and the limit with it: `countSend` removes the entry
-        } else if (entry.sizeBytes > room) {
+          this.collected.push(entry); // The limit shrank with the cluster, so `countSend` removes the entry.
+        } else if (entry.sizeBytes > leftBytes) {
           misfits += 1;
         } else {
-          room -= entry.sizeBytes;
+          leftBytes -= entry.sizeBytes;
           out.push(entry.news as News);
           this.collected.push(entry);
         }
       }
     }
-    return room;
+    return leftBytes;
   }
 
   private countSend(entry: Entry, limit: number): void {
@@ -117,12 +117,12 @@ function unlink(entry: Entry): void {
   entry.previous = entry;
 }
 
-/** How often each node sends a piece of news in a cluster of `liveCount` members (memberlist's formula). */
+/** How many times each node retransmits an update in a cluster of `liveCount` members (memberlist's formula). */
 export function retransmitLimit(retransmitMult: number, liveCount: number): number {
   return retransmitMult * Math.max(1, Math.ceil(Math.log10(liveCount + 1)));
 }
 
-/** Size of the shortest news: a `left` about a member whose id has one character. */
+/** Size of the smallest update: a `left` about a member whose id has one character. */
 const SMALLEST_NEWS_BYTES = 5;
-/** After this many entries that did not fit, a datagram counts as full. This avoids a walk over the whole queue. */
+/** After this many entries that did not fit, a datagram counts as full. This avoids scanning the whole queue. */
 const MISFITS_MAX = 8;

@@ -34,15 +34,15 @@ export class GossipContext {
     refutations: 0,
     conflicts: 0,
     membersRefused: 0,
-    /** News with an incarnation that no member can have reached yet. */
+    /** Updates with an implausibly high incarnation. */
     incarnationsRefused: 0,
     stalls: 0,
   };
-  /** The time without the stalls of this process. All deadlines of the core are in this time. */
+  /** The current time, excluding stalls of this process. All deadlines of the core use this time base. */
   activeMs: number;
   /** The time that the caller passed last. Events carry it. */
   nowMs: number;
-  /** Total time for which this process stood still: `nowMs` minus `activeMs`. */
+  /** Total time for which this process was stalled: `nowMs` minus `activeMs`. */
   stalledMs = 0;
   isLeaving = false;
   /** When the next round of gossip is due. It has no meaning while no news is queued. */
@@ -78,7 +78,7 @@ export class GossipContext {
 
   /**
    * Sets the time. `dueMs` is the next deadline in active time. If it was missed by more than `stallToleranceMs`, this
-   * process was not running, and `activeMs` leaves that time out. Otherwise the probe under way and the suspicions would
+   * process was not running, and `activeMs` excludes that time. Otherwise the in-flight probe and the suspicions would
    * time out before the answers in the socket's buffer are read.
    */
   advanceTime(nowMs: number, dueMs: number): void {
@@ -98,15 +98,15 @@ export class GossipContext {
   }
 
   /**
-   * The highest incarnation that counts: the number of seconds since 1970. Members start at 1 and raise it rarely, so
-   * only forged news comes near. Because the bound rises each second, a member can exceed whatever was forged in its name
-   * a second later.
+   * The highest accepted incarnation: the number of seconds since 1970. Members start at 1 and raise it rarely, so only
+   * forged news comes close. Because the bound rises each second, a member can exceed whatever was forged in its name a
+   * second later.
    */
   incarnationMax(): number {
     return Math.min(GOSSIP_BOUNDS.incarnationMax, Math.floor((this.wallStartMs + this.nowMs) / 1_000));
   }
 
-  /** The next sequence number for a probe, also for a relayed one. It is never 0 and repeats after 2^32 probes. */
+  /** The next sequence number for a probe, including relayed ones. It is never 0 and wraps after 2^32 probes. */
   nextSeq(): number {
     this.seq = this.seq === 0xffff_ffff ? 1 : this.seq + 1;
     return this.seq;
@@ -135,7 +135,7 @@ export class GossipContext {
 
 /**
  * This node's estimate of its own health (the local health multiplier of Lifeguard, section IV-A). 0 is healthy. It
- * rises with events that suggest that this node is the slow one: a probe without ack or nack, an accusation of this
+ * rises with events that suggest that this node is the slow one: a probe without an ack or nack, an accusation of this
  * node, a stall of its process.
  */
 export class Awareness {

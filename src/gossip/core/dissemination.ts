@@ -5,7 +5,7 @@ import type { Membership } from './membership.js';
 
 /**
  * Spreads what this node knows: rounds of gossip while there is news, and push-pull exchanges to join a cluster, to
- * correct what gossip missed, and to reach failed members and unknown parts of the cluster.
+ * correct what gossip missed, and to reconnect to failed members and unknown parts of the cluster.
  */
 export class Dissemination {
   private readonly context: GossipContext;
@@ -27,14 +27,14 @@ export class Dissemination {
   }
 
   nextMs(): number {
-    const gossipMs = this.hasNewsToTell() ? this.context.gossipDueMs : Number.POSITIVE_INFINITY;
+    const gossipMs = this.hasNewsToSend() ? this.context.gossipDueMs : Number.POSITIVE_INFINITY;
     return Math.min(gossipMs, this.pushPullDueMs, this.reconnectDueMs, this.joinDueMs);
   }
 
   tick(): void {
     const { context } = this;
     const nowMs = context.activeMs;
-    if (this.hasNewsToTell() && context.gossipDueMs <= nowMs) this.gossip();
+    if (this.hasNewsToSend() && context.gossipDueMs <= nowMs) this.gossip();
     if (this.joinDueMs <= nowMs) this.tryJoin();
     if (this.pushPullDueMs <= nowMs) this.pushPull();
     if (this.reconnectDueMs <= nowMs) this.reconnect();
@@ -58,14 +58,14 @@ export class Dissemination {
     context.outbox.exchange({ to: from, peer: id, cause: 'stranger' });
   }
 
-  /** Stops all exchanges. Rounds of gossip go on, to spread the departure. */
+  /** Stops all exchanges. Gossip rounds continue, to spread the departure. */
   leave(): void {
     this.joinDueMs = Number.POSITIVE_INFINITY;
     this.pushPullDueMs = Number.POSITIVE_INFINITY;
     this.reconnectDueMs = Number.POSITIVE_INFINITY;
   }
 
-  private hasNewsToTell(): boolean {
+  private hasNewsToSend(): boolean {
     return this.context.broadcasts.size > 0 && this.context.probeOrder.size > 0;
   }
 
@@ -98,7 +98,7 @@ export class Dissemination {
     this.joinAttempts += 1;
     this.joinDueMs = context.activeMs + waitMs;
     const first = context.random.int(this.seeds.length);
-    for (let i = 0; i < Math.min(SEEDS_AT_ONCE, this.seeds.length); i += 1) {
+    for (let i = 0; i < Math.min(CONCURRENT_SEEDS, this.seeds.length); i += 1) {
       const to = this.seeds[(first + i) % this.seeds.length] as SocketAddress;
       context.outbox.exchange({ to, peer: undefined, cause: 'join' });
     }
@@ -146,7 +146,7 @@ export class Dissemination {
     context.outbox.exchange({ to, peer, cause });
   }
 
-  /** The member that failed first, for the case that the random choice misses the few failed ones among many. */
+  /** The member that failed first, in case the random choice misses the few failed ones among many. */
   private firstFailed(): number | undefined {
     for (const slot of this.membership.goneSinceMs.keys()) {
       if (this.context.table.stateOf(slot) === STATE.dead) return slot;
@@ -161,5 +161,5 @@ export function pushPullScale(liveCount: number): number {
 }
 
 const NO_MESSAGES: readonly never[] = [];
-const SEEDS_AT_ONCE = 3;
+const CONCURRENT_SEEDS = 3;
 const JOIN_DOUBLINGS_MAX = 5;

@@ -12,7 +12,7 @@ export interface Member {
   readonly state: MemberState;
 }
 
-/** A datagram to encode with `encodeDatagram`, seal for `receiver` and send at once. It may get lost. */
+/** A datagram to encode with `encodeDatagram`, seal for `receiver` and send immediately. It may be lost. */
 export interface OutgoingDatagram {
   readonly to: SocketAddress;
   readonly receiver: NodeId;
@@ -22,12 +22,14 @@ export interface OutgoingDatagram {
 }
 
 /**
- * Why the core wants an exchange: to join, as a periodic one, with a failed member, or with an unknown node that sent a
- * ping.
+ * Why the core requests an exchange: to join, periodically, to reconnect to a failed member, or to meet an unknown node
+ * that sent a ping.
  */
 export type ExchangeCause = 'join' | 'periodic' | 'reconnect' | 'stranger';
 
-/** A push-pull exchange to start over a control lane. A failure need not be reported: the core retries by itself. */
+/**
+ * A push-pull exchange to start over a control lane. A failure need not be reported: the core retries automatically.
+ */
 export interface Exchange {
   readonly to: SocketAddress;
   /** `undefined` for the cause `join`, when only the address is known. */
@@ -71,7 +73,7 @@ export interface PartitionEvent {
 /**
  * Two nodes claim the same id or address. With the kind `id`, the node `id` is known at the address `known`, and a node
  * with the same id is at `other`. With the kind `address`, the address `known` belongs to `id`, but `otherId` sends
- * from there. The known member keeps its place. There is at most one such event per probe interval.
+ * from there. The known member is kept. There is at most one such event per probe interval.
  */
 export interface ConflictEvent {
   readonly type: 'conflict';
@@ -85,12 +87,14 @@ export interface ConflictEvent {
 
 export type GossipEvent = MemberEvent | PartitionEvent | ConflictEvent;
 
-/** What the caller of a core has to do. The core does not touch the arrays again. */
+/** The effects that the caller of a core must carry out. The core does not touch the arrays again. */
 export interface GossipEffects {
   readonly datagrams: readonly OutgoingDatagram[];
   readonly exchanges: readonly Exchange[];
   readonly fallbacks: readonly Fallback[];
   readonly events: readonly GossipEvent[];
-  /** True once after `leave`: the departure was sent often enough, or `leaveTimeoutMs` is over. The node may stop. */
+  /**
+   * True once after `leave`: the departure was sent often enough, or `leaveTimeoutMs` has elapsed. The node may stop.
+   */
   readonly leaveDone: boolean;
 }

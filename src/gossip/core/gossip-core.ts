@@ -4,14 +4,14 @@
  * Currey, "Lifeguard: local health awareness for more accurate failure detection", DSN-W 2018).
  *
  * It adds to the papers:
- * - An ack carries the accusation that its sender holds against the receiver, if there is one. A member that was cut
- *   off therefore refutes after its first successful probe.
+ * - An ack carries the accusation that its sender holds against the receiver, if there is one. A member that was
+ *   partitioned therefore refutes after its first successful probe.
  * - A node that receives an accusation which it has already refuted sends the refutation to that sender only.
  * - A push-pull exchange compares digests first and transfers only the buckets of members that differ.
  * - A tick that comes too late means that the process was stopped or blocked. All deadlines then move by the delay,
- *   because answers may lie unread in the socket's buffer.
- * - A member that datagrams do not reach is probed over a control lane before it is suspected, as by the TCP ping of
- *   memberlist. If its answer comes after it was suspected, it is told so over the lane and can refute.
+ *   because answers may be waiting unread in the socket's buffer.
+ * - A member that datagrams do not reach is probed over a control lane before it is suspected, like memberlist's TCP
+ *   ping. If its answer comes after it was suspected, it is notified over the lane and can refute.
  */
 
 import type { NodeId, SocketAddress } from '../../base/index.js';
@@ -50,9 +50,12 @@ export interface GossipCoreInit {
   /** Seeds the random choices, such as the order of probes. It need not be secret, but must differ in each process. */
   readonly seed: string | number;
   readonly nowMs: number;
-  /** The wall-clock time at `nowMs`. It bounds the incarnations that are believed. */
+  /** The wall-clock time at `nowMs`. It bounds the incarnations that are accepted. */
   readonly wallMs: number;
-  /** Default 1. A node need not remember its incarnation over a restart: others tell it to choose a higher one. */
+  /**
+   * Default 1. A node need not persist its incarnation: after a restart it learns the old one from others and exceeds
+   * it.
+   */
   readonly incarnation?: number;
   /** Members known from an earlier run. They count as alive until probes fail, and cause no `joined` events. */
   readonly known?: readonly Alive[];
@@ -75,12 +78,12 @@ export interface GossipCoreInit {
  * - D. Getters, such as `members` and `healthScore`. They change nothing.
  *
  * After each call of kind A or B, call `drain` once and carry out everything it returns. Then set a timer for
- * `nextDeadlineMs`, which replaces the timer before it.
+ * `nextDeadlineMs`, which replaces the previous timer.
  *
  * The caller also guarantees that
  * - `nowMs` comes from one monotonic clock;
  * - datagrams were opened and decoded, and the sender of a message on a lane is the one that its certificate names;
- * - the node goes on running after `leave` until an effect says `leaveDone`.
+ * - the node keeps running after `leave` until the effect `leaveDone`.
  *
  * A datagram, exchange or fallback probe that is lost or fails need not be reported.
  *
@@ -124,7 +127,7 @@ export class GossipCore {
   }
 
   /**
-   * How slow this node seems to be itself (Lifeguard), from 0 to `awarenessMax - 1`. Its probe timeouts and its probe
+   * The local health score of this node (Lifeguard), from 0 to `awarenessMax - 1`. Its probe timeouts and its probe
    * interval are multiplied by this number plus one.
    */
   get awareness(): number {
@@ -147,14 +150,14 @@ export class GossipCore {
   /**
    * Joins the cluster of the members at these addresses, and retries until one of them answers. Later, one of the
    * addresses is checked every `reconnectIntervalMs`, and contacted if no live member has it. Clusters that were
-   * started apart merge in this way.
+   * started separately merge in this way.
    */
   join(seeds: readonly SocketAddress[], nowMs: number): void {
     this.advanceTime(nowMs);
     this.dissemination.join(seeds);
   }
 
-  /** Processes a datagram. No content makes it throw. */
+  /** Processes a datagram. Never throws, whatever its content. */
   step(datagram: Datagram, from: SocketAddress, nowMs: number): void {
     this.advanceTime(nowMs);
     const { sender, messages } = datagram;
@@ -172,10 +175,7 @@ export class GossipCore {
     if (needsRefutation) this.send(from, sender, [this.context.self]);
   }
 
-  /**
-   * Does what is due. A call that comes too early does no harm; one that comes too late counts as a stall (see
-   * `stallToleranceMs`).
-   */
+  /** Runs the work that is due. An early call is harmless; a late one counts as a stall (see `stallToleranceMs`). */
   tick(nowMs: number): void {
     this.advanceTime(nowMs);
     this.membership.tick();
@@ -189,13 +189,13 @@ export class GossipCore {
     return this.nextActiveMs() + this.context.stalledMs;
   }
 
-  /** Returns the effects that have collected since the last call. It allocates nothing when there are none. */
+  /** Returns the effects that have accumulated since the last call. It allocates nothing when there are none. */
   drain(): GossipEffects {
     this.checkLeave(); // Any input may have caused the last datagram with the news.
     return this.context.outbox.drain();
   }
 
-  /** Announces that this node leaves the cluster. The effect `leaveDone` says when the node may stop. */
+  /** Announces that this node leaves the cluster. The effect `leaveDone` signals when the node may stop. */
   leave(nowMs: number): void {
     this.advanceTime(nowMs);
     const { context } = this;
@@ -244,7 +244,7 @@ export class GossipCore {
 
   /**
    * How unusually late a member's answers are (see {@link PhiAccrual}): the larger of the phi of the last probe and
-   * that of the probe under way. `undefined` for an unknown id.
+   * that of the in-flight probe. `undefined` for an unknown id.
    */
   phi(id: NodeId): number | undefined {
     const { table, phi } = this.context;
@@ -254,8 +254,9 @@ export class GossipCore {
   }
 
   /**
-   * The mean of recent round trips to a member, `undefined` before the first one, and how many probes in a row it has not
-   * acknowledged itself. A member that others reach, but not this node, stays alive with a growing number.
+   * The mean recent round-trip time to a member (`undefined` before the first sample), and the number of consecutive
+   * probes that it has not acknowledged directly. A member that only other nodes can reach stays alive while this
+   * number grows.
    */
   pathTo(id: NodeId): { readonly meanMs: number | undefined; readonly missed: number } {
     return this.context.phi.pathTo(this.context.table.find(id));
@@ -263,7 +264,7 @@ export class GossipCore {
 
   /**
    * Answers a {@link Fallback} probe that came over a lane. The answer holds an ack, this node's own `alive`, the
-   * accusation that this node holds against the sender, if any, and news. No content makes it throw.
+   * accusation that this node holds against the sender, if any, and news. Never throws, whatever the content.
    */
   answerFallback(datagram: Datagram, from: SocketAddress, nowMs: number): readonly GossipMessage[] {
     this.advanceTime(nowMs);
@@ -281,7 +282,7 @@ export class GossipCore {
 
   /**
    * Processes the answer to a {@link Fallback} probe. An answer that comes after the member was suspected is useful
-   * too: the member is then told of the suspicion over a lane, and can refute it.
+   * too: the member is then notified of the suspicion over a lane, and can refute it.
    */
   finishFallback(fallback: Fallback, answer: Datagram, nowMs: number): void {
     this.advanceTime(nowMs);
@@ -354,7 +355,7 @@ export class GossipCore {
   private onPing(ping: Ping, sender: NodeId, from: SocketAddress): void {
     const { context } = this;
     if (ping.target !== context.selfId) {
-      // The sender has a wrong id for this address: tell it which node is here.
+      // The sender has a wrong id for this address: reply with this node's identity.
       this.send(from, sender, [context.self]);
       return;
     }
@@ -363,7 +364,10 @@ export class GossipCore {
     this.send(from, sender, head);
   }
 
-  /** Tells the sender of a probe that it is suspect, dead or left here. An unknown sender gets an exchange instead. */
+  /**
+   * Notifies the sender of a probe if this node considers it suspect, dead or left. An unknown sender gets an exchange
+   * instead.
+   */
   private addAccusation(head: GossipMessage[], sender: NodeId, from: SocketAddress): void {
     const slot = this.context.table.find(sender);
     if (slot >= 0) {

@@ -1,9 +1,9 @@
 import type { NodeId } from '../../base/index.js';
 
 /**
- * Gives each node id a slot: a small number that serves as an index into arrays about members. Slots are counted: when
- * the last user of an id releases its slot, another id may get it. Several cores can share one table, so that a
- * simulation of 10,000 nodes stores each id once.
+ * Gives each node id a slot: a small number that serves as an index into arrays about members. Slots are
+ * reference-counted: when the last user of an id releases its slot, another id may get it. Several cores can share one
+ * table, so that a simulation of 10,000 nodes stores each id once.
  */
 export class IdTable {
   private readonly slots = new Map<NodeId, number>();

@@ -25,7 +25,7 @@ export class MemberTable {
   /**
    * One number for each bucket of ids: the XOR of a hash of id and incarnation over its live members. Two nodes with
    * equal digests know the same live members. For each bucket the chance of an error is 1 in 2^32, and the next change
-   * in the bucket corrects it. Members that failed or left are left out, because nodes forget them at different times.
+   * in the bucket corrects it. Members that failed or left are excluded, because nodes forget them at different times.
    */
   readonly digest = new Uint32Array(DIGEST_BUCKETS);
   /**
@@ -33,7 +33,7 @@ export class MemberTable {
    * address and tags here may be outdated.
    */
   private readonly staleFacts = new Set<number>();
-  /** Other addresses at which nodes announced the ids of members, until a member itself is heard from again. */
+  /** Other addresses at which nodes announced the ids of members, kept until the member's next accepted `alive`. */
   private readonly otherAddresses = new Map<number, SocketAddress>();
   private readonly factsBySlot: (Alive | undefined)[] = [];
   private states = new Uint8Array(16);
@@ -196,7 +196,7 @@ export class MemberTable {
   }
 }
 
-/** Longest entry of a push-pull exchange, with id, address and tags at their upper bounds. */
+/** Largest entry of a push-pull exchange, with id, address and tags at their upper bounds. */
 const ENTRY_BYTES_MAX = 900;
 
 const STATE_NAMES: readonly (MemberState | undefined)[] = [undefined, 'alive', 'suspect', 'dead', 'left'];

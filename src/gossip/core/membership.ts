@@ -25,11 +25,11 @@ import {
 export class Membership {
   readonly suspicions: Suspicions;
   readonly refutation: Refutation;
-  /** Slots of the members that failed or left, with the time at which they did, in the order of time. */
+  /** Slots of the members that failed or left, with the time at which they did, oldest first. */
   readonly goneSinceMs = new Map<number, number>();
   /** Number of members in the state `dead`. */
   failedCount = 0;
-  /** Whether this node knows by other means that a member lives. */
+  /** Whether this node knows by other means that a member is alive. */
   isVouchedFor: (id: NodeId) => boolean = () => false;
   private readonly context: GossipContext;
   private readonly partition: PartitionDetector;
@@ -49,7 +49,7 @@ export class Membership {
     return this.partition.isSuspected;
   }
 
-  /** Adds a member from an earlier run, without an event and without telling others. */
+  /** Adds a member from an earlier run, without an event and without announcing it. */
   addKnown(member: Alive): void {
     const { table, probeOrder } = this.context;
     if (table.find(member.id) < 0) probeOrder.add(table.add(member));
@@ -84,8 +84,8 @@ export class Membership {
   }
 
   /**
-   * Whether this node knows the incarnation of an accusation from the member itself. If not, the member may be alive and
-   * never have said what it is accused of, so it is suspected first and gets its time to refute.
+   * Whether the member itself announced the incarnation in an accusation. If not, the member may be alive and never
+   * have used that incarnation, so it is suspected first and gets time to refute.
    */
   private isAnnounced({ id, incarnation }: Accusation): boolean {
     const { table } = this.context;
@@ -95,7 +95,7 @@ export class Membership {
 
   /**
    * Merges one entry of a push-pull exchange. A member that is dead for the other node becomes suspect here, as in
-   * memberlist, so that it can refute before this node gives it up too.
+   * memberlist, so that it can refute before this node declares it dead too.
    */
   mergeEntry(entry: StateEntry, peer: NodeId): void {
     const { id, incarnation } = entry.facts;
@@ -106,7 +106,9 @@ export class Membership {
     if (entry.state === 'left') this.applyNews({ type: 'left', id, incarnation });
   }
 
-  /** The news by which this node tells a member that it is suspect, dead or left here; `undefined` when it is alive. */
+  /**
+   * The update that notifies a member that this node considers it suspect, dead or left; `undefined` if it is alive.
+   */
   accusationOf(slot: number): Accusation | undefined {
     const { id, incarnation } = this.context.table.factsOf(slot);
     const by = this.context.selfId;
@@ -126,7 +128,7 @@ export class Membership {
     return this.context.table.stateOf(slot) === STATE.alive;
   }
 
-  /** Declares those members dead that have not refuted their suspicion in time. */
+  /** Declares members dead if they have not refuted their suspicion in time. */
   tick(): void {
     const { context } = this;
     for (;;) {
@@ -147,11 +149,12 @@ export class Membership {
   }
 
   /**
-   * Reports a partition when many members are suspected and do not refute, before their suspicions run out. One of this
-   * node's own probes must have failed within the window too, or it is other nodes that are cut off.
+   * Reports a partition when many members are suspected and do not refute, before their suspicions time out. One of
+   * this node's own probes must have failed within the window too, because otherwise the connectivity problem lies with
+   * other nodes.
    *
-   * A refutation takes about `2 * log2(N)` rounds of gossip: one half until the suspect hears, the other until this
-   * node does. Half as much again is allowed for lost datagrams.
+   * A refutation takes about `2 * log2(N)` gossip rounds: half for the suspicion to reach the suspect, and half for the
+   * refutation to reach this node. Another 50 % is allowed for lost datagrams.
    */
   private checkForPartition(): void {
     const { context } = this;
@@ -307,7 +310,7 @@ export class Membership {
     this.reportPartition(this.partition.memberLost(news.id, table.liveCount, context.activeMs));
   }
 
-  /** Overrides the accusation of a member that this node vouches for, as the member would. Returns whether it has. */
+  /** Refutes an accusation on behalf of a member that this node vouches for. Returns whether it did. */
   private refutesFor(slot: number, { id, incarnation }: Suspect | Dead): boolean {
     if (!this.isVouchedFor(id)) return false;
     const { context } = this;
@@ -315,7 +318,7 @@ export class Membership {
     const alive = { ...known, incarnation: incarnation + 1 };
     this.acceptNewIncarnation(slot, known, alive);
     context.announce(alive, true);
-    // The member reads this when it runs again. With its own lower incarnation, nobody would accept its next news.
+    // The member reads this when it resumes. Otherwise its next updates would carry a lower incarnation and be ignored.
     context.sendTo(slot, [alive]);
     return true;
   }
@@ -369,7 +372,7 @@ export class Membership {
     if (change === 'suspected') {
       if (options.partitionPolicy(report) === 'hold') this.holdFailuresUntilMs = activeMs + options.partitionHoldMs;
     } else {
-      // Failures that are still held back get the longest time of an ordinary suspicion before they count.
+      // Failures that are still held back get the maximum suspicion timeout before they take effect.
       const graceMs = suspicionMinMs(options, table.liveCount) * options.suspicionMaxTimeoutMult;
       this.holdFailuresUntilMs = Math.min(this.holdFailuresUntilMs, activeMs + graceMs);
     }
@@ -382,13 +385,13 @@ export class Membership {
 }
 
 /**
- * How this node refutes news that says it is suspect, dead or gone: it announces itself with a higher incarnation, which
- * overrides the news everywhere (SWIM, section 4.2).
+ * Refutes news that this node is suspect, dead or left, by announcing it with a higher incarnation, which overrides the
+ * news everywhere (SWIM, section 4.2).
  */
 class Refutation {
   /**
    * Set by `applyNews` when the news accused this node at an incarnation that it has already refuted. The sender has
-   * not heard of the refutation, so it should get it in reply.
+   * not received the refutation, so it should get it in reply.
    */
   isNeededBySender = false;
   private readonly context: GossipContext;

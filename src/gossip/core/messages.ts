@@ -1,7 +1,7 @@
 /**
  * The messages of the gossip protocol. Probes are those of SWIM (Das, Gupta and Motivala 2002, section 3.1) with the
- * nacks of Lifeguard (Dadgar, Phillips and Currey 2018, section IV-A). News is what SWIM piggybacks on them (section
- * 4.1).
+ * nacks of Lifeguard (Dadgar, Phillips and Currey 2018, section IV-A). News means the membership updates that SWIM
+ * piggybacks on them (section 4.1).
  *
  * Messages are immutable: a core keeps the news that it received, without a copy.
  */
@@ -33,7 +33,7 @@ export interface PingRequest {
   readonly wantsNack: boolean;
 }
 
-/** Tells the sender of a ping request that the target has not answered in time (Lifeguard). */
+/** Notifies the sender of a ping request that the target has not answered in time (Lifeguard). */
 export interface Nack {
   readonly type: 'nack';
   readonly seq: number;
@@ -51,7 +51,7 @@ export interface Alive {
   readonly tags: Tags;
 }
 
-/** Says that the probe of the node `by` got no answer from the member. */
+/** Reports that the member did not answer a probe from the node `by`. */
 export interface Suspect {
   readonly type: 'suspect';
   readonly id: NodeId;
@@ -59,7 +59,7 @@ export interface Suspect {
   readonly by: NodeId;
 }
 
-/** Says that the node `by` has waited for a refutation until the suspicion ran out. */
+/** Reports that the suspicion timed out on the node `by` without a refutation. */
 export interface Dead {
   readonly type: 'dead';
   readonly id: NodeId;
@@ -67,7 +67,7 @@ export interface Dead {
   readonly by: NodeId;
 }
 
-/** Says that the member has left the cluster. */
+/** Reports that the member has left the cluster. */
 export interface Left {
   readonly type: 'left';
   readonly id: NodeId;

@@ -1,8 +1,8 @@
 import type { PartitionPolicy } from './detection/partition-detector.js';
 
 /**
- * Parameters of the membership protocol, all times in milliseconds. N is the number of members. What larger and smaller
- * values cost is said in `src/config/schema/gossip.ts`, from which the book's page of options is made.
+ * Parameters of the membership protocol, all times in milliseconds. N is the number of members. The trade-offs are
+ * described in `src/config/schema/gossip.ts`, from which the book's options page is generated.
  */
 export interface GossipOptions {
   /** Interval at which this node probes one other member. */
@@ -15,13 +15,15 @@ export interface GossipOptions {
   readonly fallbackProbes: boolean;
   /** Whether members that were asked to probe report a missing ack (Lifeguard). */
   readonly nacks: boolean;
-  /** Largest factor for probe timeouts and the probe interval while this node seems to be slow itself (Lifeguard). */
+  /**
+   * Maximum multiplier for probe timeouts and the probe interval while this node's local health is poor (Lifeguard).
+   */
   readonly awarenessMax: number;
   /** A suspicion lasts at least `suspicionMult * max(1, log10(N)) * probeIntervalMs`. */
   readonly suspicionMult: number;
   /** Factor by which a suspicion lasts longer than that when no other member confirms it (Lifeguard). */
   readonly suspicionMaxTimeoutMult: number;
-  /** Each node sends a piece of news `retransmitMult * ceil(log10(N + 1))` times. */
+  /** Each node sends an update `retransmitMult * ceil(log10(N + 1))` times. */
   readonly retransmitMult: number;
   /** Time between two rounds of gossip while there is news. */
   readonly gossipIntervalMs: number;
@@ -37,17 +39,17 @@ export interface GossipOptions {
   readonly forgetAfterMs: number;
   /** Time after which a node at another address may use the id of a failed member. */
   readonly reclaimAfterMs: number;
-  /** Longest time for which a leaving node spreads its departure. */
+  /** Maximum time for which a leaving node announces its departure. */
   readonly leaveTimeoutMs: number;
   /** A tick that is late by more than this counts as a stall of this process. `Infinity` turns this off. */
   readonly stallToleranceMs: number;
-  /** Largest size of a sealed datagram. */
+  /** Maximum size of a sealed datagram. */
   readonly datagramBytesMax: number;
-  /** Share of the members that must be lost within the window before a partition is suspected, from 0 to 1. */
+  /** Fraction of the members that must be lost within the window before a partition is suspected, from 0 to 1. */
   readonly partitionShare: number;
-  /** Number of members that must be lost as well. */
+  /** Minimum number of lost members for a partition. */
   readonly partitionMembersMin: number;
-  /** The window for these two. */
+  /** The window for `partitionShare` and `partitionMembersMin`. */
   readonly partitionWindowMs: number;
   /** How long the policy `hold` may keep lost members from failing. */
   readonly partitionHoldMs: number;

@@ -7,7 +7,7 @@ import type { GossipMessage, News } from './messages.js';
 import type { GossipOptions } from './options.js';
 import { SEAL_OVERHEAD_BYTES } from './sealing/datagram-sealer.js';
 
-/** Collects the effects of a core until `drain`, and fills each datagram up with queued news. */
+/** Collects the effects of a core until `drain`, and piggybacks queued news on each datagram. */
 export class Outbox {
   readonly counters = { datagrams: 0, bytes: 0, exchanges: 0, fallbacks: 0 };
   private readonly options: GossipOptions;

@@ -1,5 +1,5 @@
 /**
- * Encodes and decodes the content of datagrams. Sealing comes after it. The format:
+ * Encodes and decodes the content of datagrams. Encryption (sealing) is a separate step. The format:
  *
  * ```
  *   | version u8 = 1 | sender: length u8, ASCII | message | message | ...

@@ -27,8 +27,8 @@ export function writeText(to: ByteWriter, text: string): void {
 export function readText(from: ByteReader): string {
   const sizeBytes = from.byte();
   const text = from.utf8(sizeBytes);
-  // Bytes that are not UTF-8 become longer characters. Sent on, the text would no longer fit its length, and other
-  // nodes would drop the whole datagram.
+  // Invalid UTF-8 decodes to longer replacement characters. If forwarded, the text would exceed its length field, and
+  // other nodes would drop the whole datagram.
   if (Buffer.byteLength(text) !== sizeBytes) throw new MalformedBytes('a string is not valid UTF-8');
   return text;
 }

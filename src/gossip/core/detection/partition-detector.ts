@@ -5,13 +5,13 @@ export interface PartitionReport {
   readonly missing: readonly NodeId[];
   /** Members that are alive or suspect, this node included. */
   readonly liveCount: number;
-  /** The lost members' share of lost and live members together, from 0 to 1. */
+  /** The lost members as a fraction of lost and live members, from 0 to 1. */
   readonly share: number;
 }
 
 /**
- * Decides what happens to unreachable members, once when a partition is suspected. With `fail` they fail as usual. With
- * `hold` they stay suspect until the partition heals or `partitionHoldMs` is over.
+ * Called once when a partition is suspected, to decide what happens to unreachable members. With `fail` they fail as
+ * usual. With `hold` they stay suspect until the partition heals or `partitionHoldMs` elapses.
  */
 export type PartitionPolicy = (report: PartitionReport) => 'fail' | 'hold';
 
@@ -26,7 +26,7 @@ export type PartitionChange = 'suspected' | 'healed' | undefined;
 /**
  * Distinguishes a network partition from single failures: it is suspected when at least `partitionMembersMin` members
  * and a share of `partitionShare` are lost within `partitionWindowMs`. Suspects that do not refute count too, which
- * reports the partition before their suspicions run out. It has healed when the share of lost members is below half of
+ * reports the partition before their suspicions time out. It has healed when the share of lost members is below half of
  * `partitionShare`.
  */
 export class PartitionDetector {

@@ -1,9 +1,9 @@
 /**
  * Measures how unusually late a member's answers are, by the phi of Hayashibara et al. ("The phi accrual failure
  * detector", 2004): `phi = -log10(P(an answer comes later than this one))`, from the mean and the variance of earlier
- * round trips. A phi of 1 means that one answer in ten is this late, a phi of 8 one in a hundred million.
+ * round trips. A phi of 1 means that 1 answer in 10 is this late, and a phi of 8 means 1 in 10^8.
  *
- * It differs from the paper in three points:
+ * It differs from the paper in three ways:
  * - Samples are round trips of probes, not intervals between heartbeats, because a node probes each of N members only
  *   about once in N probe intervals.
  * - The window is exponential, which takes three numbers per member.
@@ -14,7 +14,7 @@ export class PhiAccrual {
   private readonly all = new RoundTrips();
   private readonly membersMax: number;
 
-  /** `membersMax` is the number of members with their own statistics. The least recently probed lose them first. */
+  /** `membersMax` is the number of members with their own statistics. The least recently probed are evicted first. */
   constructor(membersMax = 4_096) {
     this.membersMax = membersMax;
   }
@@ -35,12 +35,14 @@ export class PhiAccrual {
     member.missed += 1;
   }
 
-  /** Records that the member is alive, but that only others got an ack, or only a lane. */
+  /** Records that the member is alive, but answered only an indirect probe or a probe over a lane. */
   detour(slot: number): void {
     this.touch(slot).missed += 1;
   }
 
-  /** The mean of recent round trips, `undefined` without any, and the number of probes since the last one. */
+  /**
+   * The mean recent round-trip time (`undefined` without samples), and the number of probes since the last direct ack.
+   */
   pathTo(slot: number): { readonly meanMs: number | undefined; readonly missed: number } {
     const { count = 0, mean = 0, missed = 0 } = this.members.get(slot) ?? {};
     return { meanMs: count === 0 ? undefined : mean, missed };
@@ -82,7 +84,7 @@ class RoundTrips {
   count = 0;
   mean = 0;
   phi = 0;
-  /** Probes in a row that the member has not acknowledged itself. */
+  /** Consecutive probes that the member has not acknowledged directly. */
   missed = 0;
   private variance = 0;
 
@@ -95,8 +97,8 @@ class RoundTrips {
   }
 
   /**
-   * The standard deviation, but at least a quarter of the mean and half a millisecond. Very regular answers would else
-   * make a slightly later one look like a failure.
+   * The standard deviation, but at least 25 % of the mean and 0.5 ms. Otherwise very regular answers would make a
+   * slightly later one look like a failure.
    */
   deviation(): number {
     return Math.max(0.5, this.mean / 4, Math.sqrt(this.variance));

@@ -61,9 +61,8 @@ export class ProbeOrder {
   }
 
   /**
-   * Replaces the content of `picked` by up to `count` random, different members for which `isEligible` holds. In a
-   * large cluster the number of attempts is bounded, so there may be fewer than `count` when most members are not
-   * eligible.
+   * Fills `picked` with up to `count` distinct random members for which `isEligible` holds. In a large cluster the
+   * number of attempts is bounded, so there may be fewer than `count` when most members are not eligible.
    */
   pick(count: number, random: Prng, isEligible: (slot: number) => boolean, picked: number[]): void {
     picked.length = 0;

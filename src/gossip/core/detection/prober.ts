@@ -11,8 +11,8 @@ import { suspicionMinMs } from './suspicions.js';
  * 1. It sends a ping.
  * 2. Without an ack after `probeTimeoutMs`, it asks `indirectChecks` other members, the helpers, to ping the member
  *    too.
- * 3. Without an ack a quarter of that time later, or at once when there are no helpers, it sends a fallback probe over
- *    a control lane, which retransmits lost packets (as the TCP ping of memberlist).
+ * 3. Without an ack after another 25 % of that time, or immediately if there are no helpers, it sends a fallback probe
+ *    over a control lane, which retransmits lost packets (like memberlist's TCP ping).
  * 4. Without an ack at the end of the interval, it suspects the member.
  *
  * All these times are multiplied by the factor of {@link Awareness} (Lifeguard, section IV-A).
@@ -44,7 +44,7 @@ export class Prober {
     this.start(nowMs);
   }
 
-  /** Returns false when the ack does not belong to the probe under way. */
+  /** Returns false when the ack does not belong to the in-flight probe. */
   onAck(seq: number, sender: NodeId): boolean {
     const { probe, context } = this;
     if (probe?.seq !== seq) return false;
@@ -55,7 +55,10 @@ export class Prober {
     return true;
   }
 
-  /** Handles an ack that came over a lane. Its delay is no sample for the round trips, which are those of datagrams. */
+  /**
+   * Handles an ack that came over a lane. Its delay is not sampled, because the round-trip statistics cover datagrams
+   * only.
+   */
   onFallbackAck(seq: number): void {
     const { probe, context } = this;
     if (probe?.seq !== seq) return;
@@ -65,8 +68,8 @@ export class Prober {
   }
 
   /**
-   * Handles the nack of a helper: it is alive, but got no ack either. When all helpers have said so, the probe fails at
-   * once.
+   * Handles the nack of a helper: it is alive, but got no ack either. Once all helpers have sent a nack, the probe
+   * fails immediately.
    */
   onNack(seq: number, sender: NodeId): void {
     const { probe } = this;
@@ -84,7 +87,7 @@ export class Prober {
     if (slot < 0) return;
     const accusation = this.membership.accusationOf(slot);
     if (accusation === undefined || accusation.type === 'left') return;
-    // The member was suspected after this probe was sent. Tell it so over the lane, which works, so that it can refute.
+    // The member was suspected after this probe was sent. Notify it over the lane, which works, so that it can refute.
     if (accusation.incarnation > fallback.accusedOf) this.sendFallback(slot, [accusation], accusation.incarnation);
   }
 
@@ -100,7 +103,7 @@ export class Prober {
     return this.probe?.slot === slot ? this.context.activeMs - this.probe.startMs : 0;
   }
 
-  /** Ends the probe under way and starts no other. */
+  /** Cancels the in-flight probe and stops probing. */
   stop(): void {
     this.probe = undefined;
     this.startMs = Number.POSITIVE_INFINITY;
@@ -132,7 +135,8 @@ export class Prober {
     };
     context.counters.probes += 1;
     const head: GossipMessage[] = [{ type: 'ping', seq, target: id }];
-    // The ping tells a suspected member of the suspicion, so that it can refute at once (Lifeguard, section IV-C).
+    // The ping notifies a suspected member of the suspicion, so that it can refute immediately (Lifeguard, section
+    // IV-C).
     const accusation = this.membership.accusationOf(slot);
     if (accusation !== undefined) head.push(accusation);
     context.sendTo(slot, head);
@@ -181,7 +185,7 @@ export class Prober {
 
   /**
    * Suspects the member of a failed probe. The awareness score rises by 1, or, when helpers were asked for nacks, by
-   * the number of missing nacks. The Lifeguard paper counts both; memberlist does it as here.
+   * the number of missing nacks. The Lifeguard paper counts both; this follows memberlist.
    */
   private fail(probe: Probe): void {
     const { context } = this;

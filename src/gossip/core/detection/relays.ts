@@ -5,8 +5,8 @@ import type { PingRequest } from '../messages.js';
 
 /**
  * Probes that this node relays for others (SWIM, section 3.1). It pings the target and forwards the ack. When none has
- * come after 80% of the probe timeout, it sends a nack, which shows the requester that this node works (Lifeguard,
- * section IV-A). An ack that comes later is still forwarded.
+ * come after 80 % of the probe timeout, it sends a nack, which shows the requester that this node is healthy
+ * (Lifeguard, section IV-A). An ack that comes later is still forwarded.
  */
 export class Relays {
   private readonly context: GossipContext;

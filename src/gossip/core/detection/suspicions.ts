@@ -61,12 +61,12 @@ export class Suspicions {
     suspicion.accusers.push(by);
     const { startMs, minMs, maxMs, expected } = suspicion;
     const endMs = startMs + suspicionTimeoutMs(minMs, maxMs, confirmations + 1, expected);
-    // A deadline in the past would be taken for a stall of this process.
+    // A deadline in the past would be mistaken for a stall of this process.
     this.schedule(suspicion, Math.max(nowMs, endMs));
     return true;
   }
 
-  /** Removes a suspicion whose time is over and returns the member, or -1 when there is none. */
+  /** Removes an expired suspicion and returns the member, or -1 when there is none. */
   removeExpired(nowMs: number): number {
     if (this.deadlines.nextMs() > nowMs) return -1;
     const { slot } = (this.deadlines.peek() as Deadline<Suspicion>).value;

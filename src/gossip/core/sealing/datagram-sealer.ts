@@ -21,13 +21,13 @@ import { ReplayGuard } from './replay-guard.js';
 export interface DatagramSealerOptions {
   readonly keyring: Keyring;
   readonly self: NodeId;
-  /** 16 random bytes from the operating system, new at each start of the node. Otherwise nonces could repeat. */
+  /** 16 random bytes from the operating system, new at each start of the node. Otherwise nonces could be reused. */
   readonly session: Uint8Array;
-  /** Largest difference between the clocks of two nodes, and largest age of a datagram, in milliseconds. */
+  /** Maximum clock skew between two nodes, and maximum age of a datagram, in milliseconds. */
   readonly toleranceMs: number;
 }
 
-/** Why a datagram was dropped. `DatagramSealer.counters` has a number for each. */
+/** Why a datagram was dropped. `DatagramSealer.counters` counts each. */
 export type SealFault = 'malformed' | 'unopened' | 'misdirected' | 'stale' | 'replayed';
 
 /** Seals and opens the datagrams of one node. All times are wall-clock times, because two machines compare them. */
@@ -93,7 +93,7 @@ export class DatagramSealer {
     if (view.getUint32(0) !== this.selfHash) return 'misdirected';
     const sentMs = view.getUint32(4) * 1_000;
     const ageMs = wallMs - sentMs;
-    // The datagram has whole seconds, rounded down, so it may seem up to a second too old.
+    // The timestamp is rounded down to whole seconds, so a datagram may seem up to a second too old.
     if (ageMs > this.toleranceMs + 1_000 || ageMs < -this.toleranceMs) return 'stale';
     const numbers = new DataView(nonce.buffer, nonce.byteOffset, nonce.byteLength);
     const counter = numbers.getUint32(SESSION_BYTES) * 2 ** 32 + numbers.getUint32(SESSION_BYTES + 4);
@@ -110,7 +110,7 @@ const SESSION_BYTES = 16;
 const SESSIONS_MAX = 65_536;
 const OUTER_BYTES = 2 + nacl.secretbox.nonceLength;
 const INNER_BYTES = 8;
-/** The first byte, the key hint and the session: so many bytes are the same in all datagrams of a node. */
+/** The first byte, the key hint and the session: this prefix is the same in all datagrams of a node. */
 export const SEAL_PREFIX_BYTES = 2 + SESSION_BYTES;
 /** How much longer a sealed datagram is than its payload. */
 export const SEAL_OVERHEAD_BYTES = OUTER_BYTES + nacl.secretbox.overheadLength + INNER_BYTES;

@@ -1,22 +1,21 @@
 /**
- * Rejects datagrams that were seen before. Each sending session numbers its datagrams, and the guard remembers which of
- * the last 64 numbers have arrived (a sliding window as in RFC 4303, section 3.4.3), so that datagrams may overtake
- * each other.
+ * Rejects replayed datagrams. Each sending session numbers its datagrams, and the guard records which of the last 64
+ * numbers have arrived (a sliding window as in RFC 4303, section 3.4.3), so reordering is tolerated.
  *
- * A session is forgotten when its datagrams are so old that they would be rejected for their age. When a holder of the
- * key opens more sessions than there is room for, the longest silent one is forgotten earlier. From then on, an unknown
- * session must have sent its datagram after that session's last one arrived. New members get in, and replays do not.
+ * A session is evicted once its datagrams would be rejected as too old anyway. If a holder of the key opens more than
+ * `sessionsMax` sessions, the least recently used one is evicted early. From then on, a datagram of an unknown session
+ * must have been sent after the evicted session's last one arrived. New members are thus accepted, and replays are not.
  */
 export class ReplayGuard {
-  /** In the order of their last use. */
+  /** Least recently used first. */
   private readonly sessions = new Map<string, Window>();
   private readonly rememberMs: number;
   private readonly sessionsMax: number;
-  /** When the last session that was forgotten for lack of room was last heard. */
+  /** The latest arrival time among the sessions that were evicted early. */
   private forgottenMs = Number.NEGATIVE_INFINITY;
 
   /**
-   * `rememberMs` must be at least the span of the accepted time stamps, from the oldest to the newest. `sessionsMax`
+   * `rememberMs` must be at least the span of the accepted timestamps, from the oldest to the newest. `sessionsMax`
    * bounds the memory.
    */
   constructor(rememberMs: number, sessionsMax: number) {
@@ -30,9 +29,9 @@ export class ReplayGuard {
 
   /**
    * Returns true once for each counter of a session. Returns false for a replay, for a counter before the window, and
-   * for a datagram that a forgotten session may have sent.
+   * for a datagram that an evicted session may have sent.
    *
-   * @param sentMs the time stamp of the datagram, rounded down
+   * @param sentMs the timestamp of the datagram, rounded down
    */
   accept(session: string, counter: number, wallMs: number, sentMs: number): boolean {
     const known = this.sessions.get(session);
