@@ -22,6 +22,8 @@ export interface ClusterStatus {
   readonly wallMs?: number | undefined;
   readonly certificateNotAfterMs?: number | undefined;
   readonly leaseMs: number;
+  /** `true` if this director was started with the option `etcd`. */
+  readonly servesEtcd?: boolean | undefined;
   readonly workers: { readonly active: number; readonly draining: number };
   readonly registry: { readonly epoch: string; readonly revision: number; readonly watchers: number };
   /** The cluster id; missing while the director bootstraps or joins the cluster. */

@@ -36,7 +36,7 @@ export function problemsOf(
     ...problemsOfNodes(reports, wallMs),
     ...oldBackups(survey, wallMs),
     ...lostWorkers(survey),
-    ...workersIn(members),
+    ...workersIn(survey, members),
     ...missingMethods(survey),
   ];
   return problems.sort((a, b) => Number(b.state === 'down') - Number(a.state === 'down'));
@@ -199,9 +199,10 @@ function oldBackups({ answering }: Survey, wallMs: number): Problem[] {
   return [{ state: 'degraded', what: `scheduled backups have stopped: ${age}`, todo }];
 }
 
-function workersIn(members: readonly ClusterMember[]): Problem[] {
+function workersIn({ answering }: Survey, members: readonly ClusterMember[]): Problem[] {
   const workers = members.filter(({ role }) => role === 'worker');
-  if (workers.length === 0 && members.length > 0) {
+  // A cluster that replaces etcd needs no workers.
+  if (workers.length === 0 && members.length > 0 && !answering.some(({ status }) => status.servesEtcd)) {
     return [
       { state: 'down', what: 'no worker is registered, so no call is served', todo: 'start one: `flotilla worker`' },
     ];

@@ -19,6 +19,7 @@ export interface ClusterHandlersDependencies {
   readonly address: SocketAddress;
   readonly version: string;
   readonly leaseMs: number;
+  readonly etcd?: object | undefined;
   readonly storage: Pick<DirectorStorage, 'room'>;
   readonly startedAtMs: number;
   readonly watchers: { readonly count: number };
@@ -55,6 +56,7 @@ export function statusOf(deps: ClusterHandlersDependencies): ClusterStatus {
     wallMs: clock.wallMs(),
     certificateNotAfterMs: endpoint.identity?.notAfterMs,
     leaseMs,
+    ...(deps.etcd === undefined ? {} : { servesEtcd: true }),
     workers: { active: workers.length - draining, draining },
     registry: {
       epoch: cluster?.registry.epoch ?? '',

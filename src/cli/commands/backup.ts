@@ -122,7 +122,7 @@ function afterRestore(file: string, data: string, { header, etcd }: Restorable):
       ...etcd.notes.map(escapeText),
     );
   }
-  const etcdFlag = etcd === undefined ? '' : ' --etcd HOST:PORT';
+  const etcdFlag = etcd === undefined ? '' : ' --etcd HOST:PORT --no-auto-compact';
   return [
     ...lines,
     'Repeat this with the same file for every director of the new cluster, then start them together:',

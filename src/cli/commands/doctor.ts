@@ -249,7 +249,8 @@ function linksFrom(from: string, reaches: readonly Reach[]): Finding[] {
       return { check, state: 'failed', found: `no answer from ${address}: ${why}`, todo };
     }),
   );
-  const whole = ok(`links from ${from}`, `${reaches.length} nodes are reachable in the control, data and bulk classes`);
+  const nodes = reaches.length === 1 ? '1 node is' : `${reaches.length} nodes are`;
+  const whole = ok(`links from ${from}`, `${nodes} reachable in the control, data and bulk classes`);
   return [...(cut.length > 0 ? cut : [whole]), ...datagramSizes(from, reaches)];
 }
 

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { FlotillaError, formatAddress, parseAddress } from '../../base/index.js';
@@ -51,6 +51,11 @@ export class ClusterData {
       checkSame(options, earlier);
       return new ClusterData(dir, false, earlier);
     }
+    if (DIRECTOR_FILES.some((name) => existsSync(join(dir, name)))) {
+      throw new CommandFailure(
+        `--data ${dir} is the data directory of one director: start it with \`flotilla director\`, or restore into ${join(dir, 'd1')} (and d2, ...) for \`flotilla up\``,
+      );
+    }
     const addresses = await chooseAddresses(options);
     await writeAtomically(file, Buffer.from(`${JSON.stringify({ directors: Object.fromEntries(addresses) })}\n`));
     return new ClusterData(dir, false, addresses);
@@ -102,3 +107,5 @@ function readRecord(file: string): Map<string, string> | undefined {
 }
 
 const RECORD = 'up.json';
+/** What `flotilla restore` and `flotilla director` write. `up` would ignore them and start an empty cluster. */
+const DIRECTOR_FILES = ['initial.backup', 'node.json'];

@@ -248,9 +248,7 @@ describe('nodes whose directors do not answer', () => {
     await cluster.addWorker({ join: nowhere, registerTimeoutMs: 0, services: [], logger });
     const error = await errorOf(cluster.client({ directors: nowhere, connectTimeoutMs: 8_000 }));
     expect(error.reason).to.equal('CONNECT_FAILED');
-    expect(error.message).to.match(
-      /\(tried 127\.0\.0\.1:1\): .*(does not answer|no response yet|no answer)/,
-    );
+    expect(error.message).to.match(/\(tried 127\.0\.0\.1:1\): .*(does not answer|no response yet|no answer)/);
     await until(() => warnings.length > 0);
     expect(warnings).to.deep.equal(['not registered, trying again']);
   });

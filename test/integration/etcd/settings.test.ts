@@ -1,17 +1,25 @@
 import { expect } from 'chai';
+import type { Director } from '../../../src/index.js';
 import type { EtcdClient } from './etcd-client.js';
 import { startGateway } from './gateway.js';
 
 describe('etcd: the settings and alarms of a gateway', () => {
   const key = Buffer.from('k');
+  let director: Director;
   let client: EtcdClient;
   let close: () => Promise<void>;
 
   before(async () => {
-    ({ client, close } = await startGateway({ metadata: { etcd: { requestBytesMax: '64KiB', txnOpsMax: 2_000 } } }));
+    ({ director, client, close } = await startGateway({
+      metadata: { etcd: { requestBytesMax: '64KiB', txnOpsMax: 2_000 } },
+    }));
   });
 
   after(() => close());
+
+  it('appear in the status of the director', () => {
+    expect(director.status().servesEtcd).to.equal(true);
+  });
 
   it('limit the size of requests and the operations of transactions', async () => {
     const puts = (length: number) =>

@@ -204,7 +204,9 @@ describe('the queue', () => {
     expect(await pool.finish([...keyed, ...filtered, ...pool.submitMany(5, client, 100)])).to.deep.equal([]);
     expect(countsByWorker(keyed)).to.deep.equal([5]);
     expect(filtered.map(({ runs }) => runs[0]?.worker)).to.deep.equal(new Array(5).fill('w2'));
-    expect(await pool.finish([stuck])).to.match(/waiting for a worker that serves jobs.unary and matches "name=nobody"/);
+    expect(await pool.finish([stuck])).to.match(
+      /waiting for a worker that serves jobs.unary and matches "name=nobody"/,
+    );
   });
 
   it('follows the balancing strategy while slots are free', async () => {

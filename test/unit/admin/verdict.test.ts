@@ -31,9 +31,16 @@ describe('the verdict of flotilla status', () => {
     expect(verdict(well)).to.equal('WELL: 3 directors and 1 worker');
   });
 
+  it('expects no workers where directors serve etcd clients', () => {
+    const store = IDS.map((id) => director(id, group(), { servesEtcd: true, workers: { active: 0, draining: 0 } }));
+    expect(verdict(store, [{ ...WORKER, role: 'director' }])).to.equal('WELL: 3 directors and 0 workers');
+  });
+
   it('names a lost majority first', () => {
     const alone = verdict([director('d1', group({ leader: undefined }))]);
-    expect(alone).to.match(/^DOWN: no leader of group metadata, so it accepts no writes: 2 of its 3 voters must be running/);
+    expect(alone).to.match(
+      /^DOWN: no leader of group metadata, so it accepts no writes: 2 of its 3 voters must be running/,
+    );
     expect(alone).to.include('\nDEGRADED: director d2 at d2:1 does not answer: start it');
   });
 

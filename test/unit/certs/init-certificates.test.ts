@@ -67,9 +67,7 @@ describe('initCertificates', () => {
     await initCertificates({ dir, ...few, hosts: ['localhost'] });
     const hosts = ['localhost', 'node.example'];
     const kept = (await initCertificates({ dir, ...few, hosts })).find(({ file }) => file.endsWith('w1.crt'));
-    expect(kept && formatInitializedFile(kept)).to.equal(
-      'kept     w1.crt (names other hosts; --renew reissues it)',
-    );
+    expect(kept && formatInitializedFile(kept)).to.equal('kept     w1.crt (names other hosts; --renew reissues it)');
     const key = readFileSync(join(dir, 'w1.key'), 'utf8');
     expect(await actions({ dir, ...few, hosts, renew: true })).to.include({ 'w1.crt': 'renewed', 'w1.key': 'kept' });
     expect(readCertificate(join(dir, 'w1.crt')).dnsNames).to.include('node.example');

@@ -264,6 +264,18 @@ describe('the data of a local cluster', () => {
     await rejects(freePorts('192.0.2.1', 1), /cannot be bound/, 'ADDRESS_UNREACHABLE');
   });
 
+  it('rejects the data directory of a single director instead of starting an empty cluster in it', async () => {
+    for (const name of ['initial.backup', 'node.json']) {
+      const dir = temporaryDirectory();
+      writeFileSync(join(dir, name), '');
+      const error = await ClusterData.open({ ...options, dir }).catch((thrown: Error) => thrown);
+      expect(error)
+        .to.have.property('message')
+        .that.includes(`restore into ${join(dir, 'd1')}`);
+      expect(existsSync(join(dir, 'up.json'))).to.equal(false);
+    }
+  });
+
   it('brings its addresses along when the directory is used again, and refuses other ones', async () => {
     const dir = join(temporaryDirectory(), 'data');
     const first = await ClusterData.open({ ...options, dir, listen: '127.0.0.1:0' });
