@@ -1,8 +1,8 @@
 /**
- * `npm run fuzz -- [TARGET...] [--runs N] [--seed SEED] [--keep]` gives the decoders random inputs, N for each target. It
- * prefers inputs similar to those that took new branches of the code. Without a target it tests all. `--keep` adds inputs
- * for branches that the corpus does not reach yet. An input with which a decoder breaks a promise is always added. Exit
- * code 0: all promises were kept, 1: one was broken, 2: usage.
+ * `npm run fuzz -- [TARGET...] [--runs N] [--seed SEED] [--keep]` gives the decoders random inputs, N for each target.
+ * It prefers inputs similar to those that took new branches of the code. Without a target it tests all. `--keep` adds
+ * inputs for branches that the corpus does not reach yet. An input with which a decoder violates its contract is always
+ * added. Exit code 0: no violation, 1: a violation, 2: usage.
  */
 import { parseArgs } from 'node:util';
 import { addToCorpus, readCorpus, targetFile, targetNames } from './engine/files.js';
@@ -48,7 +48,7 @@ async function main(): Promise<number> {
   return failed.length === 0 ? 0 : 1;
 }
 
-/** Shows the progress on one line of a terminal, and as a line now and then elsewhere. */
+/** Shows the progress on one line of a terminal, and as periodic lines elsewhere. */
 function progressPrinter(target: string, runs: number): (progress: FuzzProgress) => void {
   const { isTTY } = process.stdout;
   let seconds = 0;

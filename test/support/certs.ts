@@ -1,6 +1,6 @@
 /**
- * Certificates for tests: one authority per process in a temporary directory that goes away with it, and node
- * certificates on demand, good ones and each kind of bad one.
+ * Test certificates: one CA per process, in a temporary directory that is removed on exit, and node certificates on
+ * demand, both valid ones and each kind of invalid one.
  */
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

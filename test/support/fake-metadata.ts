@@ -16,8 +16,8 @@ import type {
 import { testMetadataOptions } from './options.js';
 
 /**
- * Directors that agree without Raft: one log in memory, a leader that the test appoints, members that it stops and cuts
- * off. What is proposed is applied in the same turn.
+ * Directors that agree without Raft: one in-memory log, a leader that the test appoints, and members that it pauses and
+ * partitions. Proposals are applied in the same event-loop iteration.
  */
 export class FakeCluster {
   readonly clock: Clock;
@@ -41,7 +41,7 @@ export class FakeCluster {
     return member;
   }
 
-  /** Makes `member` the leader instead of the present one. */
+  /** Makes `member` the leader instead of the current one. */
   lead(member: FakeMember | undefined): void {
     this.leader = member;
     this.term += 1;
@@ -84,7 +84,7 @@ export class FakeMember implements ReplicatedGroup {
     });
   }
 
-  /** Cuts it off from the other members. */
+  /** Partitions it from the other members. */
   cutOff(isCutOff: boolean): void {
     this.isCutOff = isCutOff;
     this.changed();
@@ -96,7 +96,7 @@ export class FakeMember implements ReplicatedGroup {
     this.changed();
   }
 
-  /** Lets it accept forwarded commands without an answer. Those who wait get an error when that ends. */
+  /** Makes it accept forwarded commands without replying. Waiting callers get an error when that ends. */
   swallows(isSilent: boolean): void {
     this.isSilent = isSilent;
     for (const reject of this.swallowed.splice(0)) reject(RpcError.of('PROPOSAL_UNKNOWN', 'no answer'));

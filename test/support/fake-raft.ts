@@ -14,13 +14,13 @@ import type {
 } from '../../src/raft/index.js';
 
 /**
- * What becomes of a proposal at the leader. `executedUnknown`: it commits, the proposer hears `PROPOSAL_UNKNOWN`;
- * `notExecutedUnknown`: it does not, and the proposer hears the same; `lost`: `PROPOSAL_LOST`; `silent`: it commits and
- * the proposer never hears.
+ * The outcome of a proposal at the leader. `executedUnknown`: it commits, and the proposer gets `PROPOSAL_UNKNOWN`;
+ * `notExecutedUnknown`: it does not commit, and the proposer gets the same error; `lost`: `PROPOSAL_LOST`; `silent`: it
+ * commits, and the proposer gets no reply.
  */
 export type Fate = 'ok' | 'executedUnknown' | 'notExecutedUnknown' | 'lost' | 'silent';
 
-/** One replicated log without a protocol: a test says who leads, who hears of what, and what goes wrong. */
+/** A replicated log without a protocol: the test decides who leads, who is notified, and what fails. */
 export class FakeRaft {
   readonly clock: Clock;
   readonly groups: FakeGroup[] = [];
@@ -60,7 +60,7 @@ export class FakeGroup implements ReplicatedGroup {
   readonly id = 0 as GroupId;
   readonly node: NodeId;
   readonly machine = new KvMachine(crc32);
-  /** How the network between directors brings a forwarded command in. */
+  /** Delivers a forwarded command, as the network between directors would. */
   onForwarded: (command: Uint8Array, options?: ProposeOptions) => Promise<Uint8Array>;
   private readonly raft: FakeRaft;
   private readonly listeners = new Set<(view: LeadershipView) => void>();
@@ -92,7 +92,7 @@ export class FakeGroup implements ReplicatedGroup {
     this.catchUp();
   }
 
-  /** While it is cut off it neither hears of the log nor of leaders. */
+  /** While it is partitioned, it receives neither log entries nor leader changes. */
   set isCutOff(cutOff: boolean) {
     this.cutOff = cutOff;
     this.leadershipChanged();

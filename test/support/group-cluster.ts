@@ -45,7 +45,7 @@ export interface GroupNode<M extends StateMachine> {
   readonly failures: FlotillaError[];
 }
 
-/** Groups of one cluster under a simulated clock: everything about time and order is decided by the test. */
+/** The groups of one cluster on a simulated clock: the test controls all timing and ordering. */
 export class GroupCluster<M extends StateMachine = ListMachine> {
   readonly clock = new SimulatedClock();
   readonly network = new GroupNetwork(this.clock);
@@ -58,7 +58,7 @@ export class GroupCluster<M extends StateMachine = ListMachine> {
     this.random = new Prng(settings.seed ?? 1);
   }
 
-  /** Founds the cluster and starts all its nodes. */
+  /** Bootstraps the cluster and starts all its nodes. */
   static async start<M extends StateMachine = ListMachine>(
     settings: GroupClusterOptions<M> = {},
   ): Promise<GroupCluster<M>> {
@@ -73,7 +73,7 @@ export class GroupCluster<M extends StateMachine = ListMachine> {
     return cluster;
   }
 
-  /** Starts a node with the stores of an earlier life, or fresh ones. */
+  /** Starts a node with the stores of a previous run, or fresh ones. */
   async add(node: NodeId, member: MemberId, open = this.storesOf(node)): Promise<GroupNode<M>> {
     const machine = this.makeMachine();
     const made: GroupNode<M> = {
@@ -100,7 +100,7 @@ export class GroupCluster<M extends StateMachine = ListMachine> {
     this.network.isolate(member.node);
   }
 
-  /** Ends the process in an orderly way, unless it was killed, and starts it again. */
+  /** Shuts the process down gracefully, unless it was killed, and restarts it. */
   async restart(member: GroupNode<M>): Promise<void> {
     if (member.isUp) await this.run(member.group.close());
     this.network.heal();

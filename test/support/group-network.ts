@@ -11,14 +11,14 @@ import type {
 } from '../../src/raft/index.js';
 
 /**
- * Connects the groups of several nodes in memory, deterministically: every message takes `latencyMs` and arrives in
- * the order in which it was sent, unless a test cuts its way or drops it.
+ * Connects the groups of several nodes in memory, deterministically: every message takes `latencyMs` and arrives in the
+ * order in which it was sent, unless a test cuts the link or drops it.
  */
 export class GroupNetwork {
   latencyMs = 1;
   /** Messages for which it is true are lost. */
   drops: (message: RaftMessage, from: NodeId, to: NodeId) => boolean = () => false;
-  /** How often a transfer of a snapshot breaks before one succeeds. */
+  /** How many snapshot transfers fail before one succeeds. */
   snapshotFailures = 0;
   readonly sent: { readonly from: NodeId; readonly to: NodeId; readonly message: RaftMessage }[] = [];
   forwarded = 0;
@@ -46,7 +46,7 @@ export class GroupNetwork {
     this.isolated.clear();
   }
 
-  /** Until `isAlive` says that the process is gone. */
+  /** Until `isAlive` reports that the process is gone. */
   portOf(node: NodeId, isAlive: () => boolean): RaftNetwork {
     return {
       send: (to, _group, from, message) => {

@@ -47,7 +47,7 @@ export class KvHistory {
 
 export interface KvAnswer {
   readonly output: KvOutput;
-  /** The revision of the store that the answer named. */
+  /** The store revision in the response. */
   readonly revision: number;
 }
 

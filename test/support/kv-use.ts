@@ -4,7 +4,7 @@ import type { KvInput } from '../../src/testing/index.js';
 import type { KvAnswer } from './kv-history.js';
 
 /**
- * Draws what a client does next with a key.
+ * Picks a client's next operation on a key at random.
  *
  * @param known what the client last saw there, which a compare-and-swap expects
  * @param value what it writes; different each time
@@ -23,7 +23,7 @@ export interface KvCall {
   readonly timeoutMs: number;
 }
 
-/** Carries it out. Half of the reads rely on the leader's lease. */
+/** Runs the operation. Half of the reads rely on the leader's lease. */
 export async function executeKvInput(
   metadata: Metadata,
   random: Prng,

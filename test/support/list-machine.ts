@@ -1,6 +1,6 @@
 import type { LogIndex, StateMachine } from '../../src/raft/index.js';
 
-/** A state machine that remembers every command as text, and answers with how many there are by then. */
+/** A state machine that stores every command as text, and replies with the number of commands so far. */
 export class ListMachine implements StateMachine {
   items: string[] = [];
   /** How many commands each entry had. */

@@ -45,12 +45,12 @@ export class Namespaces {
     writeFileSync(join(this.dir, `hosts-${host}`), ['127.0.0.1 localhost', '::1 localhost', ...lines, ''].join('\n'));
   }
 
-  /** The words that make a command run on a host. */
+  /** The arguments that run a command on a host. */
   prefixFor(host: number): string[] {
     return ['ip', 'netns', 'exec', `${this.prefix}-${host}`];
   }
 
-  /** Runs a script with Node.js on a host, with a channel for messages. */
+  /** Runs a script with Node.js on a host, with an IPC channel. */
   fork(host: number, script: string): ChildProcess {
     // `ip netns exec` gives the command a private mount namespace.
     const mounts = `mount --bind hosts-${host} /etc/hosts && mount --bind nsswitch.conf /etc/nsswitch.conf && exec "$@"`;

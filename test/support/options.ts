@@ -1,6 +1,6 @@
 /**
- * Complete options for parts that a test makes itself. They equal those of a node with default settings, except for the
- * options that the test sets.
+ * Complete options for components that a test constructs directly. They equal those of a node with default settings,
+ * except for the options that the test sets.
  */
 import { gossipNodeOptions, parseDirectorOptions, parseOptions } from '../../src/config/index.js';
 import { groupOptions, peerNetworkOptions } from '../../src/director/groups/options.js';
@@ -14,7 +14,7 @@ const { raft, compression } = parseDirectorOptions();
 const GROUP = groupOptions(raft);
 const PEER_NETWORK = peerNetworkOptions(raft, compression);
 
-/** Options of a part whose groups, too, may be given in part. */
+/** A component's options, in which nested groups may be partial too. */
 type Given<T> = {
   readonly [K in keyof T]?: T[K] extends { readonly type: string } ? T[K] : T[K] extends object ? Partial<T[K]> : T[K];
 };

@@ -1,4 +1,4 @@
-/** Certificates as the authorities of users issue them: with intermediates, other keys and other extensions. */
+/** Certificates like those from users' own CAs: with intermediates, other key types and other extensions. */
 import 'reflect-metadata';
 import { createPublicKey, generateKeyPairSync, type KeyObject, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
@@ -35,7 +35,7 @@ export async function authority(
   return { name, key, pem: await sign(name, key, by ?? { name, key }, extensions, notAfter) };
 }
 
-/** What is not given is as certs/README.md describes it. */
+/** Omitted fields follow certs/README.md. */
 export interface NodeTemplate {
   readonly role: NodeRole;
   readonly id: string;

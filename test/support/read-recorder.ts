@@ -1,4 +1,4 @@
-/** The options that were read through {@link recordReads}, by their whole names: `raft.batch.bytesMax`. */
+/** The options that were read through {@link recordReads}, by their full paths: `raft.batch.bytesMax`. */
 export type Reads = Set<string>;
 
 /** Returns an object that behaves like `options` and notes in `reads` which of its values are read. */

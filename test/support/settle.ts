@@ -1,6 +1,6 @@
 import type { SimulatedClock } from '../../src/testing/index.js';
 
-/** Carries `promise` out in virtual time. */
+/** Advances virtual time until `promise` settles. */
 export async function settle<T>(clock: SimulatedClock, promise: Promise<T>, maxMs = 60_000): Promise<T> {
   let settled = false;
   const done = promise.finally(() => {

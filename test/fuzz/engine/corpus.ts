@@ -26,7 +26,7 @@ export class Corpus {
     if (this.learn()) this.inputs.push(input);
   }
 
-  /** Chooses an input at random. Half of the time it is one of the last ones, whose surroundings are little known. */
+  /** Chooses an input at random. Half of the time it is a recent one, whose mutations are the least explored. */
   pick(random: Prng): Uint8Array {
     const { length } = this.inputs;
     const first = random.chance(0.5) ? Math.max(0, length - RECENT) : 0;

@@ -1,7 +1,7 @@
 import { FlotillaError, type Reason, RpcError } from '../../../src/base/index.js';
 import { Refusal } from '../../../src/metadata/protocol/refusal.js';
 
-/** Returns what `decode` returns, or `undefined` if it refuses the input with one of the errors that it promises. */
+/** Returns what `decode` returns, or `undefined` if it rejects the input with one of its documented errors. */
 export function decoded<T>(promised: readonly Reason[], decode: () => T): T | undefined {
   try {
     return decode();

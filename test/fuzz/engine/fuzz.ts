@@ -22,7 +22,7 @@ export interface FuzzOptions {
 
 export interface FuzzProgress {
   readonly runs: number;
-  /** The number of inputs that showed something new. */
+  /** The number of inputs that increased coverage. */
   readonly inputs: number;
   /** How many branches of the code were taken, and how many there are. */
   readonly branches: number;
@@ -52,7 +52,7 @@ export async function fuzz(options: FuzzOptions): Promise<FuzzReport> {
   return { ...progress(), ...result };
 }
 
-/** Does the job in a thread. An input on which the thread hangs, or with which it runs out of memory, is a fault. */
+/** Runs the job in a thread. An input that makes the thread hang or run out of memory is a failure. */
 function work(job: WorkerJob, hangMs: number, onSecond: () => void): Promise<RunResult> {
   const { numbers, input } = job.status;
   const worker = new Worker(new URL('./worker.js', import.meta.url), {
@@ -79,7 +79,7 @@ function work(job: WorkerJob, hangMs: number, onSecond: () => void): Promise<Run
       else onSecond();
     }, SECOND_MS);
     worker.on('message', (result: RunResult) => stop(() => resolve(result)));
-    // Before the first run, it is not the fault of an input.
+    // Before the first run, no input can be the cause.
     worker.on('error', (error) => (numbers[AT.runs] === 0 ? stop(() => reject(error)) : fail(String(error))));
   });
 }

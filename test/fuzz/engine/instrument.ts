@@ -7,7 +7,7 @@ export interface Instrumented {
   /** The code. It expects a `Uint8Array` for the counters in the global variable {@link COUNTERS}. */
   readonly code: string;
   readonly branches: number;
-  /** Texts and large numbers from the code. Magic bytes, names of fields and limits are among them. */
+  /** Strings and large numbers from the code, including magic bytes, field names and limits. */
   readonly words: readonly (string | number)[];
 }
 

@@ -103,7 +103,7 @@ function partOf(bytes: Uint8Array, at: number, length: number): Uint8Array {
   return bytes.subarray(at, at + length);
 }
 
-/** A text has one encoding here, and a number those of the formats that Flotilla uses. */
+/** A string has one encoding here; a number has one for each format that Flotilla uses. */
 function encodings(word: string | number): Uint8Array[] {
   if (typeof word === 'string') return [Buffer.from(word)];
   const double = Buffer.alloc(8);

@@ -55,7 +55,7 @@ export class Run {
     const random = new Prng(options.seed);
     const mutator = new Mutator(random, options.words, INPUT_BYTES_MAX);
     while (this.runs < options.runs) {
-      // Node.js frees some resources, such as those of zlib, only between two turns of the event loop.
+      // Node.js frees some resources, such as those of zlib, only between event-loop iterations.
       if (this.runs % RUNS_PER_TURN === 0) await setImmediate();
       const input = mutator.mutate(corpus.pick(random), corpus.pick(random));
       const fault = await this.try(input);
@@ -127,7 +127,7 @@ export class Run {
   }
 }
 
-/** The processor time of this process, because real time also passes while others run. To ask for it takes a while. */
+/** CPU time of this process, because wall time also passes while other processes run. Reading it is slow. */
 function busyMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1_000;

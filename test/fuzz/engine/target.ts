@@ -3,8 +3,8 @@ export interface FuzzTarget {
   /** Valid inputs, made by the encoders. */
   seeds(): Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
   /**
-   * Gives the input to the decoder. Throws if the decoder does anything else than it promises. `data` is at most
-   * {@link INPUT_BYTES_MAX} long.
+   * Gives the input to the decoder. Throws if the decoder violates its contract. `data` is at most {@link
+   * INPUT_BYTES_MAX} long.
    */
   fuzz(data: Buffer): void | Promise<void>;
 }

@@ -13,6 +13,6 @@ const job = workerData as WorkerJob;
 const counters = new Uint8Array(Math.ceil(job.branches / 4) * 4);
 Object.assign(globalThis, { [COUNTERS]: counters });
 const target = (await import(job.module)) as FuzzTarget;
-// Most inputs are refused with an error, and half of the time would go to their stacks.
+// Most inputs are rejected with an error, and capturing stack traces would take half of the time.
 Error.stackTraceLimit = 0;
 parentPort?.postMessage(await new Run(job, target, counters).start());

@@ -31,7 +31,7 @@ export function seeds(): Uint8Array[] {
   ];
 }
 
-/** A node takes the bytes for the message that is due, so each decoder gets all inputs. */
+/** A node decodes the bytes as whichever message it expects next, so each decoder gets all inputs. */
 export function fuzz(data: Buffer): void {
   const request = decodeExchangeRequest(data);
   if (typeof request !== 'string') deepStrictEqual(decodeExchangeRequest(encodeExchangeRequest(request)), request);

@@ -22,7 +22,7 @@ export function fuzz(data: Buffer): void {
   const receiver = sealer(2);
   const opened = receiver.open(data, SENT_MS);
   if (typeof opened === 'string') return;
-  // Without the key, nobody can make another datagram that opens.
+  // Without the key, nobody can forge a datagram that decrypts.
   deepStrictEqual(data, Buffer.from(valid));
   notStrictEqual(typeof receiver.open(data, SENT_MS), 'object', 'a datagram was accepted twice');
 }

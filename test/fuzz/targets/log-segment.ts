@@ -48,7 +48,7 @@ export function fuzz(data: Buffer): void {
   const log = decoded(['LOG_CORRUPT', 'DATA_DIR_FOREIGN', 'FORMAT_UNSUPPORTED'], () => recover(data));
   if (log === undefined) return;
   deepStrictEqual(report.hardState, log.stored.hardState);
-  // The entries have to be without gaps.
+  // The entries must be contiguous.
   const first = log.stored.entries[0]?.index ?? 0;
   for (const [at, { index }] of log.stored.entries.entries()) deepStrictEqual(index, first + at);
 }

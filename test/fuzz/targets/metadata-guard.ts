@@ -43,7 +43,7 @@ export function fuzz(data: Buffer): void {
   const admitted = decoded(['FORBIDDEN', 'KV_NOT_CAPABLE', 'KV_TOO_LARGE', 'KV_FULL'], () => {
     if ((choice & 2) === 0) return [guard.admit(bytes, user).request];
     guard.admitAll(bytes, user);
-    // The store refuses other lists.
+    // The store rejects other lists.
     return (countPuts(bytes) ?? Number.POSITIVE_INFINITY) <= LIMITS.kvSessionCommandsMax ? decodeByteList(bytes) : [];
   });
   for (const each of admitted ?? []) {

@@ -19,7 +19,7 @@ export function seeds(): Uint8Array[] {
   return [Buffer.concat(commands.flatMap((command) => [Buffer.of(command.length), command]))];
 }
 
-/** No command may throw, and a member that begins with a snapshot has to go on like the others. */
+/** No command may throw, and a member that starts from a snapshot must behave like the others. */
 export async function fuzz(data: Buffer): Promise<void> {
   const commands: Buffer[] = [];
   for (let at = 0; at < data.length && commands.length < COMMANDS_MAX; at += 1 + (data[at] ?? 0)) {

@@ -17,7 +17,7 @@ export function seeds(): Uint8Array[] {
   });
 }
 
-/** The input is a message that the kernel has joined. */
+/** The input is a batch of datagrams coalesced by UDP GRO. */
 export function fuzz(message: Buffer): void {
   let heldBytes = 0;
   let packetBytes = 0;

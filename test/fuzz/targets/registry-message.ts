@@ -10,7 +10,7 @@ import {
 import { decodeMessage, encodeMessage } from '../../../src/rpc/wire/message.js';
 import { decoded } from '../engine/decoded.js';
 
-/** What nodes tell each other about workers and about rights. */
+/** The messages that nodes exchange about workers and permissions. */
 const DECODERS: readonly ((message: unknown) => unknown)[] = [
   decodeWatchMessage,
   decodeLeaseReply,

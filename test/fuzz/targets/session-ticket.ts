@@ -11,7 +11,7 @@ export function seeds(): Uint8Array[] {
   return [encodeTicket({ key: '00ff', client, server }), Buffer.from(JSON.stringify({ version: 1, sessions }))];
 }
 
-/** The tickets of the transport in memory, and the file with those of QUIC. Their content is opaque to clients. */
+/** The tickets of the in-memory transport, and the file of QUIC tickets. Their content is opaque to clients. */
 export function fuzz(data: Buffer): void {
   const ticket = decodeTicket(data);
   if (ticket !== undefined) deepStrictEqual(decodeTicket(encodeTicket(ticket)), ticket);

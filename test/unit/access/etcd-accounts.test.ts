@@ -60,7 +60,7 @@ describe('access: the rules of etcd users', () => {
     );
   });
 
-  it('are written as keys and prefixes where that is exact, and otherwise in a form in which 0.2.0 finds no pattern', () => {
+  it('are stored as keys and prefixes where that is exact, and otherwise in a form that 0.2.0 does not read as a pattern', () => {
     const permissions = [
       { permType: 1, key: 'one', range_end: '' },
       { permType: 1, key: 'shop/', range_end: 'shop0' },

@@ -22,7 +22,7 @@ const rule = fc.record({
 const holder = fc.record({ role: fc.constantFrom('client' as const, 'worker' as const), id });
 
 describe('access: rules', () => {
-  it('reject a near miss, and say what was meant', () => {
+  it('reject a likely typo, and suggest the correction', () => {
     const meant = {
       'Read:a': '"read:a"',
       ' read:a ': '"read:a"',
@@ -51,7 +51,7 @@ describe('access: rules', () => {
     });
   });
 
-  it('give the same answer in any order, as long as each names somebody else', () => {
+  it('give the same result in any order, as long as each names a different subject', () => {
     const rules = fc.uniqueArray(rule, { selector: (each) => each.who, maxLength: 6 });
     fc.assert(
       fc.property(rules, holder, right, (all, one, parts) => {
@@ -61,7 +61,7 @@ describe('access: rules', () => {
     );
   });
 
-  it('apply one at a time: the one that names the id, or else the one with the longest beginning', () => {
+  it('apply one at a time: the exact id match, or else the longest matching prefix', () => {
     fc.assert(
       fc.property(fc.array(rule, { maxLength: 6 }), holder, (all, one) => {
         const name = `${one.role}:${one.id}`;
@@ -89,7 +89,7 @@ describe('access: rules', () => {
     expect(rules.ruleFor({ role: 'worker', id: 'anna', organizations: ['shop'] })).to.equal(undefined);
   });
 
-  it('give no right to all keys with a beginning unless each of them is given', () => {
+  it('grant no permission on a prefix unless all its keys are covered', () => {
     fc.assert(
       fc.property(right, fc.stringMatching(/^[ab/]{0,3}$/), fc.stringMatching(/^[ab/]{0,3}$/), (parts, start, rest) => {
         const granted = parts.join('');
@@ -112,7 +112,7 @@ describe('access: rules', () => {
     expect(may('director', 'd1', 'administer')).to.deep.equal([true]);
   });
 
-  it('are refused when they name nobody, a director, or an empty right', () => {
+  it('are rejected when they name no subject, a director, or an empty permission', () => {
     const reason = (name: string, ...rights: string[]): string | undefined => {
       try {
         checkRule({ who: name, rights });

@@ -14,7 +14,7 @@ describe('the definition of an actor type', () => {
     expect(() => defineActor('a', { put: unary() }, { resume: { put: () => 0 } })).to.throw(/not a server stream/);
   });
 
-  it('rejects wrong options by name', () => {
+  it('rejects invalid options by name', () => {
     expect(() => implementActor(defineService('a', {}) as never, valid as never)).to.throw(/the result of defineActor/);
     expect(() => implementActor(Type, undefined as never)).to.throw(/need state/);
     expect(() => implementActor(Type, { ...valid, handlers: {} as never })).to.throw(/no handler for get/);

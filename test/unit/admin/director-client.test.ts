@@ -14,8 +14,8 @@ function statsOf(id: string): NodeStats {
   return { id, role: 'worker', ...counts, calls: { control: IDLE, data: IDLE, bulk: IDLE } };
 }
 
-describe('asking all nodes for their statistics', () => {
-  it('returns the answers, and an error for each node that does not answer or answers nonsense', async () => {
+describe('collecting statistics from all nodes', () => {
+  it('returns the replies, and an error for each node that does not reply or sends an invalid reply', async () => {
     let members = ['w1', 'w2', 'w3', 'w4'].map((id, index) => ({ id, address: `127.0.0.1:${5_000 + index}` }));
     members[3] = { id: 'w4', address: 'unknown' };
     const channels: FakeChannel[] = [];

@@ -5,7 +5,7 @@ import { cutPairs, problemsOfNodes } from '../../../src/admin/verdict.js';
 const WALL_MS = 1_000_000_000;
 type Paths = Readonly<Record<string, number>>;
 
-/** @param missed how many probes in a row each other node has not answered */
+/** @param missed how many consecutive probes each other node has missed */
 function report(id: string, missed: Paths, more: { lateMs?: number; certificateNotAfterMs?: number } = {}): NodeReport {
   const { lateMs = 0, certificateNotAfterMs } = more;
   const paths = Object.entries(missed).map(([to, count]) => ({ to, missed: count }));
@@ -14,7 +14,7 @@ function report(id: string, missed: Paths, more: { lateMs?: number; certificateN
   return { member: { id, role }, activity: { paths, certificateNotAfterMs, stats } } as unknown as NodeReport;
 }
 
-describe('what the nodes tell about themselves', () => {
+describe('problems that nodes report', () => {
   const problems = (...reports: NodeReport[]): string[] => problemsOfNodes(reports, WALL_MS).map(({ what }) => what);
 
   it('shows a link that is cut, if other nodes reach both ends', () => {
@@ -23,14 +23,14 @@ describe('what the nodes tell about themselves', () => {
     expect(problems(...cut)).to.deep.equal(['no datagrams pass between d2 and d3, though other nodes reach them']);
   });
 
-  it('does not take a lost datagram or a dead node for a cut link', () => {
+  it('does not mistake a lost datagram or a dead node for a cut link', () => {
     const lost = [report('d1', { d2: 0, d3: 0 }), report('d2', { d1: 0, d3: 1 }), report('d3', { d1: 0, d2: 1 })];
     expect(problems(...lost)).to.deep.equal([]);
     const dead = [report('d1', { d2: 0, d3: 9 }), report('d2', { d1: 0, d3: 9 }), report('d3', { d1: 9, d2: 9 })];
     expect(problems(...dead)).to.deep.equal([]);
   });
 
-  it('names a starved node, and a certificate that ends', () => {
+  it('names a CPU-starved node, and an expiring certificate', () => {
     expect(problems(report('w1', {}, { lateMs: 1_200 }))).to.deep.equal([
       'worker w1 is starved of CPU: its event loop runs up to 1.2 s late',
     ]);

@@ -27,7 +27,7 @@ function verdict(answering: Survey['answering'], members: readonly ClusterMember
 describe('the verdict of flotilla status', () => {
   const well = IDS.map((id) => director(id, group(id === 'd1' ? { role: 'leader' } : {})));
 
-  it('is one line when the cluster is well', () => {
+  it('is one line when the cluster is healthy', () => {
     expect(verdict(well)).to.equal('WELL: 3 directors and 1 worker');
   });
 
@@ -61,14 +61,14 @@ describe('the verdict of flotilla status', () => {
     expect(verdict(well, [{ ...WORKER, state: 'draining' }])).to.match(/^DOWN: all workers are draining/);
   });
 
-  it('warns of a disk that is nearly full, which only who writes would notice', () => {
+  it('warns of a nearly full disk, which only writers would notice', () => {
     const [d1, d2] = well as [(typeof well)[0], (typeof well)[0]];
     const left = (freeBytes: number) => director('d3', group(), { disk: { freeBytes, sizeBytes: 2 ** 40 } });
     expect(verdict([d1, d2, left(2 ** 30)])).to.match(/^WELL/);
     expect(verdict([d1, d2, left(2 ** 28)])).to.match(/^DEGRADED: the disk of director d3 is nearly full: 256 MiB are/);
   });
 
-  it('says when the metadata is full at the leader, and warns before', () => {
+  it('reports when the metadata is full at the leader, and warns beforehand', () => {
     const [, d2, d3] = well as [(typeof well)[0], (typeof well)[0], (typeof well)[0]];
     const filled = (fullness: number) => {
       const metadata = { keys: 9, bytes: 9, memoryBytes: 9, fullness };
@@ -83,7 +83,7 @@ describe('the verdict of flotilla status', () => {
     );
   });
 
-  it('names methods that clients miss, and workers whose certificates have expired', () => {
+  it('names methods that clients call and no worker serves, and workers whose certificates have expired', () => {
     const [d1, d2] = well as [(typeof well)[0], (typeof well)[0]];
     const d3 = director('d3', group(), { missing: [{ method: 'text.count', calls: 3 }], expiredWorkers: ['w2'] });
     expect(verdict([d1, d2, d3])).to.equal(
@@ -106,7 +106,7 @@ describe('the verdict of flotilla status', () => {
     expect(verdict([d1, d2, expired])).to.match(/^DEGRADED: the certificate of worker w2 has expired.*$/);
   });
 
-  it('says why a director cannot be asked', () => {
+  it('reports why a director cannot be queried', () => {
     const survey = { answering: well.slice(0, 2), silent: [] };
     const alive = { ...WORKER, id: 'd3', role: 'director', liveness: 'alive' } as const;
     const [cut] = problemsOf(survey, [WORKER, alive], WALL_MS);

@@ -17,7 +17,7 @@ describe('base: addresses', () => {
     expect(parseAddress(' director-1.example:0 ')).to.deep.equal({ host: 'director-1.example', port: 0 });
   });
 
-  it('refuses what is not HOST:PORT with ADDRESS_INVALID and repeats it', () => {
+  it('rejects anything but HOST:PORT with ADDRESS_INVALID, and quotes the input', () => {
     const bad = [
       '',
       '127.0.0.1',
@@ -38,7 +38,7 @@ describe('base: addresses', () => {
     }
   });
 
-  it('reads lists and refuses an empty one', () => {
+  it('reads lists and rejects an empty one', () => {
     expect(parseAddresses('a:1,[::1]:2, b:3')).to.deep.equal([
       { host: 'a', port: 1 },
       { host: '::1', port: 2 },
@@ -52,7 +52,7 @@ describe('base: addresses', () => {
       .with.property('code', 'ADDRESS_INVALID');
   });
 
-  it('writes what it reads', () => {
+  it('formats what it parses', () => {
     const host = fc.oneof(fc.ipV4(), fc.ipV6(), fc.domain());
     fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65_535 }), (name, port) => {
@@ -76,7 +76,7 @@ describe('base: addresses', () => {
     );
   });
 
-  it('knows the loopback addresses of both families', () => {
+  it('recognises the loopback addresses of both families', () => {
     for (const host of ['127.0.0.1', '127.8.9.10', '::1', '::ffff:127.0.0.1', 'localhost']) {
       expect(isLoopback(host), host).to.equal(true);
     }
@@ -86,7 +86,7 @@ describe('base: addresses', () => {
 });
 
 describe('isPrivateAddress', () => {
-  it('knows the ranges that the internet does not route', () => {
+  it('recognises the ranges that the internet does not route', () => {
     const inside = '10.0.0.1 172.16.0.1 172.31.9.9 192.168.1.1 100.64.0.1 100.127.0.1 169.254.1.1 127.0.0.1 ::1';
     const outside = '11.0.0.1 101.0.0.1 172.15.0.1 172.32.0.1 192.169.1.1 100.63.0.1 100.128.0.1 2001:db8::1 fd::1';
     const more = {

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { FixedQueue } from '../../../src/base/index.js';
 
 describe('base: fixed queue', () => {
-  it('gives items in the order they came, over many blocks', () => {
+  it('returns items in FIFO order across many blocks', () => {
     const queue = new FixedQueue<number>();
     for (let i = 0; i < 1_000; i += 1) queue.push(i);
     expect(queue.length).to.equal(1_000);

@@ -2,7 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect } from 'chai';
 import { deferred, forEachConcurrently } from '../../../src/base/index.js';
 
-/** Work that ends when the test says so. */
+/** Work that the test completes. */
 function begin(items: number, concurrencyMax: number) {
   const begun: ReturnType<typeof deferred<void>>[] = [];
   const all = forEachConcurrently(
@@ -19,7 +19,7 @@ function begin(items: number, concurrencyMax: number) {
 }
 
 describe('forEachConcurrently', () => {
-  it('does as much at the same time as it may, and begins with the next item when one is done', async () => {
+  it('runs up to the concurrency limit, and starts the next item when one finishes', async () => {
     const { all, begun } = begin(5, 2);
     for (let done = 0; done < 5; done += 1) {
       expect(begun.length).to.equal(Math.min(5, done + 2));
@@ -29,7 +29,7 @@ describe('forEachConcurrently', () => {
     await all;
   });
 
-  it('begins with nothing after an error, and rejects with it when everything has ended', async () => {
+  it('starts nothing after an error, and rejects with it once all running work has ended', async () => {
     const { all, begun } = begin(5, 2);
     let outcome: string | undefined;
     const settled = all.catch((error: Error) => {

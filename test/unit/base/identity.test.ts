@@ -29,7 +29,7 @@ describe('base: identities', () => {
     }
   });
 
-  it('refuses other node ids and unknown roles with ID_INVALID', () => {
+  it('rejects other node ids and unknown roles with ID_INVALID', () => {
     for (const text of ['', '.a', '-a', '_a', 'a b', 'a/b', 'ä', 'x'.repeat(65), 'a\n']) {
       expect(() => nodeId(text), JSON.stringify(text))
         .to.throw(FlotillaError)
@@ -48,7 +48,7 @@ describe('base: identities', () => {
     expect(identityUri('worker', nodeId('w1'))).to.equal('flotilla://worker/w1');
   });
 
-  it('takes no URI that is not exactly one of its own', () => {
+  it('accepts only exact identity URIs', () => {
     const bad = [
       '',
       'flotilla://worker/',
@@ -65,7 +65,7 @@ describe('base: identities', () => {
     fc.assert(fc.property(fc.webUrl(), (uri) => parseIdentityUri(uri) === undefined));
   });
 
-  it('gives every role a server name of its own', () => {
+  it('gives every role a distinct server name', () => {
     expect(new Set(NODE_ROLES.map(serverNameOf)).size).to.equal(NODE_ROLES.length);
     expect(serverNameOf('director')).to.equal('director.flotilla.internal');
   });

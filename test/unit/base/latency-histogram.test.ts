@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { LatencyHistogram } from '../../../src/base/index.js';
 import { ClassLatency } from '../../../src/rpc/index.js';
 
-/** From a microsecond's fraction to above an hour, evenly over the powers of two. */
+/** From a fraction of a microsecond to over an hour, spread evenly over the powers of two. */
 const latency = fc.double({ min: -12, max: 22, noNaN: true }).map((exponent) => 2 ** exponent);
 const latencies = fc.array(latency, { minLength: 1, maxLength: 300 });
 
@@ -14,7 +14,7 @@ function histogramOf(samples: readonly number[]): LatencyHistogram {
 }
 
 describe('base: latency histogram', () => {
-  it('records several equal samples at once', () => {
+  it('records several equal samples in one call', () => {
     const histogram = new LatencyHistogram();
     histogram.record(2, 5);
     expect([histogram.count, histogram.sumMs]).to.deep.equal([5, 10]);
@@ -31,7 +31,7 @@ describe('base: latency histogram', () => {
     );
   });
 
-  it('holds that error at both edges of every bucket', () => {
+  it('keeps that error bound at both edges of every bucket', () => {
     for (let us = 4; us < 2 ** 32; us *= 2) {
       for (const edge of [us, us * 1.25, us * 1.5, us * 1.75, us * 2 - 1]) {
         expect(histogramOf([edge / 1_000]).percentile(50) / (edge / 1_000)).to.be.within(0.874_999, 1.125_001);
@@ -50,7 +50,7 @@ describe('base: latency histogram', () => {
     );
   });
 
-  it('is what came since when an earlier state is taken away', () => {
+  it('contains only the newer samples after an earlier state is subtracted', () => {
     fc.assert(
       fc.property(latencies, latencies, (before, since) => {
         const now = histogramOf([...before, ...since]);
@@ -60,7 +60,7 @@ describe('base: latency histogram', () => {
     );
   });
 
-  it('says 0 without samples, and takes what is no latency as 0 or as the longest', () => {
+  it('returns 0 without samples, and clamps invalid latencies to 0 or the maximum', () => {
     expect(new LatencyHistogram().snapshot()).to.deep.equal({ count: 0, p50Ms: 0, p99Ms: 0 });
     const odd = histogramOf([Number.NaN, -5, 0]);
     expect(odd.percentile(100)).to.equal(0.000_5);

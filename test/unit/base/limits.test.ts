@@ -13,7 +13,7 @@ describe('base: limits', () => {
     }
   });
 
-  it('are refused with the rule that does not hold', () => {
+  it('are rejected with the violated rule', () => {
     const contradictions: [Partial<Record<keyof typeof LIMITS, number>>, RegExp][] = [
       [{ laneFrameBytesMax: LIMITS.messageBytesDefault }, /laneFrameBytesMax < messageBytesDefault/],
       [{ messageBytesDefault: LIMITS.messageBytesMax + 1 }, /messageBytesDefault <= messageBytesMax/],

@@ -10,7 +10,7 @@ describe('linked signals', () => {
     expect(linkSignals(first.signal, second.signal).signal.reason, 'a source that was aborted before').to.equal('why');
   });
 
-  it('are aborted no more once they are unlinked, while others are', () => {
+  it('are not aborted once unlinked, while the others are', () => {
     const source = new AbortController();
     const [left, kept] = [linkSignals(source.signal), linkSignals(source.signal)];
     left.unlink();
@@ -19,7 +19,7 @@ describe('linked signals', () => {
     expect([left.signal.aborted, kept.signal.aborted]).to.deep.equal([false, true]);
   });
 
-  it('share one listener at each source, which goes with the last of them', () => {
+  it('share one listener per source, which is removed with the last of them', () => {
     const { signal } = new AbortController();
     let listeners = 0;
     const { addEventListener, removeEventListener } = signal;

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Quota } from '../../../src/base/quota.js';
 
 describe('a quota', () => {
-  it('leaves places for others, however many one user wants', () => {
+  it('leaves slots for others, however many one user requests', () => {
     const quota = new Quota(100);
     const take = (user: string): number => {
       let taken = 0;

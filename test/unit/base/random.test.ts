@@ -20,7 +20,7 @@ describe('base: seeded generator', () => {
     expect(draw(new Prng(42), 3)).to.deep.equal(FIRST_OF_42);
   });
 
-  it('gives other numbers for neighbouring seeds', () => {
+  it('gives different numbers for neighbouring seeds', () => {
     const firsts = new Set(Array.from({ length: 10_000 }, (_, seed) => new Prng(seed).next()));
     expect(firsts.size).to.be.above(9_990);
   });
@@ -37,7 +37,7 @@ describe('base: seeded generator', () => {
     expect(new Prng(1).int(2 ** 53)).to.be.below(2 ** 53);
   });
 
-  it('refuses a bound that is not a whole positive number', () => {
+  it('rejects a bound that is not a whole positive number', () => {
     for (const bound of [0, -1, 1.5, Number.NaN, 2 ** 54]) expect(() => new Prng(1).int(bound)).to.throw(/whole bound/);
   });
 
@@ -61,7 +61,7 @@ describe('base: seeded generator', () => {
     expect(sum / 10_000).to.be.within(0.48, 0.52);
   });
 
-  it('takes a chance of 0 never and of 1 always', () => {
+  it('treats a probability of 0 as never and 1 as always', () => {
     const prng = new Prng('chance');
     for (let i = 0; i < 100; i += 1) {
       expect(prng.chance(0)).to.equal(false);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Attempts, REASONS, RPC_REASONS, RpcError, type RpcReason, retryTransient } from '../../../src/base/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
-/** How often something is tried that fails once for a reason, and what comes of it. */
+/** The number of attempts and the outcome for work that fails once with the given reason. */
 async function attempts(reason: RpcReason): Promise<number> {
   const clock = new SimulatedClock();
   let count = 0;
@@ -16,20 +16,20 @@ async function attempts(reason: RpcReason): Promise<number> {
 }
 
 describe('retryTransient: work that fails', () => {
-  it('is tried again exactly when its cause is transient', async () => {
+  it('is retried exactly when its cause is transient', async () => {
     for (const reason of Object.keys(RPC_REASONS) as RpcReason[]) {
       const { retryable, passing } = REASONS[reason];
       expect(await attempts(reason), reason).to.equal(retryable && passing !== 'no' ? 2 : 1);
     }
   });
 
-  it('is tried again when the leader is full, drains or has too many bytes in flight', async () => {
+  it('is retried when the leader is full, drains or has too many bytes in flight', async () => {
     for (const reason of ['OVERLOADED', 'DRAINING', 'PROPOSALS_FULL'] as const) {
       expect(await attempts(reason), reason).to.equal(2);
     }
   });
 
-  it('ends with its last error when the time is over', async () => {
+  it('fails with its last error on timeout', async () => {
     const clock = new SimulatedClock();
     let count = 0;
     const result = retryTransient(clock, clock.nowMs() + 350, async () => {

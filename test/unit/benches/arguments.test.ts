@@ -3,7 +3,7 @@ import { parseBenchArguments, UsageError, usage } from '../../../benches/harness
 
 const SUITES = { rpc: { cases: ['a', 'b', 'c'], systems: ['x', 'y'] }, memory: { cases: [], systems: ['x'] } };
 
-describe('the command line of the benches', () => {
+describe('the benchmark command line', () => {
   it('has defaults for everything but the suite', () => {
     expect(parseBenchArguments(['rpc'], SUITES)).to.deep.equal({
       suite: 'rpc',
@@ -28,13 +28,13 @@ describe('the command line of the benches', () => {
     });
   });
 
-  it('takes cases and systems repeated or separated by commas', () => {
+  it('accepts cases and systems repeated or separated by commas', () => {
     const options = parseBenchArguments(['rpc', '--case', 'a,c', '--case', 'b', '--system=y'], SUITES);
     expect(options?.cases).to.deep.equal(['a', 'c', 'b']);
     expect(options?.systems).to.deep.equal(['y']);
   });
 
-  it('takes another name of a system', () => {
+  it('accepts an alias for a system', () => {
     const suites = { rpc: { ...SUITES.rpc, aliases: { z: 'x' } } };
     expect(parseBenchArguments(['rpc', '--system', 'z,y'], suites)?.systems).to.deep.equal(['x', 'y']);
   });

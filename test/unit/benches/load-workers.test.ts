@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { LatencyRecorder } from '../../../benches/harness/latency.js';
 import { loadWorkers } from '../../../benches/systems/flotilla/load-workers.js';
 
-describe('the processor time of workers in a bench', () => {
+describe('the CPU time of workers in a benchmark', () => {
   it('does not include the warm-up', async () => {
     let usedUs = 0;
     const request = async <Result>(_method: string, _job?: unknown, onEvent?: (event: string) => void) => {

@@ -12,7 +12,7 @@ describe('the load generator', () => {
     expect(schedule.next(55)).to.equal(55);
   });
 
-  it('a closed loop never has more calls outstanding than its concurrency', async () => {
+  it('a closed loop never has more in-flight calls than its concurrency', async () => {
     let outstanding = 0;
     let outstandingMax = 0;
     const call = async () => {

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { slopePerMillion } from '../../../benches/suites/memory.js';
 
-describe('the growth of memory over calls', () => {
-  it('is the slope of the best line, in MB per million calls', () => {
+describe('memory growth over calls', () => {
+  it('is the slope of the best-fit line, in MB per million calls', () => {
     const samples = [1, 2, 3, 4].map((millions) => ({ calls: millions * 1e6, rssMb: 50 + 3 * millions }));
     expect(slopePerMillion(samples)).to.be.closeTo(3, 1e-9);
   });

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { drawPlot } from '../../../benches/harness/plot.js';
 
-describe('the plot of a bench', () => {
+describe('benchmark plots', () => {
   const row = (system: string, metric: string, value: number) => ({
     suite: 'rpc',
     case: 'echo',

@@ -1,8 +1,8 @@
 import { expect } from 'chai';
 import { timeByFunction } from '../../../benches/harness/profile.js';
 
-describe('benches: processor profiles', () => {
-  it('are summed by function without idle time, longest first, with the paths of the repository', () => {
+describe('benchmarks: CPU profiles', () => {
+  it('are summed by function without idle time, longest first, with repository-relative paths', () => {
     const url = 'file:///somewhere/dist/src/transport/quic/endpoint.js';
     const profile = {
       nodes: [

@@ -4,7 +4,7 @@ import { KEY_COUNT, keySequence, textOf, VALUE } from '../../../benches/systems/
 import { share } from '../../../benches/systems/raft/tested-system.js';
 
 describe('the raft suite', () => {
-  it('uses 8-byte keys, each once before any comes again, and 256-byte values', () => {
+  it('uses 8-byte keys, each once before any repeats, and 256-byte values', () => {
     const key = keySequence(2);
     const seen = new Set(Array.from({ length: KEY_COUNT }, key));
     expect(seen.size).to.equal(KEY_COUNT);
@@ -13,7 +13,7 @@ describe('the raft suite', () => {
     expect(VALUE).to.have.length(256);
   });
 
-  it('shares the concurrency out over the client processes without losing any', () => {
+  it('divides the concurrency among the client processes without losing any', () => {
     expect([0, 1, 2].map((at) => share(512, 3, at))).to.deep.equal([171, 171, 170]);
     expect([0, 1, 2].map((at) => share(64, 3, at))).to.deep.equal([22, 21, 21]);
     expect(share(1, 1, 0)).to.equal(1);

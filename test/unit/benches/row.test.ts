@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import fc from 'fast-check';
 import { findValue, median, medianRows } from '../../../benches/harness/row.js';
 
-describe('bench rows', () => {
+describe('benchmark rows', () => {
   it('the median is the middle value, and the mean of the middle two of an even count', () => {
     expect(median([9, 1, 5])).to.equal(5);
     expect(median([4, 1, 3, 2])).to.equal(2.5);

@@ -1,7 +1,7 @@
 import { expect } from 'chai';
 import { rowsOfStarts } from '../../../benches/harness/starts.js';
 
-describe('benches: several starts', () => {
+describe('benchmarks: several starts', () => {
   const row = (metric: string, value: number) => ({ suite: 's', case: 'c', system: 'x', metric, value, unit: '' });
 
   it('give the median of each figure, and the rate of each start', () => {

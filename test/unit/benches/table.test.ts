@@ -11,7 +11,7 @@ const ROWS: readonly Row[] = [
   row('c2', 'ours', 'rps', 50, 'calls/s'),
 ];
 
-describe('the table of a bench', () => {
+describe('the benchmark table', () => {
   it('has our system first and the ratio to each peer last', () => {
     expect(renderTable(ROWS, 'ours').split('\n')).to.deep.equal([
       'case  metric  unit      ours   peer  / peer',
@@ -38,7 +38,7 @@ describe('the table of a bench', () => {
   });
 });
 
-describe('the goals of a bench', () => {
+describe('benchmark goals', () => {
   it('compare a value with its bound, or a ratio with a peer in the same case', () => {
     const outcomes = checkGoals(
       [

@@ -14,7 +14,7 @@ describe('deny list', () => {
     expect(parseDenyList(`# head\n\n${a} # stolen\r\n  ${colons}\n${a}\n`)).to.deep.equal([a, b]);
   });
 
-  it('refuses a line it cannot read, with file and line, rather than admitting somebody', () => {
+  it('rejects a line it cannot read, with file and line, rather than admitting somebody', () => {
     expect(() => parseDenyList(`# head\n${a}\n${a}0\n`, 'certs/denied.txt'))
       .to.throw(/^certs\/denied\.txt:3: /)
       .with.property('code', 'CERT_INVALID');
@@ -45,14 +45,14 @@ describe('deny list', () => {
     expect(readFileSync(join(dir, 'denied.txt'), 'utf8')).to.equal(`# head\r\n${b} # lost\r\n`);
   });
 
-  it('completes a last line that has no end before adding to it', () => {
+  it('terminates an unterminated last line before appending', () => {
     const dir = temporaryDirectory();
     writeFileSync(join(dir, 'denied.txt'), a);
     addToDenyList(dir, b);
     expect(readDenyList(dir)).to.deep.equal([a, b]);
   });
 
-  it('refuses what is no fingerprint', () => {
+  it('rejects an invalid fingerprint', () => {
     const dir = temporaryDirectory();
     expect(() => addToDenyList(dir, 'w1'))
       .to.throw(/"w1" is not a SHA-256/)

@@ -51,7 +51,7 @@ describe('DevelopmentCa', () => {
     expect(new X509Certificate(certPem).checkPrivateKey(key)).to.equal(true);
   });
 
-  it('backdates a certificate by minutes and ends it with the authority', async () => {
+  it('backdates a certificate by minutes, and makes it expire with the CA', async () => {
     const info = describeCertificate(
       new X509Certificate((await ca.issue({ role: 'worker', id: 'w1', days: 99_999 })).certPem),
     );
@@ -69,14 +69,14 @@ describe('DevelopmentCa', () => {
     expect(Date.parse(certificate.validTo)).to.equal(notAfter.getTime());
   });
 
-  it('gives every certificate another positive 16-byte serial', async () => {
+  it('gives every certificate a distinct positive 16-byte serial', async () => {
     const issued = await Promise.all(Array.from({ length: 20 }, () => ca.issue({ role: 'worker', id: 'w1' })));
     const serials = issued.map(({ certPem }) => new X509Certificate(certPem).serialNumber);
     expect(new Set(serials).size).to.equal(20);
     for (const serial of serials) expect(serial).to.match(/^[4-7][0-9A-F]{31}$/);
   });
 
-  it('refuses ids that are malformed or the authority’s, and hosts that are no name', async () => {
+  it('rejects malformed ids, the id of the CA, and invalid host names', async () => {
     expect(await codeOf(() => ca.issue({ role: 'worker', id: '../w1' }))).to.equal('ID_INVALID');
     expect(await codeOf(() => ca.issue({ role: 'worker', id: 'CA' }))).to.equal('ID_INVALID');
     for (const host of ['', 'a b', 'a..b', '-a', 'http://a', 'a,b', '1.2.3.4.5:x']) {
@@ -95,7 +95,7 @@ describe('DevelopmentCa', () => {
     if (process.platform !== 'win32') expect(statSync(join(dir, 'ca.key')).mode & 0o777).to.equal(0o600);
   });
 
-  it('certifies the key that is there when an earlier run stopped before the certificate', async () => {
+  it('certifies the existing key when a previous run stopped before writing the certificate', async () => {
     const dir = temporaryDirectory();
     const before = await DevelopmentCa.create({ dir });
     const issued = new X509Certificate((await before.issue({ role: 'worker', id: 'w1' })).certPem);
@@ -105,7 +105,7 @@ describe('DevelopmentCa', () => {
     expect(after.issued(issued)).to.equal(true);
   });
 
-  it('never makes a key beside the certificate of an authority that is somebody else’s', async () => {
+  it('never generates a key next to the certificate of an external CA', async () => {
     const dir = temporaryDirectory();
     await DevelopmentCa.create({ dir });
     rmSync(join(dir, 'ca.key'));

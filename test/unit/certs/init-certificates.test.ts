@@ -37,7 +37,7 @@ describe('initCertificates', () => {
     }
   });
 
-  it('makes five directors, eight workers and one client unless told otherwise', async () => {
+  it('creates five directors, eight workers and one client by default', async () => {
     const dir = temporaryDirectory();
     const files = Object.keys(await actions({ dir })).filter((name) => name.endsWith('.crt'));
     expect(files).to.deep.equal(
@@ -75,7 +75,7 @@ describe('initCertificates', () => {
     expect(await actions({ dir, ...few, hosts: hosts.toReversed(), renew: true })).to.include({ 'w1.crt': 'kept' });
   });
 
-  it('renews what is near its end on request, with the hosts it had', async () => {
+  it('renews expiring certificates on request, with the same hosts', async () => {
     const dir = temporaryDirectory();
     await initCertificates({ dir, ...few, days: 3, hosts: ['a.example'] });
     const noted = (await initCertificates({ dir, ...few })).find(({ file }) => file.endsWith('w1.crt'));
@@ -84,7 +84,7 @@ describe('initCertificates', () => {
     expect(readCertificate(join(dir, 'w1.crt')).dnsNames).to.include('a.example');
   });
 
-  it('says when the authority itself is near its end', async () => {
+  it('reports when the CA itself is about to expire', async () => {
     const dir = temporaryDirectory();
     await DevelopmentCa.create({ dir, days: 7 });
     const [authority] = await initCertificates({ dir, ...few });
@@ -118,7 +118,7 @@ describe('initCertificates', () => {
     expect(existsSync(dir)).to.equal(false);
   });
 
-  it('says so when the directory cannot be written', async () => {
+  it('reports an unwritable directory', async () => {
     const file = join(temporaryDirectory(), 'file');
     writeFileSync(file, '');
     await rejects(initCertificates({ dir: join(file, 'certs') }), /./, 'FILE_UNUSABLE');

@@ -54,7 +54,7 @@ describe('ensureNodeCertificate', () => {
     expect(readFileSync(join(dir, 'w1.key'), 'utf8')).to.equal(keyPem);
   });
 
-  it('says what to do when there is neither certificate nor authority key', async () => {
+  it('explains what to do when there is neither a certificate nor a CA key', async () => {
     rmSync(join(dir, 'ca.key'));
     await rejects(
       ensureNodeCertificate({ dir, role: 'worker', id: 'w1' }),
@@ -77,7 +77,7 @@ describe('ensureNodeCertificate', () => {
     await rejects(ensureNodeCertificate({ dir, role: 'worker', id: 'w2' }), /ca\.key cannot be read/, 'FILE_UNUSABLE');
   });
 
-  it('refuses the certificate of another role or id', async () => {
+  it('rejects the certificate of another role or id', async () => {
     put('n1', await ca.issue({ role: 'director', id: 'n1' }));
     put('n2', await ca.issue({ role: 'worker', id: 'other' }));
     await rejects(
@@ -92,7 +92,7 @@ describe('ensureNodeCertificate', () => {
     );
   });
 
-  it('refuses a key that is not the certificate’s', async () => {
+  it('rejects a key that is not the certificate’s', async () => {
     put('w1', await ca.issue({ role: 'worker', id: 'w1' }));
     writeFileSync(join(dir, 'w1.key'), (await ca.issue({ role: 'worker', id: 'w1' })).keyPem);
     await rejects(
@@ -102,7 +102,7 @@ describe('ensureNodeCertificate', () => {
     );
   });
 
-  it('refuses a certificate of another authority', async () => {
+  it('rejects a certificate of another authority', async () => {
     put('w1', await (await DevelopmentCa.ephemeral()).issue({ role: 'worker', id: 'w1' }));
     await rejects(
       ensureNodeCertificate({ dir, role: 'worker', id: 'w1' }),
@@ -111,7 +111,7 @@ describe('ensureNodeCertificate', () => {
     );
   });
 
-  it('accepts several authorities in ca.crt, as during a change of authority', async () => {
+  it('accepts several CAs in ca.crt, as during a CA rotation', async () => {
     const old = await DevelopmentCa.ephemeral();
     put('w1', await old.issue({ role: 'worker', id: 'w1' }));
     rmSync(join(dir, 'ca.key'));
@@ -119,7 +119,7 @@ describe('ensureNodeCertificate', () => {
     expect((await ensureNodeCertificate({ dir, role: 'worker', id: 'w1' })).keyFile).to.equal(join(dir, 'w1.key'));
   });
 
-  it('refuses an expired certificate that it cannot renew', async () => {
+  it('rejects an expired certificate that it cannot renew', async () => {
     put('w1', await ca.issue({ role: 'worker', id: 'w1', notAfter: new Date(Date.now() - DAY_MS) }));
     rmSync(join(dir, 'ca.key'));
     await rejects(
@@ -129,7 +129,7 @@ describe('ensureNodeCertificate', () => {
     );
   });
 
-  it('uses one near its end when the authority beside it cannot renew', async () => {
+  it('uses an expiring certificate when the local CA cannot renew it', async () => {
     const soon = new Date(Date.now() + DAY_MS);
     put('w1', await ca.issue({ role: 'worker', id: 'w1', notAfter: soon }));
     writeFileSync(join(dir, 'ca.key'), 'of another tool');
@@ -137,7 +137,7 @@ describe('ensureNodeCertificate', () => {
     expect(readCertificate(certFile).notAfterMs).to.be.below(soon.getTime() + 1);
   });
 
-  it('renews one near its end over the same key and with the same hosts and organizations', async () => {
+  it('renews an expiring certificate with the same key, hosts and organizations', async () => {
     const soon = new Date(Date.now() + DAY_MS);
     const names = { hosts: ['a.example', '::1'], organizations: ['shop'] };
     put('w1', await ca.issue({ role: 'worker', id: 'w1', ...names, notAfter: soon }));
@@ -153,7 +153,7 @@ describe('ensureNodeCertificate', () => {
 });
 
 describe('the certificate of a worker', () => {
-  it('is its own, or one that it shares with others when it has none and none can be issued', async () => {
+  it('is its own, or a shared one when it has none and none can be issued', async () => {
     const dir = temporaryDirectory();
     await initCertificates({ dir, directors: 0, workers: 1 });
     await ensureNodeCertificate({ dir, role: 'worker', id: 'thumbs' });

@@ -27,19 +27,19 @@ describe('readCertificate', () => {
     expect(info.authority).to.equal(false);
   });
 
-  it('takes no identity from a certificate that names two or none', async () => {
+  it('reads no identity from a certificate that names two or none', async () => {
     const one = nodeNames('worker', nodeId('w1'), []);
     expect(await identityOf(one)).to.deep.equal({ role: 'worker', id: 'w1' });
     expect(await identityOf([...one, ...nodeNames('director', nodeId('d1'), [])])).to.equal(undefined);
     expect(await identityOf([dnsName('worker.flotilla.internal')])).to.equal(undefined);
   });
 
-  it('takes no identity from inside another name (CVE-2021-44532)', async () => {
+  it('reads no identity from inside another name (CVE-2021-44532)', async () => {
     expect(await identityOf([dnsName('a, URI:flotilla://director/d1')])).to.equal(undefined);
     expect(await identityOf([dnsName('a", URI:flotilla://director/d1, DNS:"b')])).to.equal(undefined);
   });
 
-  it('tells a missing file from one that is no certificate', () => {
+  it('distinguishes a missing file from one that is not a certificate', () => {
     const dir = temporaryDirectory();
     expect(() => readCertificate(join(dir, 'w1.crt')))
       .to.throw(/run `flotilla certs init`/)

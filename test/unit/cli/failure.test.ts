@@ -3,7 +3,7 @@ import { CommandFailure, errorJson, errorLine, exitCodeOf, UsageError } from '..
 import { FlotillaError, RpcError } from '../../../src/index.js';
 
 describe('a failed command', () => {
-  it('ends with 1, or with 2 when what was typed cannot be', () => {
+  it('exits with 1, or with 2 on a usage error', () => {
     expect(exitCodeOf(RpcError.of('NO_WORKER', 'x'))).to.equal(1);
     expect(exitCodeOf(new FlotillaError('CERT_MISSING', 'x'))).to.equal(1);
     expect(exitCodeOf(new CommandFailure('x'))).to.equal(1);
@@ -13,7 +13,7 @@ describe('a failed command', () => {
     expect(exitCodeOf(new FlotillaError('FILTER_INVALID', 'x'))).to.equal(2);
   });
 
-  it('says why on one line', () => {
+  it('prints the cause on one line', () => {
     expect(errorLine(RpcError.of('NO_WORKER', 'no worker\n  serves a.b'))).to.equal(
       'flotilla: UNAVAILABLE (NO_WORKER): no worker serves a.b; see `flotilla members`',
     );
@@ -26,7 +26,7 @@ describe('a failed command', () => {
     expect(errorLine(undefined)).to.equal('flotilla: undefined');
   });
 
-  it('says the same as JSON', () => {
+  it('prints the same as JSON', () => {
     expect(errorJson(RpcError.of('INPUT_INVALID', 'bad', { details: { at: 1 } }))).to.deep.equal({
       error: {
         code: 'INVALID_ARGUMENT',

@@ -16,7 +16,7 @@ function commandsOf(parent: Command, prefix = ''): [name: string, command: Comma
   });
 }
 
-/** What commander says to a command line that it refuses. */
+/** Commander's output for a command line that it rejects. */
 async function refusal(...args: string[]): Promise<CommanderError> {
   try {
     await createProgram(unused).parseAsync(args, { from: 'user' });
@@ -27,7 +27,7 @@ async function refusal(...args: string[]): Promise<CommanderError> {
   throw new Error(`accepted: ${args.join(' ')}`);
 }
 
-/** How a command fails that commander accepts. */
+/** The failure of a command that commander accepts. */
 async function failure(...args: string[]): Promise<Error> {
   try {
     await createProgram(unused).parseAsync(args, { from: 'user' });
@@ -40,7 +40,7 @@ async function failure(...args: string[]): Promise<Error> {
 describe('the command line', () => {
   const commands = commandsOf(createProgram(unused));
 
-  it('has the commands that work now, and no others', () => {
+  it('has exactly the expected commands', () => {
     expect(commands.map(([name]) => name)).to.deep.equal([
       'certs init',
       'certs show',
@@ -86,7 +86,7 @@ describe('the command line', () => {
   });
 
   for (const [name, command] of commands) {
-    it(`gives every flag of ${name} a description with its default, unless it must be given`, () => {
+    it(`gives every flag of ${name} a description with its default, unless it is required`, () => {
       const lines = command.helpInformation().replaceAll(/\s+/g, ' ');
       for (const option of command.options) {
         if (option.hidden || option.mandatory) continue;
@@ -99,12 +99,12 @@ describe('the command line', () => {
       for (const option of command.options) expect(option.description, option.flags).to.not.equal('');
     });
 
-    it(`takes --certs at ${name}`, () => {
+    it(`accepts --certs at ${name}`, () => {
       expect(command.options.map((option) => option.long)).to.include('--certs');
     });
   }
 
-  it('takes --connect and --json where a cluster is asked', () => {
+  it('accepts --connect and --json in commands that query a cluster', () => {
     for (const [name, command] of commands) {
       const flags = command.options.map((option) => option.long);
       const asks =
@@ -116,7 +116,7 @@ describe('the command line', () => {
     }
   });
 
-  it('refuses with exit code 2, naming the flag, its value and what is allowed', async () => {
+  it('rejects with exit code 2, naming the flag, its value and what is allowed', async () => {
     const error = await refusal('loadtest', '--concurrency', '0');
     expect(exitCodeOf(error)).to.equal(2);
     expect(error.message).to.include("'--concurrency <N>' argument '0'").and.include('an integer from 1 to 100000');
@@ -156,7 +156,7 @@ describe('the command line', () => {
     }
   });
 
-  it('refuses flags that contradict each other, and says which', async () => {
+  it('rejects conflicting flags, and names them', async () => {
     const director = ['director', '--id', 'd1', '--listen', '127.0.0.1:0', '--certs', 'nowhere'];
     const peers = ['--peers', 'd1=127.0.0.1:1,d2=127.0.0.1:2'];
     for (const [args, text] of [

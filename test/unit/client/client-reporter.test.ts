@@ -27,7 +27,7 @@ describe('the report of a client about failures that only it sees', () => {
     expect(sent).to.have.length(2);
   });
 
-  it('is sent at once when the client closes after a failed call', async () => {
+  it('is sent immediately when the client closes after a failed call', async () => {
     const sent: unknown[] = [];
     const unary = (_method: unknown, report: unknown): Promise<unknown> => Promise.resolve(sent.push(report));
     const director = { unary } as unknown as NodeChannel;

@@ -34,7 +34,7 @@ export interface FakeCall {
   readonly settle: Settle;
 }
 
-/** A channel whose calls a test settles. Pings are answered at once unless it is `silent`. */
+/** A channel whose calls a test settles. Pings are answered immediately unless it is `silent`. */
 export class FakeChannel implements NodeChannel {
   readonly target: ChannelTarget;
   readonly calls: FakeCall[] = [];
@@ -53,7 +53,7 @@ export class FakeChannel implements NodeChannel {
   stream: (inputs: Inputs, options?: CallOptions) => AsyncIterable<unknown> = async function* (inputs) {
     yield* inputs;
   };
-  /** Settles calls by itself when set. */
+  /** If set, settles calls automatically. */
   auto: ((call: FakeCall) => void) | undefined;
   private readonly listeners = new Set<(state: NodeChannelState) => void>();
   private onIdle: () => void = () => undefined;
@@ -130,7 +130,7 @@ export class FakeChannel implements NodeChannel {
     if (this.calls.length === 0) this.onIdle();
   }
 
-  /** The connection breaks: everything in progress is lost. */
+  /** The connection breaks: all in-flight calls are lost. */
   lose(): void {
     this.setState('unavailable');
     for (const call of this.calls.splice(0)) call.settle.reject(RpcError.of('CONNECTION_LOST', 'fake loss'));
@@ -168,7 +168,7 @@ export class FakeCluster {
   readonly table: WorkerTable;
   /** It watches once a test starts it. */
   readonly watcher: RegistryWatcher;
-  /** The present channel of each worker. */
+  /** The current channel of each worker. */
   readonly channels = new Map<string, FakeChannel>();
   /** Every channel ever opened. */
   readonly everyChannel: FakeChannel[] = [];
@@ -249,7 +249,7 @@ export class FakeCluster {
     return channel;
   }
 
-  /** The worker that holds the only call in progress. */
+  /** The worker that has the only in-flight call. */
   holder(): FakeChannel {
     const holders = [...this.channels.values()].filter((channel) => channel.calls.length > 0);
     if (holders.length !== 1) throw new Error(`${holders.length} workers hold calls`);

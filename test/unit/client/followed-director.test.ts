@@ -19,9 +19,9 @@ class Followed {
   readonly cluster: FakeCluster;
   /** One per director, in the order in which the client went to them. */
   readonly directors: FakeChannel[] = [];
-  /** The directors refuse the watch from now on. */
+  /** The directors reject the watch from now on. */
   hasNoLeader: boolean;
-  /** Ends the present watch. */
+  /** Ends the current watch. */
   private end = (): void => undefined;
 
   constructor(hasNoLeader = false) {
@@ -50,7 +50,7 @@ class Followed {
     await this.until(() => this.cluster.watcher.isConnected);
   }
 
-  /** The present director sends the client elsewhere. */
+  /** The current director redirects the client. */
   async leave(): Promise<void> {
     const { watcher } = this.cluster;
     this.end();
@@ -89,7 +89,7 @@ describe('calls to the director that a client follows', () => {
     await followed.cluster.client.close();
   });
 
-  it('fail with CLOSED when the client is closed, in progress or waiting', async () => {
+  it('fail with CLOSED when the client is closed, whether in flight or waiting', async () => {
     const followed = new Followed();
     await followed.untilFed();
     const { admin } = followed.cluster.client;
@@ -140,7 +140,7 @@ describe('calls to the director that a client follows', () => {
     await client.close();
   });
 
-  it('are retried only when they certainly were not executed', async () => {
+  it('are retried only when they definitely were not executed', async () => {
     const followed = new Followed();
     await followed.untilFed();
     const { clock, client } = followed.cluster;

@@ -71,7 +71,7 @@ class FakeServer {
   }
 }
 
-/** Reads a stream until it ends, or, at the test's word, leaves it. */
+/** Reads a stream until it ends, or abandons it when the test decides to. */
 class Reader {
   private readonly iterator: AsyncIterator<unknown>;
   readonly done: Promise<void>;
@@ -193,7 +193,7 @@ describe('the calls counted at each worker', () => {
   });
 });
 
-/** Everything that promises still have to do is done by then. */
+/** All pending promise callbacks have run by then. */
 function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

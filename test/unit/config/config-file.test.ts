@@ -26,13 +26,13 @@ describe('loadConfigFile', () => {
       .with.property('code', 'OPTION_INVALID');
   });
 
-  it('says that a value with a unit needs quotes', () => {
+  it('explains that a value with a unit needs quotes', () => {
     for (const value of ['8MB', '1m30s']) {
       expect(() => parseConfig(`[rpc]\r\ntimeout_ms = ${value}\r\n`, 'a.toml')).to.throw(`needs quotes: "${value}"`);
     }
   });
 
-  it('says so when the file cannot be read', () => {
+  it('reports an unreadable file', () => {
     expect(() => loadConfigFile(join(dir, 'none.toml')))
       .to.throw(/none\.toml cannot be read \(ENOENT\)$/)
       .with.property('code', 'FILE_UNUSABLE');
@@ -68,7 +68,7 @@ describe('parseConfig', () => {
     return 'no error';
   }
 
-  it('gives options that parseOptions takes', () => {
+  it('returns options that parseOptions accepts', () => {
     const text = `
       preset = "wan"          # a comment
       rpc.timeout_ms = "5s"
@@ -98,7 +98,7 @@ describe('parseConfig', () => {
     expect(errorOf('[rpc]\r\nlanes = 0\r\n')).to.match(/^f\.toml:2: option rpc\.lanes is 0/);
   });
 
-  it('does not take text inside a multi-line string for a key', () => {
+  it('does not mistake text inside a multi-line string for a key', () => {
     const text = '[balancing]\nzone = """\n[rpc]\nlanes = 1\n"""\n[rpc]\nlanes = 0\n';
     expect(errorOf(text)).to.match(/f\.toml:7: option rpc\.lanes is 0/);
   });
@@ -127,7 +127,7 @@ describe('parseConfig', () => {
     expect(({} as { polluted?: unknown }).polluted).to.equal(undefined);
   });
 
-  it('refuses presets there are none of', () => {
+  it('rejects unknown presets', () => {
     expect(errorOf('\npreset = "moon"')).to.equal(
       'f.toml:2: option preset is "moon"; allowed: local, lan, cloud, wan, development',
     );

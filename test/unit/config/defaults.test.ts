@@ -13,7 +13,7 @@ import { ROLE_OPTIONS } from '../../../src/config/role-options.js';
 import { groupOptions, peerNetworkOptions } from '../../../src/director/groups/options.js';
 import { readProjectFile } from '../project/project-root.js';
 
-describe('the documented default of an option is what reaches the part that it is about', () => {
+describe('the documented default of an option reaches the component that uses it', () => {
   it('transport', () => {
     const { main, bulk } = endpointSettings(parseOptions());
     expectDefaults('transport', main);
@@ -97,7 +97,7 @@ describe('the default of a role’s own option', () => {
   });
 });
 
-/** @param elsewhere options of the group that do not reach `part`, or not under their name */
+/** @param elsewhere options of the group that do not reach `part`, or reach it under another name */
 function expectDefaults(group: string, part: object, elsewhere: readonly string[] = []): void {
   const missing: string[] = [];
   for (const { key, default: documented } of OPTION_DOCS) {

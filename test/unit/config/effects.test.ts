@@ -19,7 +19,7 @@ import {
 } from '../../../src/config/index.js';
 import { groupOptions, peerNetworkOptions } from '../../../src/director/groups/options.js';
 
-/** What the parts of a node get from its options, as far as these are combined on the way. */
+/** The settings that a node's components derive from a combination of options. */
 function partsOf(settings: Settings): unknown {
   const { raft, lease, retry, balancing, outlier, gossip, network, metadata, backup } = settings;
   return {
@@ -33,7 +33,7 @@ function partsOf(settings: Settings): unknown {
     gossip: gossipNodeOptions(gossip),
     group: groupOptions(raft),
     peers: peerNetworkOptions(raft, settings.compression),
-    // The parts get these as they are.
+    // These reach the components unchanged.
     others: [
       backup,
       metadata,
@@ -56,7 +56,7 @@ function partsOf(settings: Settings): unknown {
   };
 }
 
-/** Options with another value for one of them, which the check accepts. */
+/** A valid set of options in which one has a different value. */
 function changed(doc: OptionDoc, base: Options): Options | undefined {
   const before = JSON.stringify(parseOptions(base));
   for (const value of candidates(doc)) {
@@ -90,7 +90,7 @@ describe('every option', () => {
         try {
           return JSON.stringify(partsOf(parseOptions(mergeOptions(preset, given)))) === before;
         } catch {
-          return false; // The preset does not allow this value, and the error says so.
+          return false; // The preset does not allow this value, and the error reports that.
         }
       });
       expect(idle.map(({ key }) => key)).to.deep.equal([]);

@@ -9,7 +9,7 @@ describe('OPTION_DOCS', () => {
     for (const key of leaves(parseOptions())) expect(keys, key).to.include(key);
   });
 
-  it('says what each is, its default and what is allowed, in one line', () => {
+  it('gives the meaning, default and allowed values of each, in one line', () => {
     for (const { key, what, default: standard, allowed } of OPTION_DOCS) {
       for (const text of [what, standard, allowed]) {
         expect(text, key).to.be.a('string').with.length.above(0);

@@ -113,7 +113,7 @@ describe('parseOptions', () => {
     for (const [input, message] of cases) expect(messageOf(() => parseOptions(input))).to.equal(message);
   });
 
-  it('reports everything that is wrong at once, in one line', () => {
+  it('reports all errors together, in one line', () => {
     const message = messageOf(() => parseOptions({ rpc: { lanes: 0 }, lease: { renewRatio: 1 } }));
     expect(message).to.equal('option rpc.lanes is 0; allowed: 1..64; option lease.renewRatio is 1; allowed: 0.05..0.8');
   });
@@ -128,11 +128,11 @@ describe('parseOptions', () => {
     expect([transport.idleTimeoutMs, backup.keepMs]).to.deep.equal([90_000, 2_592_000_000]);
   });
 
-  it('cuts long values short', () => {
+  it('truncates long values', () => {
     expect(messageOf(() => parseOptions({ rpc: { lanes: 'x'.repeat(10_000) } })).length).to.be.below(150);
   });
 
-  it('answers any input with settings or OPTION_INVALID', () => {
+  it('returns settings or throws OPTION_INVALID for any input', () => {
     const groups = Object.keys(parseOptions());
     const keys = fc.oneof(
       fc.string(),
@@ -161,7 +161,7 @@ describe('parseTransportOptions', () => {
     expect(parseTransportOptions({ connectionWindowBytes: '1MiB' }).streamWindowBytes).to.equal(2 ** 18);
   });
 
-  it('refuses a keep-alive that comes after the idle timeout', () => {
+  it('rejects a keep-alive interval above the idle timeout', () => {
     expect(messageOf(() => parseTransportOptions({ keepAliveMs: '30s' }))).to.equal(
       'option transport.keepAliveMs is 30000; allowed: 0 (off) or less than transport.idleTimeoutMs (30000)',
     );
@@ -171,7 +171,7 @@ describe('parseTransportOptions', () => {
     expect(parseTransportOptions({ keepAliveMs: 0 }).keepAliveMs).to.equal(0);
   });
 
-  it('refuses a stream window above the connection’s', () => {
+  it('rejects a stream window above the connection’s', () => {
     expect(messageOf(() => parseTransportOptions({ streamWindowBytes: '32MiB' }))).to.match(
       /^option transport\.streamWindowBytes is 33554432; allowed: up to transport\.connectionWindowBytes/,
     );
@@ -187,7 +187,7 @@ describe('options of gossip', () => {
     expect(valuesOf('local')).to.include({ indirectChecks: 1, retransmitMult: 2, gossipIntervalMs: 100 });
   });
 
-  it('reach a gossip node with 0 as never, and over the values of the profile', () => {
+  it('reach a gossip node with 0 meaning never, and override the profile', () => {
     const never = { pushPullIntervalMs: 0, reconnectIntervalMs: 0, stallToleranceMs: 0 };
     const given = { profile: 'wan', partitionPolicy: 'hold', probeIntervalMs: '6s', ...never };
     const { options } = gossipNodeOptions(parseOptions({ gossip: given }).gossip);
@@ -198,7 +198,7 @@ describe('options of gossip', () => {
 });
 
 describe('options that contradict each other', () => {
-  it('are refused, all at once, with the key, the value and what is allowed beside the other', () => {
+  it('are rejected together, with the key, the value and what the other option allows', () => {
     const raft = { heartbeatIntervalMs: 301, inFlightBytesMax: '64KiB' };
     expect(messageOf(() => parseOptions({ raft }))).to.equal(
       'option raft.heartbeatIntervalMs is 301; allowed: up to half of raft.electionTimeoutMs (600); ' +

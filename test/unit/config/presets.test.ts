@@ -30,7 +30,7 @@ describe('presets', () => {
     });
   }
 
-  it('lays flags over file over preset, key by key', () => {
+  it('merges flags over file over preset, key by key', () => {
     const file: Options = { transport: { idleTimeoutMs: '90s' }, rpc: { lanes: 8 } };
     const flags: Options = { rpc: { timeoutMs: '3s', lanes: undefined } };
     const settings = parseOptions(mergeOptions('wan', file, flags));
@@ -38,14 +38,14 @@ describe('presets', () => {
     expect(settings.rpc).to.include({ lanes: 8, timeoutMs: 3_000 });
   });
 
-  it('leaves its arguments as they are', () => {
+  it('does not modify its arguments', () => {
     const file: Options = { transport: { idleTimeoutMs: '90s' } };
     mergeOptions('wan', file, { transport: { keepAliveMs: 0 } });
     expect(file).to.deep.equal({ transport: { idleTimeoutMs: '90s' } });
     expect(parseOptions(mergeOptions('wan', undefined)).transport.keepAliveMs).to.equal(20_000);
   });
 
-  it('refuses a name that is no preset', () => {
+  it('rejects an unknown preset', () => {
     expect(() => mergeOptions('moon', undefined))
       .to.throw('option preset is "moon"; allowed: local, lan, cloud, wan, development')
       .with.property('code', 'OPTION_INVALID');
@@ -53,8 +53,8 @@ describe('presets', () => {
   });
 });
 
-describe('settings derived for the parts of a node', () => {
-  it('give both sockets the transport’s settings unless a class says otherwise', () => {
+describe('settings derived for the components of a node', () => {
+  it('give both sockets the transport’s settings unless a class overrides them', () => {
     const settings = parseOptions({ transport: { idleTimeoutMs: '20s' } });
     expect(endpointSettings(settings)).to.deep.equal({ main: settings.transport, bulk: settings.transport });
   });
@@ -108,7 +108,7 @@ describe('settings derived for the parts of a node', () => {
     expect(large.connectionWindowBytes).to.equal(256 * MiB);
   });
 
-  it('turn off the shared keep-alive only when both classes do, or the one that says anything', () => {
+  it('turn off the shared keep-alive only when both classes do, or the only one that sets it does', () => {
     const keepAlive = (network: Options['network']): number =>
       endpointSettings(parseOptions({ network })).main.keepAliveMs;
     expect(keepAlive({ control: { keepAliveMs: 0 }, data: { keepAliveMs: 0 } })).to.equal(0);
@@ -131,7 +131,7 @@ describe('settings derived for the parts of a node', () => {
     expect(serverLimits(settings)).to.deep.include({ ...rpc, classCallsMax: { data: 3 } });
   });
 
-  it('name the scheduler’s shares as it does', () => {
+  it('use the scheduler’s names for its shares', () => {
     const network: Options['network'] = { control: { reserveBytes: 1 }, data: { quantumBytes: 2_048 } };
     expect(schedulerSettings(parseOptions({ network }))).to.deep.equal({
       controlReserveBytes: 1,

@@ -12,7 +12,7 @@ describe('the options of a role', () => {
     expect(optionGroups(options, { listen: true })).to.deep.equal({ rpc: { lanes: 2 } });
   });
 
-  it('are refused when one does not exist, with the one that may be meant', () => {
+  it('are rejected when one does not exist, with a suggestion', () => {
     const options = { listen: '127.0.0.1:0', transprot: {} } as Own;
     expect(() => optionGroups(options, { listen: true }))
       .to.throw(FlotillaError, 'unknown option transprot; did you mean transport?')

@@ -12,7 +12,7 @@ function worker(id: string, values: readonly number[], ageMs: number, answeredMs
 }
 
 describe('the last hour of a cluster', () => {
-  it('puts values of the same time into the same place', () => {
+  it('puts values with the same timestamp into the same step', () => {
     const long = worker('w1', [15, 30, 45], 1_000);
     const young = worker('w2', [60], 1_000);
     const silent = worker('w3', [75, 90], 1_000, 84_000);

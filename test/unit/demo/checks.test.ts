@@ -35,7 +35,7 @@ const failover: FailoverOutcome = {
 };
 
 describe('the demo', () => {
-  it('accepts a failover that lost nothing, and refuses one that did not happen or lost something', () => {
+  it('accepts a failover that lost nothing, and rejects one that did not happen or lost something', () => {
     expect(checkFailover(failover, 0, undefined)).to.equal(undefined);
     expect(checkFailover({ ...failover, missing: 1 }, 0, undefined)).to.match(/1 of 1000 acknowledged writes are lost/);
     expect(checkFailover({ ...failover, failed: 2, firstFailure: 'x' }, 0, undefined)).to.match(/2 writes failed.*x/);
@@ -49,18 +49,18 @@ describe('the demo', () => {
     expect(checkIndex(index({ a: 2, b: 1 }), index({ b: 1, a: 2 }))).to.equal(undefined);
   });
 
-  it('refuses an index with a wrong count, a missing term or one too many, and names it', () => {
+  it('rejects an index with a wrong count, a missing term or one too many, and names it', () => {
     expect(checkIndex(index({ a: 2, b: 1 }), index({ a: 3, b: 1 }))).to.match(/1 of 2 terms .*"a" 3 instead of 2/);
     expect(checkIndex(index({ a: 2, b: 1 }), index({ a: 2 }))).to.match(/1 of 2 terms .*"b" 0 instead of 1/);
     expect(checkIndex(index({ a: 2 }), index({ a: 2, c: 1 }))).to.match(/1 of 2 terms .*"c" 1 instead of 0/);
   });
 
-  it('refuses an index made from fewer bytes than there are, and one of nothing', () => {
+  it('rejects an index made from fewer bytes than there are, and one of nothing', () => {
     expect(checkIndex(index({ a: 2 }, 10), index({ a: 2 }, 9))).to.equal('the workers saw 9 of 10 bytes');
     expect(checkIndex(index({}), index({}))).to.match(/no terms/);
   });
 
-  it('refuses shares in which a worker got nothing, unless there was too little to go round', () => {
+  it('rejects shares in which a worker got nothing, unless there was too little work for all', () => {
     const shares = (w3: number) =>
       new Map([
         ['w1', 20],
@@ -80,7 +80,7 @@ describe('the demo', () => {
     ).to.equal(undefined);
   });
 
-  it('refuses a load with a failed call, without calls, or answered by strangers', () => {
+  it('rejects a load with a failed call, without calls, or answered by unknown workers', () => {
     const good = { calls: 10, failed: 0, firstFailure: undefined, foreign: 0 };
     expect(checkLoad(good)).to.equal(undefined);
     expect(checkLoad({ ...good, failed: 1, firstFailure: 'gone' })).to.equal(
@@ -90,19 +90,19 @@ describe('the demo', () => {
     expect(checkLoad({ ...good, foreign: 2 })).to.match(/not a worker of the demo/);
   });
 
-  it('refuses a restart that was none: another end than SIGKILL, or answers by the dead', () => {
+  it('rejects a false restart: an exit other than by SIGKILL, or replies from the killed worker', () => {
     expect(checkRestart(restart)).to.equal(undefined);
     expect(checkRestart({ ...restart, endedBy: 'code 0' })).to.match(/should have been killed, but exited code 0/);
     expect(checkRestart({ ...restart, callsAfterDeath: 1 })).to.match(/after it was dead/);
   });
 
-  it('refuses a restart with a failed call, with a pause of all workers, or after which the worker stays idle', () => {
+  it('rejects a restart with a failed call, with a pause of all workers, or after which the worker stays idle', () => {
     expect(checkRestart({ ...restart, failed: 1, firstFailure: 'gone' })).to.match(/1 of 1001 calls failed/);
     expect(checkRestart({ ...restart, callsWhileGone: 0 })).to.match(/no call was answered while w2 was down/);
     expect(checkRestart({ ...restart, callsAfterReturn: 0 })).to.match(/w2 answered no calls after its restart/);
   });
 
-  it('refuses nodes that do not end with code 0', () => {
+  it('rejects nodes that do not exit with code 0', () => {
     expect(checkExits(new Map([['d1', 'code 0']]))).to.equal(undefined);
     expect(
       checkExits(

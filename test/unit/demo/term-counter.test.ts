@@ -71,7 +71,7 @@ describe('the demo’s count by workers', () => {
     ]);
   });
 
-  it('cuts no term in two, and refuses a file without white space', () => {
+  it('never splits a term, and rejects a file without white space', () => {
     expect(cutIntoParts('text', Buffer.from('one two three'), 5).map(String)).to.deep.equal(['one two ', 'three']);
     expect(() => cutIntoParts('noise', Buffer.alloc(3_000_000, 'x'), 1_000)).to.throw(
       UsageError,

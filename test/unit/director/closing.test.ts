@@ -39,7 +39,7 @@ class Disk extends MemoryLogStore {
     if (this.hangs) await new Promise<void>((resolve) => this.held.push(resolve));
   }
 
-  /** As the real one: waits for what is being written. */
+  /** Like the real one, waits for pending writes. */
   override async close(): Promise<void> {
     if (this.isWriting) await new Promise<void>((resolve) => this.waiting.push(resolve));
     this.isOpen = false;
@@ -55,7 +55,7 @@ class Disk extends MemoryLogStore {
 class World {
   readonly clock = new SimulatedClock();
   readonly disks = new Map<number, Disk>();
-  /** Groups whose logs were open when others were let at the data directory; `undefined`: they were not. */
+  /** Groups whose logs were open when the data directory was unlocked; `undefined` if it was not unlocked. */
   openAtRelease: readonly number[] | undefined;
   readonly director: Director;
 
@@ -154,8 +154,8 @@ function groupThatRestores(restore: () => Promise<void>): UserGroup {
   };
 }
 
-describe('director: what it leaves behind when it closes', () => {
-  it('keeps its data directory from others for as long as a write of its own hangs', async () => {
+describe('director: the state after closing', () => {
+  it('keeps its data directory locked while one of its writes hangs', async () => {
     const world = new World();
     expect(await world.codeOf(world.director.begin())).to.equal('nothing');
     const disk = world.disks.get(0) as Disk;
@@ -169,7 +169,7 @@ describe('director: what it leaves behind when it closes', () => {
     expect(world.openAtRelease).to.deep.equal([]);
   });
 
-  it('keeps it until the files are removed that a snapshot has made superfluous', async () => {
+  it('keeps it locked until the files that a snapshot made obsolete are removed', async () => {
     const world = new World();
     expect(await world.codeOf(world.director.begin())).to.equal('nothing');
     const disk = world.disks.get(0) as Disk;

@@ -42,7 +42,7 @@ function world() {
 }
 
 describe('director: calls to other directors', () => {
-  it('fail as those over a lost connection when the director is elsewhere, where the next ones go', async () => {
+  it('fail like calls over a lost connection when the director has moved, and later ones go to the new address', async () => {
     const { clock, listen, calls, outcome, run } = world();
     expect(await run(calls.unary(D2, PORT, null, {}))).to.equal(1);
     const waiting = outcome(calls.unary(D2, NEVER, null, {}));
@@ -64,7 +64,7 @@ describe('director: calls to other directors', () => {
     expect(await run(waiting)).to.deep.equal({ reason: 'CANCELLED_BY_CALLER', maybeExecuted: true });
   });
 
-  it('are refused when the address is not known, and once the channels are closed', async () => {
+  it('are rejected when the address is not known, and once the channels are closed', async () => {
     const { clock, channels, calls, outcome, run } = world();
     expect(await outcome(calls.unary(nodeId('d9'), PORT, null, {}))).to.deep.equal({
       reason: 'NO_LEADER',

@@ -5,7 +5,7 @@ import { implementDirector } from '../../../src/director/handlers.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 import { settle } from '../../support/settle.js';
 
-/** A director whose cluster notes what is asked of it; a step fails as often as `failures` has reasons for it. */
+/** A director whose cluster records the requests to it; a step fails once for each of its reasons in `failures`. */
 function setUp() {
   const clock = new SimulatedClock();
   const steps: string[] = [];
@@ -45,7 +45,7 @@ function setUp() {
 }
 
 describe('director: a request to remove a director', () => {
-  it('changes nothing while what the director announced of groups stands', async () => {
+  it('changes nothing while the director’s group announcements are still in effect', async () => {
     const { clock, steps, failures, ask } = setUp();
     failures.withdraw = Array<RpcReason>(1_000).fill('NO_LEADER');
     expect([await ask('remove'), steps]).to.deep.equal(['NO_LEADER', []]);
@@ -53,12 +53,12 @@ describe('director: a request to remove a director', () => {
     failures.withdraw = [];
     await ask('remove');
     expect(steps).to.deep.equal(['withdraw', 'change', 'forget']);
-    // Out of one group only, it stays a director that may found others.
+    // Removed from one group only, it remains a director that may bootstrap others.
     await ask('remove', 7);
     expect(steps).to.deep.equal(['withdraw', 'change', 'forget', 'change']);
   });
 
-  it('withdraws again what may be withdrawn or not', async () => {
+  it('repeats a withdrawal whose outcome is unknown', async () => {
     const { steps, failures, ask } = setUp();
     failures.withdraw = ['PROPOSAL_UNKNOWN', 'PROPOSAL_LOST'];
     await ask('remove');
@@ -67,14 +67,14 @@ describe('director: a request to remove a director', () => {
 });
 
 describe('director: a request to add a director', () => {
-  it('makes the founders’ claims again when they may stand or not', async () => {
+  it('repeats the initial members’ claims when their outcome is unknown', async () => {
     const { steps, failures, ask } = setUp();
     failures.claim = ['PROPOSAL_UNKNOWN', 'NO_LEADER'];
     await ask('add');
     expect(steps).to.deep.equal(['claim', 'change']);
   });
 
-  it('changes nothing when a founder’s claim is refused', async () => {
+  it('changes nothing when an initial member’s claim is rejected', async () => {
     const { clock, steps, failures, ask } = setUp();
     failures.claim = ['MEMBER_CLAIMED'];
     expect([await ask('add'), steps]).to.deep.equal(['MEMBER_CLAIMED', []]);

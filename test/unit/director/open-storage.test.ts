@@ -94,7 +94,7 @@ describe('director: the data directory', () => {
     expect(await world.run(world.disk.directory('journal').list())).to.deep.equal([]);
   });
 
-  it('tells every log that it may lack entries when the last write of the journal is damaged', async () => {
+  it('marks every log as possibly missing entries when the last journal write is damaged', async () => {
     const world = await crashedWithJournal();
     world.disk.corrupt('journal', '0000000000000001.wal', 120);
     const { opened } = await world.logsOf(await world.open());

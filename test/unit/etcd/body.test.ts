@@ -35,7 +35,7 @@ describe('etcd: the requests in a JSON stream', () => {
     }
   });
 
-  it('end with an error at what is no object, is cut off, or is too large', async () => {
+  it('end with an error at an item that is not an object, is truncated, or is too large', async () => {
     expect(await objectsOf('{}[]')).to.deep.equal(['{}', 'an object is expected']);
     expect(await objectsOf('{"a":')).to.deep.equal(['the body ends within an object']);
     expect(await objectsOf('{"a":"', 'x'.repeat(30))).to.deep.equal(['etcdserver: request is too large']);

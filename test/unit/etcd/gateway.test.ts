@@ -3,7 +3,7 @@ import { LeaderWatch } from '../../../src/etcd/gateway.js';
 import type { LeadershipView } from '../../../src/raft/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
-describe('etcd: streams that want a leader', () => {
+describe('etcd: streams that require a leader', () => {
   it('end when there is none for three seconds', async () => {
     const clock = new SimulatedClock();
     let listener: (view: LeadershipView) => void = () => undefined;

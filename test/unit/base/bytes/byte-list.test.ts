@@ -9,7 +9,7 @@ import {
 } from '../../../../src/base/index.js';
 
 describe('base: byte lists', () => {
-  it('give back their items', () => {
+  it('return their items', () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 20 }), (items) => {
         const list = encodeByteList(items);
@@ -19,20 +19,20 @@ describe('base: byte lists', () => {
     );
   });
 
-  it('have parts, which are lists', () => {
+  it('can be sliced into lists', () => {
     const items = ['', 'a', 'bb', 'ccc'].map((text) => Buffer.from(text));
     const list = encodeByteList(items);
     const [start, end] = [byteListOverhead(1), list.length - 7];
     expect(decodeByteList(partOfByteList(list, 2, start, end))?.map(String)).to.deep.equal(['a', 'bb']);
   });
 
-  it('tell how many items they have', () => {
+  it('report their item count', () => {
     expect(byteListCount(encodeByteList([]))).to.equal(0);
     expect(byteListCount(encodeByteList([Buffer.alloc(3), Buffer.alloc(0)]))).to.equal(2);
     expect(byteListCount(Uint8Array.of(1, 0, 0, 0, 2, 0, 0, 0, 9))).to.equal(undefined);
   });
 
-  it('are refused when a byte is missing or too many, whatever the bytes are', () => {
+  it('are rejected when a byte is missing or extra, whatever the content', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (garbage) => {
         const items = decodeByteList(garbage);

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { ByteReader, ByteWriter } from '../../../../src/base/index.js';
 
 describe('ByteWriter', () => {
-  it('writes a text as its length and its UTF-8, whatever is in it and however long it is', () => {
+  it('writes a string as its length and its UTF-8 bytes, for any content and length', () => {
     const ascii = fc.string({ maxLength: 300 });
     const any = fc.string({ unit: 'grapheme', maxLength: 140 });
     const edge = fc

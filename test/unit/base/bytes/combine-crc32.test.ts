@@ -21,7 +21,7 @@ describe('base: the checksum of several frames', () => {
     );
   });
 
-  it('follows from any checksum before, each of its bits', () => {
+  it('depends on every bit of the preceding checksum', () => {
     const frame = new Prng('frame').bytes(FRAME);
     const ofFrame = crc32(frame);
     for (let bit = 0; bit < 32; bit += 1) {

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { tableCrc32 } from '../../../../src/base/index.js';
 
 describe('base: crc32', () => {
-  it('is that of zlib, also when carried on over parts', () => {
+  it('matches zlib, also when computed incrementally', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.uint8Array({ maxLength: 100 }), (a, b) => {
         expect(tableCrc32(a)).to.equal(crc32(a));

@@ -62,7 +62,7 @@ describe('base: send buffer', () => {
     expect(buffer.view(2).buffer).to.equal(buffer.bytes.buffer);
   });
 
-  it('holds at most 64 KiB when it is empty, and that without allocating again', () => {
+  it('retains at most 64 KiB when empty, without reallocating', () => {
     const buffer = new SendBuffer(64);
     buffer.append(Buffer.alloc(40_000));
     const own = buffer.bytes;
@@ -74,7 +74,7 @@ describe('base: send buffer', () => {
     expect(own.length).to.be.at.most(65_536);
   });
 
-  it('lends one large block to one buffer after the other, never to two at once', () => {
+  it('lends one large block to one buffer at a time', () => {
     const first = new SendBuffer();
     const second = new SendBuffer();
     first.append(Buffer.alloc(500_000, 1));
@@ -88,7 +88,7 @@ describe('base: send buffer', () => {
     expect(second.view(500_000)).to.deep.equal(Buffer.alloc(500_000, 2));
   });
 
-  it('does not grow for a writer and a taker in step', () => {
+  it('does not grow while the consumer keeps up with the writer', () => {
     const buffer = new SendBuffer(1_024);
     buffer.append(Buffer.alloc(600));
     for (let round = 0; round < 1_000; round += 1) {
@@ -99,7 +99,7 @@ describe('base: send buffer', () => {
     expect(buffer.bytes.length).to.be.at.most(4_096);
   });
 
-  it('asserts that no more is consumed than waits', () => {
+  it('asserts that no more is consumed than is buffered', () => {
     const buffer = new SendBuffer();
     buffer.append(Buffer.from('abc'));
     expect(() => buffer.consume(4)).to.throw(/consumed no more than was waiting/);

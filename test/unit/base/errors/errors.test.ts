@@ -46,27 +46,27 @@ describe('base: error tables', () => {
     expect(reasonsWhere((row) => row.code === 'UNAVAILABLE' && !row.retryable)).to.deep.equal([]);
   });
 
-  it('never say maybe executed of a request that reached no handler', () => {
+  it('never set maybeExecuted for a request that reached no handler', () => {
     const isBefore = ({ arrived }: Row) => arrived === 'no' || arrived === 'atNode';
     expect(reasonsWhere((row) => isBefore(row) && row.maybeExecuted)).to.deep.equal([]);
   });
 
-  it('call retryable whatever passes by itself', () => {
+  it('mark every transient error as retryable', () => {
     expect(reasonsWhere((row) => row.passing === 'yes' && !row.retryable)).to.deep.equal([]);
   });
 
-  it('call retryable what does not pass by itself only where somebody can make the same request succeed', () => {
+  it('mark a non-transient error as retryable only if an intervention can make the same request succeed', () => {
     // An operator adds the member, or frees space on the disk.
     const isAwaiting = (row: Row) => row.retryable && row.passing === 'no';
     expect(reasonsWhere(isAwaiting)).to.deep.equal(['MEMBER_UNKNOWN', 'DISK_FULL']);
   });
 
-  it('blame the peer for nothing that it refused before a handler ran', () => {
-    // A caller that asks for what does not exist, or for too much, must not have a good node avoided.
+  it('blame the peer for nothing that it rejected before a handler ran', () => {
+    // A caller that requests something nonexistent or too large must not get a healthy node ejected.
     expect(reasonsWhere((row) => row.arrived === 'atNode' && row.againstPeer)).to.deep.equal([]);
   });
 
-  it('have setup errors stay until somebody corrects something', () => {
+  it('treat setup errors as permanent', () => {
     for (const reason of Object.keys(SETUP_REASONS) as SetupReason[]) {
       const { code, retryable, maybeExecuted, arrived, passing } = REASONS[reason];
       const expected = { code: 'FAILED_PRECONDITION', retryable: false, maybeExecuted: false };
@@ -88,12 +88,12 @@ describe('base: RpcError', () => {
     }
   });
 
-  it('lets a single error differ from its row', () => {
+  it('lets an individual error override its row', () => {
     const error = RpcError.of('OVERLOADED', 'busy', { retryable: false, retryAfterMs: 20, details: { queue: 3 } });
     expect(error).to.deep.include({ retryable: false, maybeExecuted: false, retryAfterMs: 20, details: { queue: 3 } });
   });
 
-  it('stays the same but for maybeExecuted when the call may have been executed all the same', () => {
+  it('changes only maybeExecuted when the call may have been executed after all', () => {
     const error = RpcError.of('NOT_CONNECTED', 'away', { details: 7, retryAfterMs: 20 });
     const { code, reason, retryable } = error;
     const executed = error.asMaybeExecuted();
@@ -102,13 +102,13 @@ describe('base: RpcError', () => {
     expect(executed.asMaybeExecuted()).to.equal(executed);
   });
 
-  it('is of reason APPLICATION when made by a handler with a code only', () => {
+  it('has the reason APPLICATION when a handler creates it with only a code', () => {
     const error = new RpcError('NOT_FOUND', 'no such user');
     expect(error).to.include({ code: 'NOT_FOUND', reason: 'APPLICATION', retryable: false, maybeExecuted: true });
     expect(error).to.not.have.property('cause');
   });
 
-  it('is made from any thrown value, and from an RpcError is that error', () => {
+  it('wraps any thrown value, and returns an RpcError unchanged', () => {
     const original = RpcError.of('DEADLINE', 'late');
     expect(RpcError.from(original)).to.equal(original);
     const plain = new Error('boom');
@@ -127,8 +127,8 @@ describe('base: RpcError', () => {
   });
 });
 
-describe('base: a refusal', () => {
-  it('is an error that stays until somebody changes something, unless the peer says that a retry may help', () => {
+describe('base: a rejection by the peer', () => {
+  it('is a permanent error, unless the peer reports that a retry may help', () => {
     for (const reason of ['UNAUTHENTICATED', 'FORBIDDEN', 'CLUSTER_MISMATCH', 'METHOD_UNKNOWN'] as const) {
       expect(isRefusal(RpcError.of(reason, 'no')), reason).to.equal(true);
     }

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { type Deadline, DeadlineHeap } from '../../../../src/base/index.js';
 
 describe('base: deadline heap', () => {
-  it('gives deadlines in order, equal ones in the order they were added', () => {
+  it('returns deadlines in order, and equal ones in insertion order', () => {
     const heap = new DeadlineHeap<string>();
     for (const [at, name] of [
       [5, 'c'],
@@ -17,7 +17,7 @@ describe('base: deadline heap', () => {
     expect(names.join('')).to.equal('abcd');
   });
 
-  it('says Infinity and undefined when it is empty', () => {
+  it('returns Infinity and undefined when it is empty', () => {
     const heap = new DeadlineHeap<number>();
     expect(heap.nextMs()).to.equal(Number.POSITIVE_INFINITY);
     expect(heap.peek()).to.equal(undefined);
@@ -39,7 +39,7 @@ describe('base: deadline heap', () => {
     expect(heap.remove(popped as Deadline<number>)).to.equal(false);
   });
 
-  it('knows no entry after it was cleared', () => {
+  it('contains no entry after it is cleared', () => {
     const heap = new DeadlineHeap<number>();
     const entry = heap.add(1, 1);
     heap.clear();

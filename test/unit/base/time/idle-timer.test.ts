@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { type Clock, IdleTimer, type Timer } from '../../../../src/base/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
-/** A clock whose timers can be late, as those of a process that stood still. */
+/** A clock whose timers can fire late, like those of a paused process. */
 class StallingClock implements Clock {
   now = 0;
   private readonly timers = new Set<{ readonly dueMs: number; readonly fire: () => void }>();
@@ -41,7 +41,7 @@ describe('IdleTimer', () => {
     timer = new IdleTimer(clock, 1_000, () => firedAt.push(clock.nowMs()));
   });
 
-  it('calls back once, when it was not restarted for the whole timeout', async () => {
+  it('calls back once, when it is not restarted for the whole timeout', async () => {
     await clock.advance(900);
     timer.restart();
     await clock.advance(900);
@@ -50,7 +50,7 @@ describe('IdleTimer', () => {
     expect(firedAt).to.deep.equal([2_800]);
   });
 
-  it('fires at any fraction of a millisecond, and says since when nothing came', async () => {
+  it('fires at fractional milliseconds, and reports when the idle period began', async () => {
     for (let index = 1; index <= 2_000; index += 1) {
       const startMs = index * 1_000.37;
       const own = new SimulatedClock({ startMs });
@@ -66,7 +66,7 @@ describe('IdleTimer', () => {
     }
   });
 
-  it('fires after a timeout that is almost nothing', async () => {
+  it('fires after a near-zero timeout', async () => {
     const own = new SimulatedClock({ startMs: 5_000.1 });
     let fired = 0;
     for (const timeoutMs of [0, 1e-12, 1e-9, 0.1]) new IdleTimer(own, timeoutMs, () => (fired += 1));
@@ -83,7 +83,7 @@ describe('IdleTimer', () => {
     expect(firedAt).to.deep.equal([800]);
   });
 
-  it('counts from whatever else was heard too', async () => {
+  it('counts from other activity too', async () => {
     let heardMs = 0;
     const fired: number[] = [];
     new IdleTimer(
@@ -112,7 +112,7 @@ describe('IdleTimer', () => {
     expect(clock.timersPending).to.equal(0);
   });
 
-  it('gives a process that stood still the time to read what came meanwhile', () => {
+  it('gives a process that was paused time to read pending input', () => {
     for (const lastLookMs of [0, 750]) {
       const stalling = new StallingClock();
       const fired: number[] = [];

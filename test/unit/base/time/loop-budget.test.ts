@@ -41,7 +41,7 @@ class Loop implements Clock {
   }
 }
 
-describe('the budget of the event loop', () => {
+describe('the event-loop budget', () => {
   const BACKLOG = 5_000;
   let loop: Loop;
   let isBusy: boolean;

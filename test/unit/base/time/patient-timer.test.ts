@@ -3,7 +3,7 @@ import { patientTimer } from '../../../../src/base/index.js';
 import { SimulatedClock, SimulatedProcess } from '../../../../src/testing/index.js';
 
 describe('patientTimer', () => {
-  it('gives up when the time is over', async () => {
+  it('gives up on timeout', async () => {
     const clock = new SimulatedClock();
     const gaveUpAtMs: number[] = [];
     patientTimer(clock, 1_000, () => gaveUpAtMs.push(clock.nowMs()));
@@ -12,7 +12,7 @@ describe('patientTimer', () => {
     expect(gaveUpAtMs).to.deep.equal([1_000]);
   });
 
-  it('does not give up before the process has read what came while it stood still', async () => {
+  it('does not give up before a process that was paused has read its pending input', async () => {
     const clock = new SimulatedClock();
     const process = new SimulatedProcess({ clock });
     let hasGivenUp = false;

@@ -21,7 +21,7 @@ describe('pause', () => {
 });
 
 describe('pollUntil', () => {
-  it('asks at once and then in steps, until the answer is yes', async () => {
+  it('polls immediately and then at intervals, until the condition holds', async () => {
     const clock = new SimulatedClock();
     const askedAt: number[] = [];
     const polling = pollUntil(clock, 10, () => askedAt.push(clock.nowMs()) === 3);

@@ -57,8 +57,8 @@ function survey(...statuses: ClusterStatus[]): Survey {
   return { answering: statuses.map((each) => ({ address: each.address, status: each })), silent: [] };
 }
 
-describe('what directors say', () => {
-  it('is taken from the leader of the newest term, without one from the director that knows most', () => {
+describe('the status that directors report', () => {
+  it('comes from the leader of the newest term or, without one, from the most up-to-date director', () => {
     const deposed = group({ role: 'leader', term: 3, commitIndex: 500 });
     const leading = group({ role: 'leader', term: 4 });
     const [view] = groupViews(survey(status('d1', [deposed]), status('d2', [leading]), status('d3', [group()])));
@@ -69,7 +69,7 @@ describe('what directors say', () => {
     expect(leaderless).to.deep.equal({ group: ahead, leader: undefined });
   });
 
-  it('shows each member with its role, how far it is and whether it answers', () => {
+  it('shows each member with its role, progress and reachability', () => {
     const members = [
       member('d1'),
       member('d2', { role: 'learner', match: 90, isCaughtUp: false, silentMs: 1_500 }),
@@ -86,7 +86,7 @@ describe('what directors say', () => {
     expect(lines[5]).to.equal('the disk of d2 is full: free space in its data directory, or delete keys');
   });
 
-  it('says that there is no leader, and who does not answer', () => {
+  it('reports that there is no leader, and which directors do not respond', () => {
     const error = RpcError.of('CONNECT_FAILED', 'nobody there');
     const answers: Survey = {
       ...survey(status('d1', [group({ leader: undefined })])),
@@ -123,7 +123,7 @@ describe('what directors say', () => {
     expect(await formatMetrics({ metrics: () => directorMetrics(status('d1', [])) })).to.not.include('raft');
   });
 
-  it('are counted as metrics while the director takes no part in them', async () => {
+  it('are counted in metrics while the director does not participate in them', async () => {
     const waiting = { id: 7, name: 'stock', hasBegun: false, missing: ['d2'] };
     const removed = { ...waiting, id: 8, hasBegun: true, missing: [], problem: 'removed' };
     const counts = async (waitingGroups: readonly (typeof waiting)[]) => {
@@ -140,7 +140,7 @@ describe('what directors say', () => {
   });
 });
 
-describe('groups that wait', () => {
+describe('pending groups', () => {
   const waiting = { id: 7, name: 'stock', hasBegun: false, missing: ['d2', 'd3'] };
 
   it('are shown once, with the directors that have to be started with them', () => {
@@ -155,7 +155,7 @@ describe('groups that wait', () => {
     expect(formatWaitingGroups(survey(status('d1', [])))).to.deep.equal([]);
   });
 
-  it('are shown with what keeps a director out of one that has begun', () => {
+  it('are shown with the reason why a director cannot join one that has started', () => {
     const begun = { ...waiting, hasBegun: true, missing: [] };
     const answers = survey(
       { ...status('d1', []), waitingGroups: [begun] },
@@ -173,23 +173,23 @@ describe('groups that wait', () => {
   });
 });
 
-describe('the director that is given an order', () => {
-  it('leads, unless it is the one that leaves', () => {
+describe('the director that receives an admin request', () => {
+  it('is the leader, unless the leader is being removed', () => {
     const answers = survey(status('d1', [group()]), status('d2', [group({ role: 'leader' })]));
     expect(directorFor(answers, undefined).status.id).to.equal('d2');
     expect(directorFor(answers, 'd2').status.id).to.equal('d1');
     expect(directorFor(survey(status('d2', [group()])), 'd2').status.id).to.equal('d2');
   });
 
-  it('belongs to a cluster already, if there is such a one', () => {
+  it('already belongs to a cluster, if any does', () => {
     expect(directorFor(survey(status('d1', []), status('d2', [group()])), undefined).status.id).to.equal('d2');
   });
 });
 
-describe('how far a learner is', () => {
+describe('the progress of a learner', () => {
   const text = (more: Partial<GroupMember>) => catchUpText(group({ members: [member('d4', more)] }), 'd4');
 
-  it('is said in entries, by the leader only', () => {
+  it('is reported in entries, by the leader only', () => {
     expect(text({ match: 75, isCaughtUp: false, silentMs: 3 })).to.equal('d4 is catching up: entry 75 of 101 (74%)');
     expect(text({ match: 7, isCaughtUp: false })).to.match(
       /^d4 is receiving the snapshot, then the log: entry 7 of 101/,
@@ -197,18 +197,18 @@ describe('how far a learner is', () => {
     expect(text({})).to.equal(undefined);
   });
 
-  it('asks about one that is silent', () => {
+  it('includes a hint when the learner does not respond', () => {
     expect(text({ match: 0, isCaughtUp: false, silentMs: 61_000 })).to.match(/not responded for 1 min 1 s: is it/);
   });
 
-  it('is no question once it has caught up', () => {
+  it('is not reported once it has caught up', () => {
     expect(text({ match: 101, isCaughtUp: true })).to.equal(undefined);
     expect(catchUpText(group(), 'd4')).to.equal(undefined);
   });
 });
 
 describe('progress', () => {
-  it('is drawn again on a terminal, and taken away', () => {
+  it('is redrawn on a terminal, and then cleared', () => {
     let written = '';
     const line = new ProgressLine({ isTTY: true, columns: 8, write: (text) => (written += text) });
     line.show('1234567890');
@@ -218,7 +218,7 @@ describe('progress', () => {
     expect(written).to.equal('\r\u001b[K1234567\r\u001b[Kab\r\u001b[K');
   });
 
-  it('is a plain line now and then elsewhere, and none for what is done at once', () => {
+  it('is a periodic plain line elsewhere, and absent for work that finishes immediately', () => {
     let nowMs = 0;
     const lines: string[] = [];
     const line = new ProgressLine({ write: (text) => lines.push(text) }, () => nowMs);
@@ -241,7 +241,7 @@ describe('--peers', () => {
 describe('the data of a local cluster', () => {
   const options = { dir: undefined, directors: 3, listen: '127.0.0.1:7401', isListenGiven: false };
 
-  it('is in a temporary directory that goes away, on ports one behind the other', async () => {
+  it('is in a temporary directory that is removed, with consecutive ports', async () => {
     const data = await ClusterData.open(options);
     expect([...data.addresses]).to.deep.equal([
       ['d1', '127.0.0.1:7401'],
@@ -276,7 +276,7 @@ describe('the data of a local cluster', () => {
     }
   });
 
-  it('brings its addresses along when the directory is used again, and refuses other ones', async () => {
+  it('keeps its addresses when the directory is reused, and rejects different ones', async () => {
     const dir = join(temporaryDirectory(), 'data');
     const first = await ClusterData.open({ ...options, dir, listen: '127.0.0.1:0' });
     first.remove();

@@ -29,7 +29,7 @@ function silent(id: string): NodeAnswer {
 }
 
 describe('flotilla top', () => {
-  it('takes rates from one look to the next by the node’s own clock, health checks left out', () => {
+  it('computes rates between samples by the node’s own clock, excluding health checks', () => {
     const rows = new NodeRows();
     const [first] = rows.next([answer('w1', 10_000, { started: 5_000, failed: 50 })]);
     expect(first).not.to.have.any.keys('callsPerS', 'failuresPerS', 'p99Ms', 'health', 'loopP99Ms');
@@ -37,7 +37,7 @@ describe('flotilla top', () => {
     expect(second).to.include({ callsPerS: 200, failuresPerS: 0.5 });
   });
 
-  it('counts from zero at a node that was started again, and anew at one that was silent', () => {
+  it('counts from zero at a restarted node, and starts over at one that did not respond', () => {
     const rows = new NodeRows();
     rows.next([answer('w1', 60_000, { started: 5_000 })]);
     expect(rows.next([answer('w1', 500, { started: 50 })])[0]?.callsPerS).to.equal(100);
@@ -49,7 +49,7 @@ describe('flotilla top', () => {
     expect(rows.next([answer('w1', 2_000, { started: 60 })])[0]).not.to.have.property('callsPerS');
   });
 
-  it('shows recent handler times, those of bulk calls where these are most, and the health when it is known', () => {
+  it('shows recent handler times, for bulk calls where they are the majority, and the health when it is known', () => {
     const recentHandlerMs = { count: 5, p50Ms: 2, p99Ms: 4 };
     const mostlyBulk = answer('w1', 1, { recentHandlerMs }, 0.75) as Extract<NodeAnswer, { ok: true }>;
     const bulk = { ...IDLE, recentHandlerMs: { count: 9, p50Ms: 20, p99Ms: 40 } };
@@ -90,7 +90,7 @@ describe('flotilla top', () => {
 });
 
 describe('a live screen', () => {
-  it('is drawn over itself on a terminal, cut to its size, and leaves the first screen as it was', () => {
+  it('is redrawn in place on a terminal, cut to its size, and leaves the main screen unchanged', () => {
     let written = '';
     const write = (text: string) => {
       written += text;
@@ -106,7 +106,7 @@ describe('a live screen', () => {
     );
   });
 
-  it('is one text after the other elsewhere', () => {
+  it('is printed sequentially elsewhere', () => {
     let written = '';
     const write = (text: string) => {
       written += text;

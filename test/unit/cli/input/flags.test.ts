@@ -25,7 +25,7 @@ function refused(read: (text: string) => unknown, ...texts: string[]): void {
 }
 
 describe('flag values', () => {
-  it('that are whole numbers lie in their range, and say which it is', () => {
+  it('that are integers are checked against their range, which the error states', () => {
     const read = wholeNumber(1, 64);
     expect(['1', '64', '007'].map(read)).to.deep.equal([1, 64, 7]);
     refused(read, '', '0', '65', '-1', '1.5', '1e1', '0x10', ' 1', 'x', '9'.repeat(30));

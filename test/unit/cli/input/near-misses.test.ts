@@ -17,7 +17,7 @@ function warnings(args: string[], env = {}): string[] {
   return lines;
 }
 
-describe('a near miss', () => {
+describe('a likely mistake', () => {
   it('in the flags is reported: a repeated one replaces the first', () => {
     expect(warnings(['--tags', 'a=1', '--certs', 'x'])).to.deep.equal([]);
     expect(warnings(['--tags', 'a=1', '--tags=b=2'])).to.deep.equal([

@@ -35,7 +35,7 @@ describe('keys and values on the command line', () => {
     expect(entryJson(entry('a', 'x'), true)).to.deep.equal({ key: 'a', ...counts });
   });
 
-  it('say in an event what became of the key', () => {
+  it('show in an event what happened to the key', () => {
     const put = { type: 'put', key: 'a', revision: 5, entry: entry('a', 'b'), previous: undefined } as const;
     const gone = { type: 'delete', key: 'a', revision: 6, entry: undefined, previous: undefined } as const;
     expect([eventLine(put), eventLine(gone)]).to.deep.equal(['5\tput\ta\tb', '6\tdelete\ta']);
@@ -79,7 +79,7 @@ describe('a transaction on the command line', () => {
     expect(parseTransaction({})).to.deep.equal({ if: [], do: [], else: [] });
   });
 
-  it('is refused with the place where it is wrong', () => {
+  it('is rejected with the location of the error', () => {
     for (const [document, text] of [
       [[], 'the transaction must be an object'],
       [{ when: [] }, 'has the unknown field "when"; allowed: if, do, else'],

@@ -58,7 +58,7 @@ describe('the file of kv import', () => {
     }
   });
 
-  it('is checked to its end before the command connects', async () => {
+  it('is validated completely before the command connects', async () => {
     const lines = Array.from({ length: 1_000 }, (_, at) => `{"key":"k${at}","value":""}\n`);
     // Without flags, an attempt to connect would fail in another way.
     expect(await failureOf(runImport(fileWith(`${lines.join('')}oops`), {} as never))).to.include('keys.jsonl:1001: ');

@@ -1,6 +1,6 @@
 import type { LoadClock } from '../../../../src/cli/load/run-load.js';
 
-/** Virtual time: `run` moves it from one sleeper's end to the next until `work` has settled. */
+/** Virtual time: `run` advances it from one wake-up to the next until `work` has settled. */
 export class FakeLoadClock implements LoadClock {
   private now = 0;
   private order = 0;
@@ -25,7 +25,7 @@ export class FakeLoadClock implements LoadClock {
     };
     work.then(done, done);
     for (;;) {
-      // Everything that the last step set off has happened when the event loop has turned once.
+      // After one event-loop iteration, everything that the last step triggered has happened.
       await new Promise((resolve) => setImmediate(resolve));
       if (settled) return await work;
       this.sleepers.sort((a, b) => a.atMs - b.atMs || a.order - b.order);

@@ -66,7 +66,7 @@ describe('the report of a load test', () => {
 });
 
 describe('calls per worker', () => {
-  it('go on where they were when a client counts a restarted worker from zero', () => {
+  it('continue from their previous count when a client counts a restarted worker from zero', () => {
     const calls = new WorkerCalls();
     calls.start([{ id: 'w1', calls: 1 }]);
     calls.update([{ id: 'w1', calls: 11 }]);
@@ -96,7 +96,7 @@ describe('progress', () => {
     expect(shown(false)).to.equal('1/10 s  2,000/s  p50 2 ms  p99 2 ms\n2/10 s  1/s  p50 2 ms  p99 2 ms  1 failed\n');
   });
 
-  it('is one line drawn again, cut to the width, and taken away on a terminal', () => {
+  it('is one line on a terminal, redrawn, cut to the width and then cleared', () => {
     const text = shown(true);
     expect(text).to.not.include('\n');
     expect(text.endsWith('\r\u001b[K')).to.equal(true);

@@ -41,7 +41,7 @@ async function trial(
 describe('a closed-loop load', () => {
   const plan: LoadPlan = { concurrency: 4, durationMs: 1_000, ratePerSecond: undefined };
 
-  it('keeps the given number of calls in progress until its time is over', async () => {
+  it('keeps the given number of calls in flight for its duration', async () => {
     const { record, peak, outcome } = await trial(plan, () => 10);
     expect(peak).to.equal(4);
     expect(record.calls).to.equal(400);
@@ -49,13 +49,13 @@ describe('a closed-loop load', () => {
     expect(record.percentileMs(50)).to.be.closeTo(10, 0.02);
   });
 
-  it('waits for calls in progress at its end', async () => {
+  it('waits for in-flight calls at its end', async () => {
     const { record, outcome } = await trial(plan, () => 700);
     expect(record.calls).to.equal(8);
     expect(outcome.elapsedMs).to.equal(1_400);
   });
 
-  it('counts failures by code and reason, and does not spin on calls that fail at once', async () => {
+  it('counts failures by code and reason, and does not spin on calls that fail immediately', async () => {
     const { record, started } = await trial(plan, (call) =>
       call % 2 === 0 ? RpcError.of('NO_WORKER', 'none') : new TypeError('broken'),
     );
@@ -68,7 +68,7 @@ describe('a closed-loop load', () => {
     ]);
   });
 
-  it('ends early when it is told to', async () => {
+  it('ends early on request', async () => {
     const abort = new AbortController();
     const { record } = await trial(
       plan,
@@ -84,7 +84,7 @@ describe('a closed-loop load', () => {
 });
 
 describe('an open-loop load', () => {
-  it('sends calls at the rate, whatever becomes of earlier ones', async () => {
+  it('sends calls at the target rate, regardless of earlier ones', async () => {
     const { record, peak, outcome } = await trial(
       { concurrency: 1_000, durationMs: 1_000, ratePerSecond: 500 },
       () => 100,
@@ -104,14 +104,14 @@ describe('an open-loop load', () => {
     expect(record.percentileMs(75)).to.be.greaterThan(100);
   });
 
-  it('says how many calls were due and could not be sent', async () => {
+  it('reports how many calls were due and could not be sent', async () => {
     const plan: LoadPlan = { concurrency: 2, durationMs: 1_000, ratePerSecond: 100 };
     const { record, outcome } = await trial(plan, () => 10_000);
     expect(record.calls).to.equal(2);
     expect(outcome.unsent).to.equal(98);
   });
 
-  it('goes on after failures', async () => {
+  it('continues after failures', async () => {
     const plan: LoadPlan = { concurrency: 10, durationMs: 1_000, ratePerSecond: 100 };
     const { record } = await trial(plan, (call) => (call <= 50 ? RpcError.of('NO_WORKER', 'none') : 1));
     expect([record.failed, record.calls]).to.deep.equal([50, 50]);

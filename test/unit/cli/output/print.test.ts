@@ -23,7 +23,7 @@ describe('printed messages', () => {
     );
   });
 
-  it('are indented for people, and text as it is', () => {
+  it('are indented for humans, and strings are printed verbatim', () => {
     expect(toReadable('two\nlines')).to.equal('two\nlines');
     expect(toReadable({ n: 1n })).to.equal('{\n  "n": "1"\n}');
     expect(toReadable(Buffer.from('hi'))).to.equal('aGk=');
@@ -47,7 +47,7 @@ describe('tables', () => {
     expect(text).to.equal('CALLS  NAME\n    1  a\n 1000  longer');
   });
 
-  it('have their titles also without rows', () => {
+  it('have headers even without rows', () => {
     expect(formatTable([{ title: 'ID', value: String }], [])).to.equal('ID');
   });
 
@@ -64,13 +64,13 @@ describe('tables', () => {
 describe('the ready line', () => {
   const line = 'flotilla: ready role=director id=d1 address=127.0.0.1:7401 http=127.0.0.1:9100';
 
-  it('is as the contract says, further fields behind', () => {
+  it('follows the documented format, with extra fields at the end', () => {
     const ready = { role: 'director', id: 'd1', address: '127.0.0.1:7401', http: '127.0.0.1:9100' };
     expect(readyLine(ready)).to.equal(line);
     expect(parseReadyLine(line)).to.deep.equal(ready);
   });
 
-  it('is told from other lines', () => {
+  it('is distinguished from other lines', () => {
     expect(parseReadyLine('flotilla: ready')).to.equal(undefined);
     expect(parseReadyLine('flotilla: ready role=worker id=w1')).to.equal(undefined);
     expect(parseReadyLine(` ${line}`)).to.equal(undefined);

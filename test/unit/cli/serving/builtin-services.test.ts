@@ -60,7 +60,7 @@ describe('the built-in services', () => {
     );
   });
 
-  it('text.count lets other calls in between in a long text', async () => {
+  it('text.count yields to other calls while it counts a large text', async () => {
     let turns = 0;
     let counting = true;
     const turn = (): void => {
@@ -74,14 +74,14 @@ describe('the built-in services', () => {
     expect(turns).to.be.greaterThan(3);
   });
 
-  it('text.count takes as many distinct words as a reply can hold, and says what to do with more', async () => {
+  it('text.count accepts as many distinct words as fit in a reply, and explains what to do with more', async () => {
     const text = Array.from({ length: 49_999 }, (_, at) => `w${at}`).join(' ');
     const reply = await count(text);
     expect(() => encodeMessage(reply)).not.to.throw();
     await rejects(count(`${text} more`), /fewer than 50000 distinct words; split the text/, 'OUT_OF_RANGE');
   });
 
-  it('text.count refuses anything but a text', async () => {
+  it('text.count rejects anything but a text', async () => {
     for (const input of [undefined, null, 'text', {}, { text: 1 }, []]) {
       await rejects(call('text', 'count', input), /takes \{ text: string \}/, 'INVALID_ARGUMENT');
     }

@@ -31,7 +31,7 @@ describe('the services of --service FILE', () => {
     expect((await loadServices(undefined)).map(({ service }) => service.name)).to.deep.equal(['echo', 'text']);
   });
 
-  it('must be there, load and be complete', async () => {
+  it('must exist, load and be complete', async () => {
     await rejects(loadServices(join(dir, 'missing.mjs')), /--service .*missing\.mjs cannot be loaded/);
     await rejects(loadServices(moduleOf('throws', "throw new Error('no database')")), /cannot be loaded: no database/);
     await rejects(
@@ -47,14 +47,14 @@ describe('the services of --service FILE', () => {
   });
 });
 
-describe('the time before a process is started again', () => {
-  it('doubles up to ten seconds while it keeps ending', () => {
+describe('the restart delay of a process', () => {
+  it('doubles up to 10 s while the process keeps exiting', () => {
     const backoff = new RestartBackoff();
     const delays = Array.from({ length: 8 }, () => backoff.next(0));
     expect(delays).to.deep.equal([250, 500, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000]);
   });
 
-  it('is short again after the process has run well', () => {
+  it('is reset after a stable run', () => {
     const backoff = new RestartBackoff();
     for (let i = 0; i < 5; i += 1) backoff.next(1_000);
     expect(backoff.next(60_000)).to.equal(250);

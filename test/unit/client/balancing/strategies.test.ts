@@ -73,7 +73,7 @@ describe('leastConnections', () => {
     for (const { id } of list) expect(spread[id]).to.be.within(850, 1_150);
   });
 
-  it('gives a worker in slow start the share that its weight says', () => {
+  it('gives a worker in slow start a share proportional to its weight', () => {
     const list = [candidate('old'), candidate('new', { weight: 0.25 })];
     const context = pickContext(seededRandom(3));
     const strategy = new LeastConnections();
@@ -108,7 +108,7 @@ describe('workers of different weight', () => {
 });
 
 describe('roundRobin', () => {
-  it('picks the workers in turn and skips those that cannot be used', () => {
+  it('picks the workers in rotation and skips unusable ones', () => {
     const list = candidates(4);
     list[2]!.usability = 0;
     const strategy = new RoundRobin();
@@ -125,7 +125,7 @@ describe('roundRobin', () => {
     expect(spread).to.deep.equal({ a: 100, b: 250, c: 25 });
   });
 
-  it('picks the workers in turn when all of them have just begun their slow start', () => {
+  it('picks the workers in rotation when all of them have just begun their slow start', () => {
     const list = candidates(3);
     for (const each of list) each.weight = 0.1;
     const strategy = new RoundRobin();

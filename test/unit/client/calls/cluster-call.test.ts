@@ -14,7 +14,7 @@ describe('a call of a cluster client', () => {
     expect(cluster.outstanding()).to.deep.equal([0, 0, 0]);
   });
 
-  it('is retried at once at another worker when the connection is lost and the method is idempotent', async () => {
+  it('is retried immediately at another worker when the connection is lost and the method is idempotent', async () => {
     const cluster = new FakeCluster({ workers: 2 });
     const result = cluster.client.unary(GET, {});
     const first = cluster.holder();
@@ -36,7 +36,7 @@ describe('a call of a cluster client', () => {
     expect([...cluster.channels.values()].flatMap((channel) => channel.calls)).to.deep.equal([]);
   });
 
-  it('is retried whatever the method when it certainly was not executed', async () => {
+  it('is retried for any method when it definitely was not executed', async () => {
     for (const reason of ['NOT_CONNECTED', 'CONNECT_FAILED', 'DRAINING', 'OVERLOADED', 'EARLY_DATA_REFUSED'] as const) {
       const cluster = new FakeCluster({ workers: 2 });
       const result = cluster.client.unary(PUT, {});
@@ -47,7 +47,7 @@ describe('a call of a cluster client', () => {
     }
   });
 
-  it('is not retried when the handler threw an UNAVAILABLE of its own, unless that says so', async () => {
+  it('is not retried when the handler itself threw UNAVAILABLE, unless the error is marked retryable', async () => {
     for (const retryable of [undefined, true]) {
       const cluster = new FakeCluster({ workers: 2 });
       const result = cluster.client.unary(GET, {});
@@ -58,7 +58,7 @@ describe('a call of a cluster client', () => {
     }
   });
 
-  it('is sent again after the handshake when its worker refused it as 0-RTT data, which is not a retry', async () => {
+  it('is sent again after the handshake when its worker rejected it as 0-RTT data, which is not a retry', async () => {
     const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
     const result = cluster.client.unary(PUT, {}, { idempotent: true });
     const first = cluster.holder();
@@ -70,7 +70,7 @@ describe('a call of a cluster client', () => {
     expect(cluster.client.stats().retries).to.equal(0);
   });
 
-  it('is waited for by drain between two attempts, and new calls are refused meanwhile', async () => {
+  it('is awaited by drain between two attempts, while new calls are rejected', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const result = cluster.client.unary(GET, {});
     cluster.holder().fail('OVERLOADED');
@@ -125,7 +125,7 @@ describe('a call of a cluster client', () => {
     expect(cluster.outstanding()).to.deep.equal([0, 0]);
   });
 
-  it('fails at once with an error that no retry would change, even while a second attempt is running', async () => {
+  it('fails immediately on a permanent error, even while a second attempt is running', async () => {
     const cluster = new FakeCluster({ workers: 2 });
     const result = errorOf(cluster.client.unary(GET, {}, { hedgeAfterMs: 50 }));
     const first = cluster.holder();
@@ -134,7 +134,7 @@ describe('a call of a cluster client', () => {
     expect((await result).reason).to.equal('INPUT_INVALID');
   });
 
-  it('waits for a worker that is only slow when its hedge fails for good', async () => {
+  it('waits for a worker that is only slow when its hedge fails permanently', async () => {
     const cluster = new FakeCluster({ workers: 2 });
     const result = cluster.client.unary(GET, {}, { hedgeAfterMs: 50 });
     const first = cluster.holder();
@@ -144,7 +144,7 @@ describe('a call of a cluster client', () => {
     expect(await result).to.equal('slow');
   });
 
-  it('says maybeExecuted when only its second attempt may have been', async () => {
+  it('sets maybeExecuted when only its second attempt may have been executed', async () => {
     for (const second of ['running', 'lost', 'refused'] as const) {
       const cluster = new FakeCluster({ workers: 2 });
       const result = errorOf(cluster.client.unary(GET, {}, { hedgeAfterMs: 50 }));
@@ -183,7 +183,7 @@ describe('a call of a cluster client', () => {
     expect(attempts).to.equal(3);
   });
 
-  it('says maybeExecuted when an earlier attempt may have been', async () => {
+  it('sets maybeExecuted when an earlier attempt may have been executed', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const result = errorOf(cluster.client.unary(GET, {}));
     cluster.holder().lose();
@@ -193,7 +193,7 @@ describe('a call of a cluster client', () => {
     expect(error.maybeExecuted).to.equal(true);
   });
 
-  it('pays for its retries from the budget, except when the failed attempt was not sent', async () => {
+  it('charges its retries to the budget, except when the failed attempt was not sent', async () => {
     const settings = { retry: { budget: { tokensMax: 1, tokensPerSuccess: 0 } } };
     const cluster = new FakeCluster({ workers: 6, settings });
     for (const channel of cluster.channels.values()) {
@@ -210,7 +210,7 @@ describe('a call of a cluster client', () => {
     expect(cluster.client.stats()).to.include({ retries: 3, retriesDenied: 1 });
   });
 
-  it('pays nothing from the budget while there is no worker to retry it at', async () => {
+  it('charges nothing to the budget while there is no worker to retry at', async () => {
     const settings = { retry: { budget: { tokensMax: 1, tokensPerSuccess: 0 } } };
     const cluster = new FakeCluster({ workers: 1, settings });
     const result = cluster.client.unary(GET, {});
@@ -318,7 +318,7 @@ describe('a call of a cluster client', () => {
 describe('a call of a method that no worker serves', () => {
   const call = (name: string) => errorOf(new FakeCluster({ workers: 2 }).client.callWorker(name, {}));
 
-  it('fails for good, with a similar name, when workers serve others of that service', async () => {
+  it('fails permanently, suggesting a similar name, when workers serve other methods of that service', async () => {
     const error = await call('kv.gat');
     expect(error).to.include({
       code: 'UNIMPLEMENTED',
@@ -338,7 +338,7 @@ describe('a call of a method that no worker serves', () => {
     expect(await call('shop.buy')).to.include({ reason: 'NO_WORKER', message: 'no worker serves shop.buy' });
   });
 
-  it('is refused by callAllWorkers too', async () => {
+  it('is rejected by callAllWorkers too', async () => {
     const { client } = new FakeCluster({ workers: 2 });
     expect((await errorOf(client.callAllWorkers('kv.gat', {}))).reason).to.equal('METHOD_UNKNOWN');
     expect(await client.callAllWorkers('shop.buy', {})).to.deep.equal([]);
@@ -346,7 +346,7 @@ describe('a call of a method that no worker serves', () => {
 });
 
 describe('waitForReady', () => {
-  it('is off by default: a call without a worker fails at once with NO_WORKER', async () => {
+  it('is off by default: a call without a worker fails immediately with NO_WORKER', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     expect((await errorOf(cluster.client.unary(GET, {}, { filter: 'name=w9' }))).message).to.equal(
       'no worker serves kv.get and matches "name=w9"',

@@ -3,7 +3,7 @@ import { nodeId, RpcError } from '../../../../src/base/index.js';
 import type { Options } from '../../../../src/config/index.js';
 import { errorOf, type FakeChannel, FakeCluster, GET } from '../fake-cluster.js';
 
-/** A cluster with one idempotent call in progress, at the worker `first`. */
+/** A cluster with one idempotent in-flight call, at the worker `first`. */
 function calling(workers: number, settings: Options = {}) {
   const cluster = new FakeCluster({ workers, settings });
   const result = cluster.client.unary(GET, {}, { timeoutMs: 60_000 });
@@ -44,7 +44,7 @@ describe('an idempotent call at a silent worker', () => {
     expect(await result).to.equal('third');
   });
 
-  it('goes to no further worker while one of its workers is well', async () => {
+  it('goes to no further worker while one of its workers is healthy', async () => {
     const { cluster, first, holders, silence } = calling(3);
     await silence(first);
     await cluster.clock.advance(2_000);
@@ -96,7 +96,7 @@ describe('an idempotent call at a silent worker', () => {
     expect(await late).to.equal('new');
   });
 
-  it('goes to a third worker when the second one refuses it', async () => {
+  it('goes to a third worker when the second one rejects it', async () => {
     const { cluster, result, first, besides, silence } = calling(3);
     await silence(first);
     const second = besides(first);
@@ -122,7 +122,7 @@ describe('an idempotent call at a silent worker', () => {
     expect(await result).to.equal('paid');
   });
 
-  it('goes to an overloaded worker again after the pause that it asks for', async () => {
+  it('is retried at an overloaded worker after the delay that it requests', async () => {
     const { cluster, result, first, holders, besides, silence } = calling(2);
     await silence(first);
     besides(first)

@@ -86,7 +86,7 @@ describe('the workers of a cluster client', () => {
     expect(await direct).to.equal('from the new process');
   });
 
-  it('finish calls that reach them before the client hears of their restart', async () => {
+  it('finish calls that reach them before the client is notified of their restart', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const result = cluster.client.unary(PUT, {});
     const holder = cluster.holder();
@@ -98,7 +98,7 @@ describe('the workers of a cluster client', () => {
     expect(holder.state).to.equal('closed');
   });
 
-  it('fail their calls at once when they restart at another address', async () => {
+  it('fail their calls immediately when they restart at another address', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const result = errorOf(cluster.client.unary(PUT, {}));
     cluster.add('w1', { instance: 'second', address: { host: '10.0.0.9', port: 1 } });
@@ -117,7 +117,7 @@ describe('the workers of a cluster client', () => {
     expect(cluster.channel('w1').state).to.equal('closed');
   });
 
-  it('are ejected after several failures in a row, and readmitted later', async () => {
+  it('are ejected after consecutive failures, and readmitted later', async () => {
     const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
     const sick = cluster.channel('w1');
     const well = cluster.channel('w2');
@@ -132,7 +132,7 @@ describe('the workers of a cluster client', () => {
     expect(failures).to.be.within(6, 10);
   });
 
-  it('are readmitted at once when no other one is left', async () => {
+  it('are readmitted immediately when no other one is left', async () => {
     const cluster = new FakeCluster({ workers: 2, settings: { retry: { attemptsMax: 1 } } });
     const sick = cluster.channel('w1');
     sick.auto = ({ settle }) => settle.reject(RpcError.of('HANDLER_FAILED', 'sick'));
@@ -201,7 +201,7 @@ describe('the workers of a cluster client', () => {
     }
   });
 
-  it('are pinged when they fall silent, then suspected, and taken for failed in the end', async () => {
+  it('are pinged when they go silent, then suspected, and finally considered failed', async () => {
     const cluster = new FakeCluster({ workers: 2 });
     const silent = cluster.channel('w1');
     const other = cluster.channel('w2');
@@ -248,7 +248,7 @@ describe('the workers of a cluster client', () => {
     expect(cluster.client.stats().workers[0]?.suspected).to.equal(false);
   });
 
-  it('get no calls once the cluster says that they have failed, and their idempotent calls go elsewhere', async () => {
+  it('get no calls once the cluster reports that they have failed, and their idempotent calls go elsewhere', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     const get = cluster.client.unary(GET, 'get');
     const put = cluster.client.unary(PUT, 'put');
@@ -304,7 +304,7 @@ describe('the workers of a cluster client', () => {
     }
   });
 
-  it('get no new calls once they are known to drain, and finish those in progress', async () => {
+  it('get no new calls once they are known to be draining, and finish those in flight', async () => {
     for (const heardFrom of ['the worker', 'the director'] as const) {
       const cluster = new FakeCluster({ workers: 2 });
       const draining = cluster.channel('w1');
@@ -391,7 +391,7 @@ describe('callWorker and callAllWorkers', () => {
     expect((await lost).reason).to.equal('CONNECTION_LOST');
   });
 
-  it('name the method that no worker serves, and refuse streaming ones', async () => {
+  it('name the method that no worker serves, and reject streaming ones', async () => {
     const cluster = new FakeCluster({ workers: 1 });
     expect((await errorOf(cluster.client.callWorker('kv.none', {}))).message).to.equal('no worker serves kv.none');
     cluster.add('w1', { methods: [{ name: 'kv.watch', kind: 'serverStream', idempotent: false }] });

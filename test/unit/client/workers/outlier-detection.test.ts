@@ -6,7 +6,7 @@ import { parseOptions } from '../../../../src/config/index.js';
 const OUTLIER = parseOptions().outlier;
 
 describe('OutlierDetector', () => {
-  it('ejects a worker after so many failures in a row', () => {
+  it('ejects a worker after the configured number of consecutive failures', () => {
     const detector = new OutlierDetector({ ...OUTLIER, consecutiveFailures: 3 });
     const worker = newOutlierRecord();
     expect(detector.countFailure(worker, 2, 0)).to.equal(false);
@@ -18,7 +18,7 @@ describe('OutlierDetector', () => {
     expect(detector.ejectedCount).to.equal(1);
   });
 
-  it('doubles the time of each ejection up to the longest, and halves it again while the worker is healthy', () => {
+  it('doubles the duration of each ejection up to the maximum, and halves it while the worker is healthy', () => {
     const detector = new OutlierDetector({
       ...OUTLIER,
       consecutiveFailures: 1,

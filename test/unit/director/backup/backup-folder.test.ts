@@ -14,7 +14,7 @@ const CLUSTER = '0123456789abcdef';
 const NOON_MS = Date.UTC(2026, 11, 24, 12);
 const HOUR_MS = 3_600_000;
 
-/** A backup of a state with one long value. */
+/** A backup of a state with one large value. */
 function backup(valueBytes = 10): AsyncIterable<Uint8Array> {
   const machine = new KvMachine(crc32);
   const value = Buffer.alloc(valueBytes, 1);
@@ -89,7 +89,7 @@ describe('a folder of scheduled backups', () => {
     expect(names()).to.deep.equal([]);
   });
 
-  it('keeps as many as it should, the newest of any age, and all other files', async () => {
+  it('retains the configured number, the newest regardless of age, and all other files', async () => {
     for (let hour = 0; hour < 5; hour += 1) await folderAt(path, {}, NOON_MS + hour * HOUR_MS).write(backup());
     const others = ['notes.txt', 'flotilla-89abcdef-20200101T000000Z.backup'];
     for (const name of others) writeFileSync(join(path, name), '');

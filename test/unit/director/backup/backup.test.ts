@@ -87,7 +87,7 @@ describe('director: backup', () => {
     expect(restored.keyCount).to.equal(5_000);
   });
 
-  it('lets the director do other things meanwhile', async () => {
+  it('does not block the director', async () => {
     const machine = new KvMachine(crc32);
     for (let at = 0; at < 40; at += 1) run(machine, put(`config/${at}`, 'x'.repeat(200_000)));
     let turns = 0;
@@ -101,7 +101,7 @@ describe('director: backup', () => {
     expect(turns).to.be.at.least(10);
   });
 
-  it('is refused when a byte differs, when it is cut, and when it is something else', async () => {
+  it('is rejected when it is corrupt, truncated or not a backup', async () => {
     const machine = new KvMachine(crc32);
     run(machine, put('a', 'b'.repeat(5_000)));
     const bytes = await backupOf(machine);
@@ -117,7 +117,7 @@ describe('director: backup', () => {
     expect(refusalOf(Buffer.from('hello\nworld'))).to.equal('BACKUP_CORRUPT');
   });
 
-  it('is refused when its first line was edited into something else, and its hash made anew', () => {
+  it('is rejected when its first line was made invalid and its hash recomputed', () => {
     for (const line of ['{"clusterId":', 'null', '{"clusterId":"a","revision":"3"}']) {
       const content = Buffer.from(`flotilla-backup 1 ${line}\n`);
       const hash = createHash('sha256').update(content).digest();
@@ -125,7 +125,7 @@ describe('director: backup', () => {
     }
   });
 
-  it('of a later format is refused, with the version that can read it', () => {
+  it('of a later format is rejected, with the version that can read it', () => {
     const content = Buffer.from('flotilla-backup 9 {"clusterId":"a","revision":3,"release":"9.8.7"}\n');
     const hash = createHash('sha256').update(content).digest();
     expect(() => openBackup(Buffer.concat([content, hash])))
@@ -134,7 +134,7 @@ describe('director: backup', () => {
     expect(() => openBackup(Buffer.concat([content, hash]))).to.throw('use Flotilla 9.8.7');
   });
 
-  it('is refused when a director could not begin with it', async () => {
+  it('is rejected when a director could not start from it', async () => {
     const content = Buffer.from('flotilla-backup 1 {"clusterId":"a","revision":3}\nno snapshot');
     const bytes = Buffer.concat([content, createHash('sha256').update(content).digest()]);
     const code = await tryBackup(bufferSource(bytes), crc32).catch((error: FlotillaError) => error.code);

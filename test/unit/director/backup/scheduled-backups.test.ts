@@ -12,7 +12,7 @@ import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js'
 
 const HOUR_MS = 3_600_000;
 
-/** Directors that agree at once, each with a folder of its own for backups. Only files and commands take real time. */
+/** Directors that agree immediately, each with its own backup folder. Only files and commands take real time. */
 class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
@@ -97,7 +97,7 @@ describe('scheduled backups', () => {
     expect(world.filesOf('d2')).to.have.lengthOf(1);
   });
 
-  it('that fail are told to all, tried again, and tried by another director first', async () => {
+  it('that fail are reported to all and retried, by another director first', async () => {
     const file = join(world.dir, 'file');
     writeFileSync(file, '');
     const broken = world.director('d1', { folder: join(file, 'no-folder') });
@@ -118,7 +118,7 @@ describe('scheduled backups', () => {
     expect(readdirSync(join(world.dir, 'data/d1/outgoing-backups'))).to.deep.equal([]);
   });
 
-  it('have failed when their command fails, and say what it said last', async () => {
+  it('fail when their command fails, and report its last output', async () => {
     const { backups } = world.director('d1', { command: 'echo no bucket >&2; exit 3' });
     await world.until(() => backups.status?.failure !== undefined);
     expect(backups.status?.failure?.message).to.equal('the backup command failed: it exited with 3: no bucket');

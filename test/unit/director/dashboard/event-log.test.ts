@@ -32,7 +32,7 @@ function texts(log: EventLog): string[] {
 }
 
 describe('the events of a cluster', () => {
-  it('are the same at all directors, and are still there when all have started again', async () => {
+  it('are the same at all directors, and survive a restart of all', async () => {
     const world = new World();
     const { clock, cluster } = world;
     const make = (member: FakeMember): EventLog => world.logOf(member);
@@ -60,7 +60,7 @@ describe('the events of a cluster', () => {
     }
   });
 
-  it('are a hundred at most, the newest', async () => {
+  it('are limited to the newest 100', async () => {
     const world = new World();
     const { clock, cluster } = world;
     const make = (member: FakeMember): EventLog => world.logOf(member);

@@ -14,7 +14,7 @@ import { SimulatedClock } from '../../../../src/testing/index.js';
 const NODES = ['d1', 'd2', 'd3'].map(nodeId);
 const address: SocketAddress = { host: '127.0.0.1', port: 7401 };
 
-/** Directors that can ask each other as far as they run. */
+/** Directors that can call each other while they are running. */
 class Founders {
   readonly clock = new SimulatedClock();
   readonly running = new Map<NodeId, Founding>();
@@ -50,8 +50,8 @@ class Founders {
   }
 }
 
-describe('director: founding a cluster', () => {
-  it('begins when all have met, and gives all the same cluster id', async () => {
+describe('director: bootstrapping a cluster', () => {
+  it('starts when all have connected, and gives all the same cluster id', async () => {
     const world = new Founders();
     const outcomes = [world.start(NODES[0] as NodeId), world.start(NODES[1] as NodeId)];
     await world.clock.advance(2_000);
@@ -63,13 +63,13 @@ describe('director: founding a cluster', () => {
     expect(new Set(founders.map((each) => clusterIdOf(each as Record<string, string>))).size).to.equal(1);
   });
 
-  it('is at once over for a single director', async () => {
+  it('completes immediately for a single director', async () => {
     const world = new Founders();
     const founders = await world.start(NODES[0] as NodeId, 'only', [NODES[0] as NodeId]);
     expect(founders).to.deep.equal({ d1: 'only' });
   });
 
-  it('refuses a founder that comes back with an empty data directory', async () => {
+  it('rejects an initial member that returns with an empty data directory', async () => {
     const world = new Founders();
     const outcomes = NODES.map((node) => world.start(node));
     await world.clock.advance(5_000);
@@ -80,7 +80,7 @@ describe('director: founding a cluster', () => {
     expect(await again).to.equal('MEMBER_DATA_LOST');
   });
 
-  it('lets a founder go on that crashed before it had founded', async () => {
+  it('lets an initial member continue that crashed before it had bootstrapped', async () => {
     const world = new Founders();
     const first = world.start(NODES[0] as NodeId);
     const second = world.start(NODES[1] as NodeId);
@@ -93,7 +93,7 @@ describe('director: founding a cluster', () => {
     expect(await again).to.deep.equal(await first);
   });
 
-  it('refuses a director that the cluster was not founded with, and lists that differ', async () => {
+  it('rejects a director that is not an initial member, and differing peer lists', async () => {
     const world = new Founders();
     const d1 = NODES[0] as NodeId;
     await world.start(d1, 'only', [d1]);
@@ -109,7 +109,7 @@ describe('director: founding a cluster', () => {
     expect(await right).to.equal('PEERS_DISAGREE');
   });
 
-  it('says whom it did not reach in time', async () => {
+  it('reports which directors it did not reach in time', async () => {
     const world = new Founders();
     const outcome = world.start(NODES[0] as NodeId);
     await world.clock.advance(20_000);

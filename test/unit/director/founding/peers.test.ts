@@ -22,7 +22,7 @@ describe('director: peers', () => {
     expect([...parsePeers({ d1: '127.0.0.1:7401', d2: '[::1]:7402' })]).to.deep.equal(expected);
   });
 
-  it('are refused with what is wrong', () => {
+  it('are rejected with the cause', () => {
     expect(refusalOf(() => parsePeers('127.0.0.1:7401'))).to.match(/^OPTION_INVALID.*ID=HOST:PORT/);
     expect(refusalOf(() => parsePeers('d1=127.0.0.1:1,d1=127.0.0.1:2'))).to.match(/names d1 twice/);
     expect(refusalOf(() => parsePeers('d1=127.0.0.1:1,d2=127.0.0.1:1'))).to.match(/the same address/);

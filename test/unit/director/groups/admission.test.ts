@@ -7,8 +7,8 @@ import type { CallOptions } from '../../../../src/rpc/index.js';
 const SELF = { node: nodeId('d4'), dataId: 'disk-four', address: '127.0.0.1:7404' };
 const OTHERS = ['d1', 'd2', 'd3'].map((node) => nodeId(node));
 
-describe('director: what it asks the others about a group', () => {
-  it('is given up when it closes, and nobody else is asked', async () => {
+describe('director: its query to the others about a group', () => {
+  it('is abandoned when it closes, and goes to no further director', async () => {
     const ended = new AbortController();
     const asked: string[] = [];
     const deps = {
@@ -28,7 +28,7 @@ describe('director: what it asks the others about a group', () => {
     expect(asked).to.deep.equal(['d1', 'd2']);
   });
 
-  it('is who belongs to it, of all at once, whatever the others answer', async () => {
+  it('asks all concurrently for the membership, whatever the others reply', async () => {
     const statuses: Record<string, unknown> = {
       d1: { clusterId: 'c', groups: [{ id: 7, commitIndex: 9, members: [{ id: 1, node: 'd1' }] }], more: true },
       d2: { clusterId: 'c', groups: [{ id: 0, commitIndex: 9, members: [] }] },

@@ -22,7 +22,7 @@ function slowStorage(clock: SimulatedClock): DirectorStorage {
 }
 
 describe('the groups of a director', () => {
-  it('begin several at a time, so that hundreds of them do not wait for the disk one after another', async () => {
+  it('start concurrently, so that hundreds of them do not wait for the disk sequentially', async () => {
     const clock = new SimulatedClock();
     const lines: string[] = [];
     const logger: Logger = { ...silentLogger, info: (_fields: unknown, line: string) => lines.push(line) };

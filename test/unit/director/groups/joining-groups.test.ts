@@ -16,7 +16,7 @@ import { settle } from '../../../support/settle.js';
 
 const STOCK = 7;
 
-/** What outlives a director's process. */
+/** The state that survives a director's restart. */
 interface Disk {
   readonly storage: DirectorStorage;
   /** Fails the next writes of node.json. */
@@ -24,11 +24,11 @@ interface Disk {
   record: { readonly cluster?: { readonly members: Record<string, number> } } | undefined;
 }
 
-/** The metadata group of several directors, all in one. */
+/** The metadata group of several directors, as one object. */
 class World {
   readonly clock = new SimulatedClock();
   readonly metadata = new FakeCluster(this.clock);
-  /** Node to metadata member id; voters all of them but the learners. */
+  /** Maps nodes to metadata member ids; all except the learners are voters. */
   readonly members = new Map<string, number>();
   readonly learners = new Set<string>();
   isChanging = false;
@@ -56,7 +56,7 @@ class World {
     return `disk-${this.dataIds}`;
   }
 
-  /** With whom the group began. */
+  /** The initial members of the group. */
   get founders(): Readonly<Record<string, string>> | undefined {
     const [first] = this.metadata.members;
     const value = first?.machine.range(
@@ -88,7 +88,7 @@ class World {
 interface LifeOptions {
   readonly groups?: number[];
   readonly views?: () => GroupViews;
-  /** Nobody answers when it asks to be let in. */
+  /** Its join requests get no reply. */
   readonly isMute?: boolean;
 }
 
@@ -98,7 +98,7 @@ function forever(signal: AbortSignal): Promise<never> {
   });
 }
 
-/** One life of a director, as far as its groups go. */
+/** The group-related state of one director process. */
 class Life {
   readonly node: NodeId;
   readonly records: GroupRecords;
@@ -106,11 +106,11 @@ class Life {
   readonly duty: { close(): void };
   readonly errors: Record<string, unknown>[] = [];
   readonly failed: FlotillaError[] = [];
-  /** What the others answer when it asks to be let in. */
+  /** The others' reply to its join request. */
   answer: () => number = () => {
     throw RpcError.of('NO_LEADER', 'nobody there');
   };
-  /** What the others say of the group when it asks. */
+  /** The others' reply to its query about the group. */
   views: () => GroupViews = () => ({ answers: 2, views: [] });
   /** Its own group, once it runs. */
   readonly group = {
@@ -119,7 +119,7 @@ class Life {
   };
   ownConfig = { members: [1, 2, 3, 21, 44].map((id) => ({ id })) };
   readonly member: FakeMember;
-  /** As which member it runs the group. */
+  /** Its member id in the group. */
   runsAs: number | undefined;
   private readonly all = new Map();
 
@@ -199,7 +199,7 @@ async function three(): Promise<{ world: World; disks: Disk[]; lives: Life[] }> 
 }
 
 describe('director: a group that is added to the options', () => {
-  it('begins once every voter has announced it, with the data directories that did', async () => {
+  it('starts once every voter has announced it, with the data directories that did', async () => {
     const { world, disks, lives } = await three();
     expect(world.founders).to.equal(undefined);
     expect(lives[0]!.late.waiting()).to.deep.equal([{ id: STOCK, name: 'stock', hasBegun: false, missing: ['d3'] }]);
@@ -213,12 +213,12 @@ describe('director: a group that is added to the options', () => {
     expect(lives.map(({ runsAs }) => runsAs)).to.deep.equal([1, 2, 3]);
     expect(disks[2]!.record?.cluster?.members).to.deep.equal({ 0: 3, 7: 3 });
     expect([1, 2, 3].map((id) => world.claimOf(id))).to.deep.equal(['disk-1', 'disk-2', 'disk-3']);
-    // The next voter finds it begun.
+    // The next voter finds it already started.
     expect(lives[0]!.records.announced()).to.deep.equal([]);
     expect(lives[2]!.late.waiting()).to.deep.equal([]);
   });
 
-  it('begins when a voter that was missing is none any more, and not while the voters change', async () => {
+  it('starts when a missing voter is no longer a voter, and not while the voters change', async () => {
     const { world } = await three();
     world.isChanging = true;
     world.members.delete('d3');
@@ -229,9 +229,9 @@ describe('director: a group that is added to the options', () => {
     expect(world.founders).to.have.keys('d1', 'd2');
   });
 
-  it('does not begin with what an earlier membership of a director has announced', async () => {
+  it('does not start from an announcement of a director’s previous membership', async () => {
     const { world, disks } = await three();
-    // The disk that announced is lost before the others have; its director comes back as another member.
+    // The disk that announced the group is lost before the others announce it; its director returns as a new member.
     world.members.set('d2', 9);
     const last = await Life.begin(world, 'd3', disks[2]!);
     await world.clock.advance(5_000);
@@ -244,7 +244,7 @@ describe('director: a group that is added to the options', () => {
     expect(empty.record?.cluster?.members).to.deep.equal({ 0: 9, 7: 2 });
   });
 
-  it('does not begin with a director that was started without it again', async () => {
+  it('does not start with a director that was restarted without it', async () => {
     const { world, disks, lives } = await three();
     await lives[1]!.end(world);
     await Life.begin(world, 'd2', disks[1]!, { groups: [] });
@@ -254,7 +254,7 @@ describe('director: a group that is added to the options', () => {
     expect(world.founders).to.equal(undefined);
   });
 
-  it('does not begin with what somebody has taken back unheard', async () => {
+  it('does not start from an announcement that was withdrawn unnoticed', async () => {
     const { world, lives } = await three();
     const [first, second] = lives.map(({ member }) => member);
     world.metadata.lead(second);
@@ -270,7 +270,7 @@ describe('director: a group that is added to the options', () => {
     expect(world.founders).to.equal(undefined);
   });
 
-  it('begins under the next leader, and once only', async () => {
+  it('starts under the next leader, and only once', async () => {
     const { world, disks, lives } = await three();
     world.metadata.lead(undefined);
     await Life.begin(world, 'd3', disks[2]!);
@@ -289,7 +289,7 @@ describe('director: a group that is added to the options', () => {
     expect(lives[0]!.records.announcements(STOCK)).to.deep.equal([]);
   });
 
-  it('is recorded together with others that began with the cluster, by whichever director comes first', async () => {
+  it('is recorded together with others that started with the cluster, by whichever director comes first', async () => {
     const { world, lives } = await three();
     await world.clock.advance(10_000);
     const before = world.metadata.log.length;
@@ -300,7 +300,7 @@ describe('director: a group that is added to the options', () => {
     expect(world.metadata.log.length - before).to.be.below(150);
   });
 
-  it('is said to begin by the leader that made it so, and when it does', async () => {
+  it('is logged as started by the leader that started it, when it starts', async () => {
     const said: unknown[] = [];
     for (const succeeds of [false, true]) {
       const { world, lives } = await three();
@@ -331,7 +331,7 @@ describe('director: a group that is added to the options', () => {
     }
   });
 
-  it('is begun again by a founder whose node.json was not written, with the same first state', async () => {
+  it('is bootstrapped again, with the same initial state, by an initial member whose node.json was not written', async () => {
     const { world, disks } = await three();
     const disk = disks[2]!;
     let last = await Life.begin(world, 'd3', disk);
@@ -352,7 +352,7 @@ describe('director: a group that is added to the options', () => {
     expect(disk.record?.cluster?.members).to.deep.equal({ 0: 3, 7: 3 });
   });
 
-  it('is not begun on a log that has been in use: the record that it was is lost', async () => {
+  it('is not bootstrapped on a used log when the record of its bootstrap is lost', async () => {
     const { world, disks } = await three();
     const disk = disks[2]!;
     const { store } = await disk.storage.group(STOCK as never);
@@ -362,12 +362,12 @@ describe('director: a group that is added to the options', () => {
     const last = await Life.begin(world, 'd3', disk);
     await world.clock.advance(20_000);
     expect(last.runsAs).to.equal(undefined);
-    // Said once, however often it is tried.
+    // Logged once, however often it is retried.
     expect(last.errors.map(({ code }) => code)).to.deep.equal(['DATA_DIR_FOREIGN']);
     expect(last.late.waiting()[0]).to.include({ hasBegun: true }).and.to.have.property('problem');
   });
 
-  it('takes a founder on another data directory as another member, once the first is gone', async () => {
+  it('adds an initial member with a new data directory as a new member, once the old one is gone', async () => {
     const { world, disks } = await three();
     const before = await Life.begin(world, 'd3', disks[2]!);
     await world.clock.advance(1_000);
@@ -395,7 +395,7 @@ describe('director: a group that is added to the options', () => {
     expect(disk.record?.cluster?.members).to.deep.equal({ 0: 12, 7: 44 });
   });
 
-  it('lets a learner in after it began, which it does not wait for', async () => {
+  it('starts without waiting for a learner, and admits it afterwards', async () => {
     const { world, disks } = await three();
     world.members.set('d4', 8);
     world.learners.add('d4');
@@ -406,12 +406,12 @@ describe('director: a group that is added to the options', () => {
     await world.clock.advance(5_000);
     expect(world.founders).to.have.keys('d1', 'd2', 'd3');
     expect(learner.runsAs).to.equal(21);
-    // What it begins with is nothing: all comes from the leader.
+    // It starts empty and gets everything from the leader.
     const { store } = await disk.storage.group(STOCK as never);
     expect((await store.open()).hardState).to.deep.equal({ term: 0, vote: undefined, commit: 0 });
   });
 
-  it('is prepared for once, however often it asks to be let in', async () => {
+  it('is prepared once, however often the director asks to join', async () => {
     const { world, disks } = await three();
     await Life.begin(world, 'd3', disks[2]!);
     await world.clock.advance(5_000);
@@ -439,7 +439,7 @@ describe('director: a group that is added to the options', () => {
     expect(openings).to.equal(1);
   });
 
-  it('takes a founder that was removed before it came as another member', async () => {
+  it('adds an initial member that was removed before it arrived as a new member', async () => {
     const { world, disks } = await three();
     const disk = disks[2]!;
     const before = await Life.begin(world, 'd3', disk);
@@ -467,7 +467,7 @@ describe('director: a group that is added to the options', () => {
     expect(disk.record?.cluster?.members).to.deep.equal({ 0: 3, 7: 44 });
   });
 
-  it('is begun by a founder when enough of the others answer, and none says that it was removed', async () => {
+  it('is bootstrapped by an initial member when enough others reply and none reports its removal', async () => {
     const { world, disks } = await three();
     let views: GroupViews = { answers: 0, views: [] };
     const last = await Life.begin(world, 'd3', disks[2]!, { views: () => views });
@@ -475,7 +475,7 @@ describe('director: a group that is added to the options', () => {
     expect(world.founders).to.have.keys('d1', 'd2', 'd3');
     expect(last.runsAs).to.equal(undefined);
     expect(last.late.waiting()[0]?.problem).to.match(/it takes 1 to bootstrap/);
-    // Who has heard nothing yet, or not enough, says nothing.
+    // A director with no information yet, or not enough, reports nothing.
     const behind = [
       { commitIndex: 0, members: [] },
       { commitIndex: 2, members: [1, 2] },
@@ -485,7 +485,7 @@ describe('director: a group that is added to the options', () => {
     expect(last.runsAs).to.equal(3);
   });
 
-  it('says that it was removed while it was down, until that is not so', async () => {
+  it('reports that it was removed while it was down, until that no longer holds', async () => {
     const { world, disks } = await three();
     let views: GroupViews = { answers: 2, views: [] };
     const last = await Life.begin(world, 'd3', disks[2]!, { views: () => views });
@@ -493,7 +493,7 @@ describe('director: a group that is added to the options', () => {
     expect(last.runsAs).to.equal(3);
     expect(last.late.waiting()).to.deep.equal([]);
     views = { answers: 2, views: [{ commitIndex: 9, members: [1, 2, 8] }] };
-    // As long as a leader talks to it, it is a member.
+    // As long as a leader contacts it, it is a member.
     last.group.leadership.leader = nodeId('d1');
     await world.clock.advance(60_000);
     expect(last.late.waiting()).to.deep.equal([]);
@@ -509,7 +509,7 @@ describe('director: a group that is added to the options', () => {
     expect(last.late.waiting()[0]?.problem).to.match(/removed from group 7/);
   });
 
-  it('is waited for no longer than asked, and not after the director has closed', async () => {
+  it('is awaited no longer than requested, and not after the director has closed', async () => {
     const { world, lives } = await three();
     const reason = (error: RpcError) => error.reason;
     const late = settle(world.clock, lives[0]!.late.started(STOCK, 500).catch(reason));
@@ -520,7 +520,7 @@ describe('director: a group that is added to the options', () => {
     expect(await closed).to.equal('CLOSED');
   });
 
-  it('keeps no director from closing whose questions nobody answers', async () => {
+  it('does not block the closing of a director whose queries get no reply', async () => {
     const { world, disks, lives } = await three();
     await Life.begin(world, 'd3', disks[2]!);
     await world.clock.advance(5_000);
@@ -538,7 +538,7 @@ describe('director: a group that is added to the options', () => {
     expect(lives[0]!.records.announcements(8)).to.deep.equal([]);
   });
 
-  it('ends the director when the disk fails under its first state', async () => {
+  it('stops the director when the disk fails while writing the initial state', async () => {
     const { world, disks } = await three();
     const broken = { ...disks[2]!, storage: { ...disks[2]!.storage } };
     broken.storage.group = () => Promise.reject(new FlotillaError('DISK_FAILED', 'the disk broke'));

@@ -8,7 +8,7 @@ import { FakeCluster, type FakeMember } from '../../../support/fake-metadata.js'
 
 const STEP_MS = 6_000;
 
-/** Directors' gossip keys, and what each heard. */
+/** The directors' gossip keys, and the updates that each received. */
 class World {
   readonly clock = new SimulatedClock();
   readonly cluster = new FakeCluster(this.clock);
@@ -31,7 +31,7 @@ class World {
 }
 
 describe('the gossip keys of a cluster', () => {
-  it('are made once by the leader, the same at all directors', async () => {
+  it('are generated once by the leader, the same at all directors', async () => {
     const world = new World();
     const [first, second] = [world.director('d1'), world.director('d2')];
     await world.clock.advance(10);
@@ -41,7 +41,7 @@ describe('the gossip keys of a cluster', () => {
     expect(world.heard.map((sets) => sets.length)).to.deep.equal([1, 1]);
   });
 
-  it('rotate in three steps, each of which a node may miss for a step’s time', async () => {
+  it('rotate in three steps, and tolerate a node that is one step behind', async () => {
     const world = new World();
     const { keys } = world.director('d1');
     await world.clock.advance(10);
@@ -53,7 +53,7 @@ describe('the gossip keys of a cluster', () => {
     const sets = world.heard[0]?.map((set) => set.keys) ?? [];
     const fresh = sets.at(-1)?.[0];
     expect(sets).to.deep.equal([[old], [old, fresh], [fresh, old], [fresh]]);
-    // Two sets that follow each other open each other's datagrams.
+    // Two consecutive key sets decrypt each other's datagrams.
     for (let at = 1; at < sets.length; at += 1) {
       expect(sets[at]).to.deep.include(sets[at - 1]?.[0]);
       expect(sets[at - 1]).to.deep.include(sets[at]?.[0]);
@@ -102,7 +102,7 @@ describe('the liveness of workers', () => {
     say(member('w2', 'left'));
     expect(liveness.doubted).to.deep.equal({ suspected: [], failed: [] });
     expect(changes).to.equal(3);
-    // What was said of a process does not hold for the next one under its name.
+    // The status of a process does not apply to the next one with the same name.
     const process = (instance: string, port: number) => ({
       id: nodeId('w1'),
       instance,
@@ -113,7 +113,7 @@ describe('the liveness of workers', () => {
     liveness.registered(process('first', 1));
     expect(liveness.of(nodeId('w1'))).to.equal('failed');
     liveness.registered(process('second', 2));
-    // Gossip still speaks of the one at the old address.
+    // Gossip still reports the one at the old address.
     say(member('w1', 'suspect'));
     expect(liveness.of(nodeId('w1'))).to.equal('alive');
     say(member('w2', 'dead'));

@@ -10,7 +10,7 @@ import { SimulatedClock } from '../../../../src/testing/index.js';
 import { FakeCluster } from '../../../support/fake-metadata.js';
 import { settle } from '../../../support/settle.js';
 
-/** The metadata group and one of the user's, led here. */
+/** The metadata group and one user group, both led by this director. */
 class Groups {
   readonly all = new Map<GroupId, { name: string; group: RaftGroup }>();
   readonly members = new Map<number, Map<string, number>>();
@@ -92,7 +92,7 @@ describe('director: members and their data directories', () => {
   it('gives an id to one data directory only, in each group', async () => {
     const { groups, admission, admit } = world();
     await admission.claimForFounders();
-    // As after an attempt whose end was not known.
+    // As after an attempt with an unknown outcome.
     await admission.claimForFounders();
     // Replaced in the metadata group only: in the other one the lost disk's promises still count.
     groups.members.get(0)?.set('d2', 9);
@@ -106,7 +106,7 @@ describe('director: members and their data directories', () => {
     expect(await admit('d2', 'disk-newer')).to.equal('MEMBER_CLAIMED');
   });
 
-  it('claims the ids of the founders in all groups that began with the cluster, run here or not', async () => {
+  it('claims the ids of the initial members in all groups that started with the cluster, whether or not they run here', async () => {
     const { groups, admission, records, admit } = world();
     groups.all.delete(1 as GroupId);
     await admission.claimForFounders();
@@ -116,10 +116,10 @@ describe('director: members and their data directories', () => {
     expect(await admit('d2', 'disk-new')).to.equal('MEMBER_CLAIMED');
   });
 
-  it('judges a group that began later by its own founders', async () => {
+  it('checks a group that started later against its own initial members', async () => {
     const { groups, admission, records, admit } = world();
     await admission.claimForFounders();
-    // d2 has another disk since, with which it founded group 7.
+    // d2 has since got a new disk, with which it bootstrapped group 7.
     groups.members.get(0)?.set('d2', 9);
     groups.members.get(1)?.set('d2', 8);
     groups.members.set(7, new Map([['d2', 1]]));
@@ -130,20 +130,20 @@ describe('director: members and their data directories', () => {
     expect(await admit('d2', 'disk-newer')).to.equal('MEMBER_CLAIMED');
   });
 
-  it('lets a director into the cluster that is in none of the users’ groups, and into one of those alone', async () => {
+  it('admits a director that is in no user group to the cluster, and to a single user group', async () => {
     const { groups, admission, admit } = world();
     await admission.claimForFounders();
     groups.members.get(0)?.set('d3', 9);
     expect(await admit('d3', 'disk-3')).to.deep.equal({ 0: 9 });
     expect(await admit('d3', 'disk-3', 1)).to.equal('MEMBER_UNKNOWN');
     groups.members.get(1)?.set('d3', 5);
-    // Who is not the metadata's member d3 has no business in other groups.
+    // A director that is not member d3 of the metadata group may not join other groups as d3.
     expect(await admit('d3', 'disk-of-another', 1)).to.equal('MEMBER_CLAIMED');
     expect(await admit('d3', 'disk-3', 1)).to.deep.equal({ 0: 9, 1: 5 });
     expect(await admit('d4', 'disk-4', 1)).to.equal('MEMBER_UNKNOWN');
   });
 
-  it('changes the groups that began later for a director that is in the metadata group already', async () => {
+  it('changes the groups that started later for a director that is in the metadata group already', async () => {
     const { groups, membership } = world();
     groups.members.get(1)?.delete('d2');
     const { groups: changed } = await membership.change({ action: 'add', node: nodeId('d2') }, 1_000);
@@ -160,7 +160,7 @@ describe('director: members and their data directories', () => {
     const change = membership.change({ action: 'remove', node: nodeId('d2') }, 10_000);
     change.catch(() => undefined);
     await clock.advance(2_000);
-    // The metadata group last: who is out of that stops.
+    // The metadata group comes last: a director that is removed from it stops.
     expect(groups.changed).to.deep.equal([1]);
     groups.members.set(
       7,
@@ -174,7 +174,7 @@ describe('director: members and their data directories', () => {
     expect(groups.changed).to.deep.equal([1, 7, 0]);
   });
 
-  it('waits for the next leader of a group when the last one was started again without it', async () => {
+  it('waits for the next leader of a group when the last one was restarted without it', async () => {
     const { groups, membership, clock, forward } = world();
     const led = groups.group(1);
     const asked: string[] = [];
@@ -205,13 +205,13 @@ describe('director: members and their data directories', () => {
       membership
         .change({ action: 'remove', node: nodeId('d2'), group }, 1_000)
         .catch((error: RpcError) => error.reason);
-    // A voter that is gone in 0 only would be a dead one in 1 and 7.
+    // A voter that is removed only from group 0 would remain as a dead voter in 1 and 7.
     expect(await remove()).to.equal('GROUP_WAITING');
     expect(groups.changed).to.deep.equal([0]);
     expect(await remove(0)).to.deep.equal({ groups: [{ group: 0, index: 7 }] });
   });
 
-  it('removes a director from a group too that begins with it meanwhile', async () => {
+  it('also removes a director from a group that starts with it in the meantime', async () => {
     const { groups, membership } = world();
     const begin = () => {
       const members = [
@@ -230,7 +230,7 @@ describe('director: members and their data directories', () => {
     expect(groups.changed).to.deep.equal([1, 7, 0]);
   });
 
-  it('lets a director out of the cluster that is asked itself, and has left the groups', async () => {
+  it('removes a director that receives the request itself and has already left the groups', async () => {
     const { groups, membership, stuck } = world();
     groups.members.get(1)?.delete('d1');
     stuck.push(1 as GroupId);
@@ -241,7 +241,7 @@ describe('director: members and their data directories', () => {
     expect(await other.catch((error: RpcError) => error.reason)).to.equal('GROUP_WAITING');
   });
 
-  it('changes the metadata group last when a director leaves: it stops when it is out of that', async () => {
+  it('changes the metadata group last when a director leaves, because removal from it stops the director', async () => {
     const { groups, membership } = world();
     await membership.change({ action: 'remove', node: nodeId('d2') }, 1_000);
     expect(groups.changed).to.deep.equal([1, 0]);

@@ -8,7 +8,7 @@ const [d1, d2, d3] = [nodeId('d1'), nodeId('d2'), nodeId('d3')];
 const at = (port: number) => parseAddress(`127.0.0.1:${port}`);
 
 describe('DirectorAddresses', () => {
-  it('writes down where directors say they are', () => {
+  it('records the addresses that directors announce', () => {
     const written: Record<string, string>[] = [];
     const addresses = new DirectorAddresses({ d1: '127.0.0.1:7401' }, (all) => written.push(all));
     addresses.learn(d1, at(7401));
@@ -19,7 +19,7 @@ describe('DirectorAddresses', () => {
     expect(written.at(-1)).to.deep.equal({ d1: '127.0.0.1:7411', d2: '127.0.0.1:7402' });
   });
 
-  it('does not let what others say replace what is known, and keeps the last three suggestions', () => {
+  it('does not let second-hand addresses replace known ones, and keeps the last three hints', () => {
     const addresses = new DirectorAddresses({ d1: '127.0.0.1:1' }, () => undefined);
     for (const port of [2, 3, 4, 5, 4]) addresses.suggest(d1, at(port));
     expect(addresses.get(d1)?.port).to.equal(1);
@@ -38,7 +38,7 @@ describe('the addresses that a director was started with', () => {
 });
 
 describe('DirectorSearch', () => {
-  /** The directors that answer, by address, with what each says about others. */
+  /** The directors that respond, by address, with what each reports about the others. */
   function searchAmong(answering: Record<string, [string, Record<string, number>]>, seeds: number[] = []) {
     const addresses = new DirectorAddresses({ d1: '127.0.0.1:1', d2: '127.0.0.1:2' }, () => undefined);
     const found: string[] = [];
@@ -62,7 +62,7 @@ describe('DirectorSearch', () => {
     expect(found).to.deep.equal(['d2']);
   });
 
-  it('believes no news about a director that is where it was, nor about itself', async () => {
+  it('ignores reports about itself, and about a director that has not moved', async () => {
     const { search, addresses, found } = searchAmong({ 1: ['d1', { d2: 22, d3: 33 }], 2: ['d2', {}] });
     await search.run();
     await search.run();
@@ -85,7 +85,7 @@ describe('DirectorSearch', () => {
     expect(found).to.deep.equal([]);
   });
 
-  it('asks once at a time', async () => {
+  it('runs one search at a time', async () => {
     const { search, asked } = searchAmong({});
     await Promise.all([search.run(), search.run()]);
     expect(asked).to.deep.equal(['127.0.0.1:1', '127.0.0.1:2']);

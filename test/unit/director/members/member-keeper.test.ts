@@ -8,7 +8,9 @@ const WISHES = { voters: 0, replaceAfterMs: 60_000, silenceMsMax: 1_000 };
 
 const SILENT_MS: Readonly<Record<string, number>> = { '-': 5_000, x: 120_000 };
 
-/** `v` votes, `l` learns and has caught up, `b` learns and is behind; `-` is silent for a moment, `x` for two minutes. */
+/**
+ * `v` is a voter, `l` a learner that has caught up, `b` a lagging learner; `-` is briefly silent, `x` for two minutes.
+ */
 function seen(text: string): SeenMember[] {
   return text.split(' ').map((word, at) => ({
     id: (at + 1) as MemberId,
@@ -24,8 +26,8 @@ function planned(text: string, wishes: Partial<typeof WISHES> = {}): readonly (N
   return next === undefined ? undefined : [next.promoted, next.demoted];
 }
 
-describe('the next change of members', () => {
-  it('gives the place of a voter that is gone to a learner that has caught up', () => {
+describe('the next membership change', () => {
+  it('replaces a lost voter with a learner that has caught up', () => {
     expect(planned('v v vx l')).to.deep.equal(['d4', 'd3']);
     expect(planned('v v vx b l')).to.deep.equal(['d5', 'd3']);
     expect(planned('v v vx b')).to.equal(undefined);
@@ -33,7 +35,7 @@ describe('the next change of members', () => {
     expect(planned('v v vx l', { replaceAfterMs: 0 })).to.equal(undefined);
   });
 
-  it('makes learners voters while there are too few, one at a time', () => {
+  it('promotes learners, one at a time, while there are too few voters', () => {
     expect(planned('v l l', { voters: 3 })).to.deep.equal(['d2', undefined]);
     expect(planned('v v l', { voters: 3 })).to.deep.equal(['d3', undefined]);
     expect(planned('v v v l', { voters: 3 })).to.equal(undefined);
@@ -46,7 +48,7 @@ describe('the next change of members', () => {
     expect(planned('v v v- l', { voters: 5 })).to.deep.equal(['d4', undefined]);
   });
 
-  it('never lets fewer directors fail than before, and never takes the vote of one that answers', () => {
+  it('never reduces fault tolerance, and never demotes a responsive voter', () => {
     const word = fc.constantFrom('v', 'v-', 'vx', 'l', 'lx', 'b');
     const wishes = fc.record({ voters: fc.nat(9), replaceAfterMs: fc.constantFrom(0, 60_000) });
     fc.assert(

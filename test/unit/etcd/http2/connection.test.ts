@@ -28,7 +28,7 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
     client = new RawClient(accept);
   });
 
-  it('refuses frames in the wrong state of a stream (5.1)', async () => {
+  it('rejects frames in the wrong state of a stream (5.1)', async () => {
     expect(await client.errorOf(headersFrame(1, REQUEST, END), dataFrame(1, 'late'))).to.equal(
       `stream ${ERROR.streamClosed}`,
     );
@@ -45,7 +45,7 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
     expect(await client.send(dataFrame(1, 'on its way'), headersFrame(1, [['a', 'trailer']], END))).to.deep.equal([]);
   });
 
-  it('ends the connection when the number of a new stream is used, lower or even (5.1.1)', async () => {
+  it('ends the connection when the id of a new stream is reused, lower or even (5.1.1)', async () => {
     const accept: AcceptStream = (stream) => {
       stream.finish(OK);
       return stream.reader;
@@ -82,7 +82,7 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
     expect(streams).to.have.length(1);
   });
 
-  it('compares the length of a request with its announcement (8.1.1)', async () => {
+  it('compares the length of a request with its content-length (8.1.1)', async () => {
     const announced = [...REQUEST, ['content-length', '4']] as const;
     await client.send(headersFrame(1, announced), dataFrame(1, 'four', FLAG.endStream));
     expect(read.splice(0)).to.deep.equal(['four', 'end']);
@@ -96,7 +96,7 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
     }
   });
 
-  it('takes trailers only at the end and without pseudo-headers (8.1)', async () => {
+  it('accepts trailers only at the end and without pseudo-headers (8.1)', async () => {
     expect(await client.errorOf(headersFrame(1), headersFrame(1, [['a', 'b']], END))).to.equal(undefined);
     expect(await client.errorOf(headersFrame(3), headersFrame(3, [['a', 'b']]))).to.equal(`stream ${ERROR.protocol}`);
     expect(await client.errorOf(headersFrame(5), headersFrame(5, REQUEST, END))).to.equal(`stream ${ERROR.protocol}`);
@@ -111,14 +111,14 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
     expect(answers.map(({ payload }) => String(payload))).to.deep.equal(['p']);
   });
 
-  it('refuses windows that grow by nothing or too far (6.9)', async () => {
+  it('rejects window updates that are zero or overflow (6.9)', async () => {
     const widen = (stream: number, bytes: number) => frameOf(FRAME.windowUpdate, 0, stream, uint32(bytes));
     expect(await client.errorOf(headersFrame(1), widen(1, 0))).to.equal(`stream ${ERROR.protocol}`);
     expect(await client.errorOf(headersFrame(3), widen(3, 2 ** 31 - 1))).to.equal(`stream ${ERROR.flowControl}`);
     expect(await client.errorOf(widen(0, 2 ** 31 - 1))).to.equal(`connection ${ERROR.flowControl}`);
   });
 
-  it('refuses frames that are malformed, or that clients do not send (6)', async () => {
+  it('rejects frames that are malformed, or that clients do not send (6)', async () => {
     const wrong: [Buffer, number][] = [
       [frameOf(FRAME.pushPromise, FLAG.endHeaders, 1, Buffer.alloc(4)), ERROR.protocol],
       [frameOf(FRAME.continuation, FLAG.endHeaders, 1, EMPTY), ERROR.protocol],
@@ -137,7 +137,7 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
     }
   });
 
-  it('reads hundreds of requests in one chunk in several turns, in their order', async () => {
+  it('reads hundreds of requests from one chunk in order, over several event-loop iterations', async () => {
     const frames = Array.from({ length: 500 }, (_, at) => [
       headersFrame(2 * at + 1),
       dataFrame(2 * at + 1, String(at)),
@@ -154,7 +154,7 @@ describe('etcd: an HTTP/2 connection (RFC 9113)', () => {
 const PING = frameOf(FRAME.ping, 0, 0, Buffer.alloc(8));
 const CALM = `connection ${ERROR.enhanceYourCalm}`;
 
-describe('etcd: a client of HTTP/2 that costs without use', () => {
+describe('etcd: an abusive HTTP/2 client', () => {
   let client: RawClient;
   let streams: ServerStream[];
 
@@ -166,29 +166,29 @@ describe('etcd: a client of HTTP/2 that costs without use', () => {
     });
   });
 
-  /** The error after as many frames as are allowed at once, and after one more. The opening SETTINGS frame counts. */
+  /** The error after the largest allowed burst of frames, and after one more. The opening SETTINGS frame counts. */
   async function errorsOf(frameAt: (index: number) => Buffer): Promise<(string | undefined)[]> {
     const allowed = Array.from({ length: WASTE_BURST - 1 }, (_, index) => frameAt(index));
     const isReset = (error: string | undefined) => (error?.startsWith('stream') ? undefined : error);
     return [isReset(await client.errorOf(...allowed)), isReset(await client.errorOf(frameAt(WASTE_BURST)))];
   }
 
-  it('may not open and reset streams without end (CVE-2023-44487)', async () => {
+  it('may not open and reset streams without limit (CVE-2023-44487)', async () => {
     const rapid = (index: number) =>
       Buffer.concat([headersFrame(index * 2 + 1), frameOf(FRAME.reset, 0, index * 2 + 1, uint32(ERROR.cancel))]);
     expect(await errorsOf(rapid)).to.deep.equal([undefined, CALM]);
     expect(streams).to.have.length(WASTE_BURST);
   });
 
-  it('may not send PING frames without end (CVE-2019-9512)', async () => {
+  it('may not send PING frames without limit (CVE-2019-9512)', async () => {
     expect(await errorsOf(() => PING)).to.deep.equal([undefined, CALM]);
   });
 
-  it('may not send SETTINGS frames without end (CVE-2019-9515)', async () => {
+  it('may not send SETTINGS frames without limit (CVE-2019-9515)', async () => {
     expect(await errorsOf(() => settingsFrame([]))).to.deep.equal([undefined, CALM]);
   });
 
-  it('may not send empty frames without end (CVE-2019-9518)', async () => {
+  it('may not send empty frames without limit (CVE-2019-9518)', async () => {
     await client.send(headersFrame(1));
     expect(await errorsOf(() => dataFrame(1, ''))).to.deep.equal([undefined, CALM]);
     const continued = Array.from({ length: WASTE_BURST }, () => frameOf(FRAME.continuation, 0, 1, Buffer.alloc(0)));
@@ -196,7 +196,7 @@ describe('etcd: a client of HTTP/2 that costs without use', () => {
     expect(await other.errorOf(headersFrame(1, [], 0), ...continued)).to.equal(CALM);
   });
 
-  it('may go on after a while, or when it takes data', async () => {
+  it('may continue after a while, or when it consumes data', async () => {
     await client.send(headersFrame(1), ...Array.from({ length: WASTE_BURST - 1 }, () => PING));
     streams[0]?.send(Buffer.from('data'));
     expect(await client.errorOf(PING)).to.equal(undefined);

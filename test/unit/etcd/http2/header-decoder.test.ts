@@ -7,7 +7,7 @@ function decode(decoder: HeaderDecoder, hex: string): Record<string, string> {
   return Object.fromEntries(decoder.decode(Buffer.from(hex.replaceAll(' ', ''), 'hex')).fields);
 }
 
-describe('etcd: the decoder of headers', () => {
+describe('etcd: the header decoder', () => {
   it('decodes the requests of RFC 7541, C.3, which refer to earlier ones', () => {
     const decoder = new HeaderDecoder();
     const first = { ':method': 'GET', ':scheme': 'http', ':path': '/', ':authority': 'www.example.com' };
