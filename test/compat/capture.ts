@@ -43,7 +43,7 @@ if (hasSettings) {
 }
 await metadata.put('leased', 'until tomorrow', { lease: await metadata.lease(86_400_000) });
 await metadata.put('deleted', 'soon');
-// Enough entries for a snapshot of each group, with some of the log after it.
+// Enough entries for a snapshot of each group, followed by a log tail.
 for (let at = 0; at < 150; at += 1) {
   await metadata.put(`count/${at % 10}`, String(at));
   await Promise.all(groups.map((id) => director.group(id).propose(Buffer.from(`${id}:${at}`))));

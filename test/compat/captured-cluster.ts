@@ -3,12 +3,12 @@ import type { ClusterAdmin, Director, DirectorOptions, StateMachine } from '../.
 import { testTls } from '../support/certs.js';
 import type { Api } from './releases.js';
 
-/** Everything that the public API reads from a captured cluster. */
+/** The data of a captured cluster, as read through the public API. */
 export interface Contents {
   readonly entries: readonly unknown[];
   /** The commands that each user group has applied, by group id. */
   readonly groups: Readonly<Record<string, readonly string[]>>;
-  /** What an operator has set. Missing for builds without these features. */
+  /** Operator settings. Missing for builds without these features. */
   readonly settings?: Settings | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** A directory in one compressed file. The files of a log are mostly empty. */
+/** Packs a directory into one compressed file. Log files are mostly empty. */
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,7 +15,7 @@ export function packDirectory(dir: string): Buffer {
   return brotliCompressSync(JSON.stringify(Object.fromEntries(content)));
 }
 
-/** Returns a new data directory that is prepared with the backup of a capture. */
+/** Returns a new data directory, restored from the backup of a capture. */
 export async function restoredCapture(capture: string): Promise<string> {
   const dir = temporaryDirectory();
   await restoreBackup(readFileSync(join(CAPTURES, capture, 'cluster.backup')), dir);

@@ -9,7 +9,7 @@ import type * as flotilla from '../../src/index.js';
 /** The commit of each earlier release. */
 export const RELEASES: Readonly<Record<string, string>> = { '0.1.0': '6f84e689', '0.2.0': 'cd42dca0' };
 
-/** The public API of a build. An earlier one has only a part of it. */
+/** The public API of a build. Earlier builds have only part of it. */
 export type Api = typeof flotilla;
 
 export interface Build {

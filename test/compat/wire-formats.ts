@@ -1,4 +1,4 @@
-/** Everything that nodes send each other in bytes: examples by today's encoders, and what today's decoders read. */
+/** All wire formats between nodes, with examples from the current encoders and results from the current decoders. */
 
 import { decodeDatagram } from '../../src/gossip/core/codec/datagram-codec.js';
 import {
@@ -33,7 +33,7 @@ import * as rpcMessage from '../fuzz/targets/rpc-message.js';
 
 interface WireFormat {
   readonly examples: () => Iterable<Uint8Array>;
-  /** The receiver knows which of these messages is due. */
+  /** The receiver knows which of these messages to expect. */
   readonly decoders: readonly ((bytes: Buffer) => unknown)[];
 }
 
@@ -60,7 +60,7 @@ const FORMATS: Readonly<Record<string, WireFormat>> = {
   'rpc-message': { examples: rpcMessage.seeds, decoders: [message] },
 };
 
-/** A message of a release, and what that release read in it. */
+/** A message encoded by a release, and the values that this release decoded from it. */
 export interface WireCapture {
   readonly format: string;
   readonly hex: string;
@@ -76,7 +76,7 @@ export function captureWire(): WireCapture[] {
   );
 }
 
-/** What each decoder of the format reads: `null` where the bytes are another message. */
+/** The result of each decoder of the format, or `null` if the bytes are a different message. */
 export function readWire(format: string, hex: string): unknown[] {
   const decoders = FORMATS[format]?.decoders ?? [];
   return decoders.map((decode) => {

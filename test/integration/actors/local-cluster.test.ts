@@ -4,7 +4,7 @@ import { Cluster, inThreads, silentLogger } from '../../../src/index.js';
 import { Caller, Counter } from './thread-caller.js';
 
 describe('actors in Cluster.local', () => {
-  it('are reached through interceptors and from handler threads, and outlive a closed worker', async () => {
+  it('are reachable through interceptors and from handler threads, and outlive a closed worker', async () => {
     const counters = implementActor(Counter, {
       state: () => 0,
       leaseMs: '30s',

@@ -7,7 +7,7 @@ import { parseOptions } from '../../../src/config/index.js';
 import { channelOpener, closeSockets, type NodeRuntime, openNode, RpcServer } from '../../../src/node/index.js';
 import { implement, serviceClient } from '../../../src/rpc/index.js';
 
-describe('the transports that the isolation bench gives to directors', () => {
+describe('the director transports of the isolation benchmark', () => {
   const certificates = new BenchCertificates();
   const settings = parseOptions({ network: { isolation: 'streams' } });
   const nodes: NodeRuntime[] = [];
@@ -21,7 +21,7 @@ describe('the transports that the isolation bench gives to directors', () => {
   afterEach(() => Promise.all(nodes.splice(0).map((node) => closeSockets(node, 'the test is over'))));
 
   for (const [name, wiring] of Object.entries(WIRINGS).filter(([, { carrier }]) => carrier !== undefined)) {
-    it(`${name} carries calls and streams that are longer than its window`, async () => {
+    it(`${name} carries calls and streams that are larger than its window`, async () => {
       const { identity, endpoint, bulkEndpoint } = await open('director', wiring);
       const services = [implement(Echo, echoHandlers)];
       const server = new RpcServer({ ...PARTS, identity, services, bulkPort: () => bulkEndpoint?.address.port });

@@ -12,7 +12,7 @@ import {
 } from '../../../src/index.js';
 import { errorOf, Probe, probeService, startCluster, Text, until } from './support.js';
 
-describe('rights', () => {
+describe('permissions', () => {
   let cluster: Cluster;
   let operator: ClusterClient;
   const audited: AuditEntry[] = [];
@@ -62,7 +62,7 @@ describe('rights', () => {
     expect((await errorOf(operator.admin.setAccess('client:operator', ['call:*']))).reason).to.equal('INPUT_INVALID');
   });
 
-  it('to keys end at their beginning, for reads, writes, transactions and watches', async () => {
+  it('for keys are limited to their prefix, for reads, writes, transactions and watches', async () => {
     await operator.admin.setAccess('client:shop-*', ['read:shop/*', 'write:shop/*', 'watch:shop/*']);
     const { metadata } = await connect('shop-1');
     await metadata.put('shop/a', '1');
@@ -79,7 +79,7 @@ describe('rights', () => {
     expect((await metadata.get('shop/a'))?.text()).to.equal('1');
   });
 
-  it('end at the limit for keys with a prefix, which only the operator changes', async () => {
+  it('are bounded by the quota of a key prefix, which only the operator can change', async () => {
     const { metadata, admin } = await connect('writer');
     expect(missing(await errorOf(admin.setKeyLimit('full/', {})))).to.deep.equal(['FORBIDDEN', 'administer']);
     await metadata.put('full/a', 'x'.repeat(94));
@@ -98,7 +98,7 @@ describe('rights', () => {
     expect(await operator.admin.keyLimits()).to.deep.equal([]);
   });
 
-  it('change on live connections: at workers for calls, and at directors for watches', async () => {
+  it('change on open connections: at workers for calls, and at directors for watches', async () => {
     const client = await connect('changing');
     const { count } = client.service(Text);
     await count({ text: 'a' });
@@ -122,7 +122,7 @@ describe('rights', () => {
     await until(async () => (await count({ text: 'a' }).catch(() => undefined)) !== undefined);
   });
 
-  it('may be a handler’s own, for which it asks', async () => {
+  it('can be application-defined and checked by a handler', async () => {
     const Invoices = defineService('invoices', { may: unary<null, boolean>(), approve: unary<null, null>() });
     const invoices = implement(Invoices, {
       may: (_input, { peer }) => peer.may('invoices.approve'),
@@ -141,7 +141,7 @@ describe('rights', () => {
     await worker.drain({ timeoutMs: 10_000 });
   });
 
-  it('end the open streams of a service, while calls with one answer may finish', async () => {
+  it('close the open streams of a service when revoked, but let unary calls finish', async () => {
     const client = await connect('listening');
     const { sleep } = client.service(Probe);
     const heard: string[] = [];
@@ -166,7 +166,7 @@ describe('rights', () => {
     await operator.admin.setAccess('client:listening', undefined);
   });
 
-  it('end on all nodes, with the connections, when a certificate is denied once', async () => {
+  it('are revoked on all nodes, and connections closed, when a certificate is denied on one', async () => {
     const tls = await cluster.tls('client', 'stolen');
     const client = await cluster.client({ tls });
     const { count } = client.service(Text);
@@ -197,7 +197,7 @@ describe('rights', () => {
     await until(async () => (await reasonOf(count({ text: 'a' }, { timeoutMs: 500 }))) === undefined);
   });
 
-  it('of a worker end at its clients, too, which leave it at once', async () => {
+  it('of a worker are also revoked at its clients, which stop using it immediately', async () => {
     const client = await connect('careful');
     const tls = await cluster.tls('worker', 'bad');
     await cluster.addWorker({ id: 'bad', tls, services: [probeService('bad')] });

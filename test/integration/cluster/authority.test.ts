@@ -65,7 +65,7 @@ describe('the registry', () => {
 
   after(() => cluster.close());
 
-  it('takes no registration from a client or a director', async () => {
+  it('rejects a registration from a client or a director', async () => {
     for (const role of ['client', 'director'] as const) {
       await asNode(cluster, role, 'x1', async (call) => {
         const error = await errorOf(call('register', { id: 'x1', ...REGISTRATION }));
@@ -93,7 +93,7 @@ describe('the registry', () => {
     expect(record).to.include({ id: 'w1', instance: victim?.instance, state: 'active' });
   });
 
-  it('lets the certificate of a worker use no registration or ticket key of one with a longer id and its own certificate', async () => {
+  it('denies a worker certificate the registration and ticket key of a worker with a longer id and its own certificate', async () => {
     const own = { id: 'thumbs-1', ...REGISTRATION };
     const keyOf = (reply: unknown): string => {
       const { key } = (reply as { readonly ticketKey: { readonly key: Uint8Array } }).ticketKey;
@@ -126,7 +126,7 @@ describe('the registry', () => {
     });
   });
 
-  it('drops nobody for a worker that claims another’s address from elsewhere', async () => {
+  it('evicts no worker when another one claims its address from a different host', async () => {
     const [victim] = cluster.workers;
     await asNode(cluster, 'worker', 'w2', async (call) => {
       await call('register', { id: 'w2', ...REGISTRATION, address: victim?.address });
@@ -135,7 +135,7 @@ describe('the registry', () => {
     });
   });
 
-  it('takes no malformed registration', async () => {
+  it('rejects a malformed registration', async () => {
     await asNode(cluster, 'worker', 'w2', async (call) => {
       for (const wrong of [
         { address: { host: '127.0.0.1', port: 0 } },
@@ -173,7 +173,7 @@ describe('a node', () => {
     }
   });
 
-  it('says which director could not be reached', async () => {
+  it('reports which director is unreachable', async () => {
     await using cluster = await startCluster(0);
     const error = await errorOf(cluster.client({ directors: '127.0.0.1:1', connectTimeoutMs: 300 }));
     expect(error.reason).to.equal('CONNECT_FAILED');
@@ -186,7 +186,7 @@ describe('a node', () => {
     expect(refused.message).to.contain('no director accepted the registration within 300 ms');
   });
 
-  it('names the option that is wrong', async () => {
+  it('names the invalid option', async () => {
     await using cluster = await startCluster(0);
     const messageOf = async (options: Parameters<Cluster['client']>[0]) => {
       const error = (await cluster.client(options).catch((thrown) => thrown)) as FlotillaError;

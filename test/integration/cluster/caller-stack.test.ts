@@ -19,7 +19,7 @@ const fail = () => {
   throw new TypeError('broken');
 };
 
-/** The function in the first line of the error's stack that is neither one of Flotilla's nor of Node.js itself. */
+/** The function of the first stack frame that belongs to neither Flotilla nor Node.js. */
 async function firstFrame(promise: Promise<unknown>): Promise<string | undefined> {
   const { stack = '' } = (await promise.catch((error: unknown) => error)) as RpcError;
   const frames = stack.split('\n').filter((line) => /^ +at /.test(line));
@@ -56,7 +56,7 @@ describe('the stack of an error', () => {
     expect(await firstFrame(sendsSum())).to.equal('sendsSum');
   });
 
-  it('has the line of a request to the metadata', async () => {
+  it('includes the line of a metadata request', async () => {
     const late = { timeoutMs: Number.EPSILON };
     async function putsKey() {
       return await client.metadata.put('key', 'value', late);
@@ -68,7 +68,7 @@ describe('the stack of an error', () => {
     expect(await firstFrame(getsKey())).to.equal('getsKey');
   });
 
-  it('has the lines of each of several callers that fail together', async () => {
+  it('includes each caller’s own lines when several callers fail together', async () => {
     const own = await cluster.client({ warmConnections: false });
     const broken = own.service(Broken);
     async function first() {

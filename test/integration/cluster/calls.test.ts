@@ -57,7 +57,7 @@ describe('a cluster over real QUIC sockets', () => {
     expect((await errorOf(probe.whoami({}, { filter: 'zone=nowhere' }))).reason).to.equal('NO_WORKER');
   });
 
-  it('calls all workers that match and returns a result for each', async () => {
+  it('calls all matching workers and returns a result for each', async () => {
     const results = await client.callAllWorkers('probe.whoami', {}, 'zone=a');
     expect(results).to.deep.equal([
       { worker: 'w1', ok: true, value: 'w1' },
@@ -65,7 +65,7 @@ describe('a cluster over real QUIC sockets', () => {
     ]);
   });
 
-  it('streams both ways through the client', async () => {
+  it('streams in both directions through the client', async () => {
     const text = client.service(Text);
     const words: string[] = [];
     for await (const word of text.words({ text: 'one two three' })) words.push(word);
@@ -77,12 +77,12 @@ describe('a cluster over real QUIC sockets', () => {
     expect(client.stats().workers.map((worker) => worker.outstanding)).to.deep.equal([0, 0, 0]);
   });
 
-  it('counts a stream that is left early as ended', async () => {
+  it('counts an abandoned stream as ended', async () => {
     for await (const word of client.service(Text).words({ text: 'one two three' })) if (word === 'one') break;
     expect(client.stats().workers.map((worker) => worker.outstanding)).to.deep.equal([0, 0, 0]);
   });
 
-  it('spreads calls over the workers by every strategy', async () => {
+  it('distributes calls over the workers with every strategy', async () => {
     for (const strategy of ['leastConnections', 'roundRobin', 'random', 'p2c'] as const) {
       await using other = await cluster.client({ strategy });
       const probe = other.service(Probe);
@@ -104,7 +104,7 @@ describe('a cluster over real QUIC sockets', () => {
     expect(owners.size).to.equal(3);
   });
 
-  it('prefers the zone of the client and leaves it when nobody is there', async () => {
+  it('prefers the zone of the client, and falls back to other zones when it has no workers', async () => {
     await using near = await cluster.client({ zone: 'b' });
     for (let n = 0; n < 10; n += 1) expect(await near.service(Probe).whoami({})).to.equal('w3');
     await using far = await cluster.client({ zone: 'nowhere' });
@@ -117,7 +117,7 @@ describe('a cluster over real QUIC sockets', () => {
     expect(client.stats().workers.map((worker) => worker.outstanding)).to.deep.equal([0, 0, 0]);
   });
 
-  it('connects to a worker with the first call when it was not told to before', async () => {
+  it('connects to a worker on the first call unless it connected in advance', async () => {
     await using lazy = await cluster.client({ warmConnections: false, strategy: 'roundRobin' });
     const states = () => lazy.stats().workers.map((worker) => worker.connection);
     expect(states()).to.deep.equal(['idle', 'idle', 'idle']);
@@ -145,7 +145,7 @@ describe('a cluster over real QUIC sockets', () => {
     await until(() => client.stats().workers.some((one) => one.id === 'w8' && one.connection === 'ready'));
     expect((await ask({ timeoutMs: 2_000 })).reason).to.equal('DEADLINE');
     await until(() => ended.length === 1);
-    // The caller gives up at the same moment; its word may come first.
+    // The caller times out at the same moment, and its cancellation may arrive first.
     expect(ended[0]?.reason).to.be.oneOf(['DEADLINE', 'CANCELLED_BY_CALLER']);
     const abort = new AbortController();
     const cancelled = ask({ signal: abort.signal });
@@ -158,7 +158,7 @@ describe('a cluster over real QUIC sockets', () => {
     await worker.close();
   });
 
-  it('reaches a worker that listens on all interfaces where the director saw it', async () => {
+  it('reaches a worker on a wildcard address at the address that the director observed', async () => {
     const worker = await cluster.addWorker({
       id: 'w6',
       listen: '0.0.0.0:0',
@@ -181,7 +181,7 @@ describe('a cluster over real QUIC sockets', () => {
     await until(() => client.registry.workerCount('all') + client.registry.workerCount('told') === 0);
   });
 
-  it('tells the state of the director and its members', async () => {
+  it('reports the state of the director and its members', async () => {
     const status = await client.status();
     expect(status).to.include({ id: 'd1', leaseMs: 3_000 });
     expect(status.workers).to.deep.equal({ active: 3, draining: 0 });
@@ -195,7 +195,7 @@ describe('a cluster over real QUIC sockets', () => {
     ]);
   });
 
-  it('gives the workers of a registry alone without connecting to them', async () => {
+  it('lists the workers of a standalone registry without connecting to them', async () => {
     const tls = await cluster.tls('client', 'reader');
     await using registry = await connectWorkerRegistry({ directors: cluster.addresses, tls, strategy: 'roundRobin' });
     expect(registry.workerCount()).to.equal(3);
@@ -212,7 +212,7 @@ describe('a cluster over real QUIC sockets', () => {
     expect(() => registry.selectWorker('zone=nowhere')).to.throw('no worker that matches "zone=nowhere"');
   });
 
-  it('resumes its sessions, with 0-RTT data, when a client starts again with the same session file', async () => {
+  it('resumes its sessions, with 0-RTT data, when a client restarts with the same session file', async () => {
     const sessions = join(temporaryDirectory(), 'sessions.json');
     const tls = await cluster.tls('client', 'returning');
     const connect = () => cluster.client({ sessions, tls });
@@ -241,7 +241,7 @@ describe('a cluster over real QUIC sockets', () => {
     expect(second.stats().workers.find(({ id }) => id === 'w5')?.resumed).to.equal(true);
   });
 
-  it('bounds and times calls by traffic class, as the options of its nodes say', async () => {
+  it('applies the configured concurrency limits and timeouts of each traffic class', async () => {
     let finish: (name: string) => void = () => undefined;
     const finished = new Promise<string>((resolve) => {
       finish = resolve;

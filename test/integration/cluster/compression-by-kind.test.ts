@@ -32,8 +32,8 @@ interface Nodes {
 }
 
 /**
- * What all directors and workers together send and receive on streams while `use` runs. The bytes of their sockets would include
- * gossip and retransmissions, which depend on the load of the machine.
+ * Total stream bytes that all directors and workers send and receive while `use` runs. Socket byte counts would include
+ * gossip and retransmissions, which depend on machine load.
  */
 async function bytesOf(compression: Options['compression'], use: (nodes: Nodes) => Promise<void>, directors = 1) {
   await using cluster = await Cluster.local({
@@ -56,7 +56,7 @@ async function bytesOf(compression: Options['compression'], use: (nodes: Nodes) 
   return count() - before;
 }
 
-/** For each option, something that sends `ALL_BYTES` at least, which only this option compresses. */
+/** For each option, a workload of at least `ALL_BYTES` that only this option compresses. */
 const KINDS: Readonly<Record<string, { use: (nodes: Nodes) => Promise<void>; directors?: number }>> = {
   requests: {
     use: async ({ client }) => {
@@ -91,7 +91,7 @@ const KINDS: Readonly<Record<string, { use: (nodes: Nodes) => Promise<void>; dir
 
 describe('compression', () => {
   for (const [kind, { use, directors }] of Object.entries(KINDS)) {
-    it(`of ${kind} has an option of its own that shows on the wire`, async () => {
+    it(`of ${kind} has a dedicated option that takes effect on the wire`, async () => {
       const others = Object.fromEntries(Object.keys(KINDS).map((name) => [name, name === kind ? 'off' : 'auto']));
       const only = Object.fromEntries(Object.keys(KINDS).map((name) => [name, name === kind ? 'auto' : 'off']));
       expect(await bytesOf({ ...others, registry: 'auto' }, use, directors), 'off').to.be.above(ALL_BYTES);
@@ -99,7 +99,7 @@ describe('compression', () => {
     });
   }
 
-  it('of other answers of directors follows the option for the registry', async () => {
+  it('of other director replies follows the registry option', async () => {
     const use = async ({ client }: Nodes): Promise<void> => {
       for (let at = 0; at < 100; at += 1) await client.status();
     };

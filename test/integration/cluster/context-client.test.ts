@@ -70,21 +70,21 @@ describe('the client of a handler', () => {
 
   after(() => cluster.close());
 
-  it('has the rights of its worker, which begins with none, and says how to give them', async () => {
+  it('has the permissions of its worker, none by default, and explains how to grant them', async () => {
     const error = await errorOf(client.service(Cart).total(['rope']));
     expect(error.code).to.equal('PERMISSION_DENIED');
     expect(error.message).to.include("`flotilla access grant worker:w1 'call:prices.price'`");
     expect((await errorOf(client.service(Cart).remember('a'))).message).to.include("worker:w1 'write:note'`");
   });
 
-  it('names no permission to write for those who only follow an election', async () => {
+  it('suggests no write permission to clients that only observe an election', async () => {
     const election = (await cluster.workers[0]?.client())?.metadata.election('e') as MetadataElection;
     const keys = 'flotilla/elections/e/*';
     expect((await errorOf(election.leader())).message).to.include(`w1 'read:${keys}'\``);
     expect((await errorOf(election.observe().next())).message).to.include(`w1 'read:${keys}' 'watch:${keys}'\``);
   });
 
-  it('names all that an election needs in its first error, and no more', async () => {
+  it('lists exactly the permissions that an election needs in its first error', async () => {
     const { message } = await errorOf(client.service(Cart).lead(null));
     const rights = [...(message.split('access grant worker:w1')[1] ?? '').matchAll(/'(.*?)'/g)].map(
       ([, right = '']) => right,
@@ -108,7 +108,7 @@ describe('the client of a handler', () => {
     expect(await service.who(null)).to.equal('3');
   });
 
-  it('ends its calls with the call that the handler serves', async () => {
+  it('cancels its calls when the call of the handler ends', async () => {
     const { never } = client.service(Cart);
     const [worker] = cluster.workers;
     const late = new RpcError('DEADLINE_EXCEEDED', 'the time for all of it is over', { reason: 'DEADLINE' });
@@ -131,7 +131,7 @@ describe('the client of a handler', () => {
     expect(ends).to.deep.equal(['DEADLINE']);
   });
 
-  it('is also there for the worker itself, and opens again after it was closed', async () => {
+  it('is also available to the worker itself, and reopens after a close', async () => {
     const [worker] = cluster.workers;
     for (let round = 0; round < 2; round += 1) {
       await using own = await worker?.client();

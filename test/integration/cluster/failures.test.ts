@@ -15,7 +15,7 @@ import { WorkerProcess } from './worker-process.js';
 /** A worker that a busy machine pauses for longer than its lease is removed, and calls then fail with `NO_WORKER`. */
 const LEASE = { ttlMs: 6_000 };
 
-/** Keeps `concurrency` calls going until it is stopped. */
+/** Keeps `concurrency` calls in flight until it is stopped. */
 class Load implements AsyncDisposable {
   succeeded = 0;
   readonly failures: string[] = [];
@@ -71,7 +71,7 @@ describe('a worker that is killed under load', () => {
     for (const worker of workers) await worker.kill();
   });
 
-  it('costs no idempotent call, is dropped, and is used again after its restart at the same address', async () => {
+  it('fails no idempotent call, is removed, and is used again after a restart at the same address', async () => {
     const probe = client.service(Probe);
     await using load = new Load(64, () => probe.sleep({ ms: 1 }));
     await load.more(200);
@@ -91,7 +91,7 @@ describe('a worker that is killed under load', () => {
     expect(client.stats().workers.map((worker) => worker.outstanding)).to.deep.equal([0, 0, 0]);
   });
 
-  it('is used again at once when it comes back before anybody noticed', async () => {
+  it('is used again immediately when it restarts before the failure is detected', async () => {
     const probe = client.service(Probe);
     await using load = new Load(16, () => probe.sleep({ ms: 1 }));
     const victim = workers.findLast((worker) => worker.id === 'w2') as WorkerProcess;
@@ -116,11 +116,11 @@ describe('a worker that is killed under load', () => {
 });
 
 describe('a worker that drains', () => {
-  it('loses no call: new ones go elsewhere, those in progress finish', async () => {
+  it('loses no call: new calls go elsewhere and in-flight calls finish', async () => {
     await using cluster = await startCluster(3);
     const client = await cluster.client();
     const probe = client.service(Probe);
-    // Not repeatable: any call that is lost or refused after it has begun would show.
+    // Not idempotent, so no retry hides a call that is lost or rejected after it has started.
     const [worker] = cluster.workers;
     const long = probe.once({ ms: 500 }, { filter: 'name=w1' });
     await until(() => worker?.stats().server.dataCallsStarted === 1);
@@ -137,7 +137,7 @@ describe('a worker that drains', () => {
 });
 
 describe('a draining worker', () => {
-  it('is sent no call by any client that has heard of it, while it finishes those that it has', async () => {
+  it('receives no calls from clients that were notified, and finishes its in-flight calls', async () => {
     const Gate = defineService('gate', { pass: unary<Record<string, never>, string>() });
     let open: () => void = () => undefined;
     const opened = new Promise<void>((resolve) => {
@@ -157,7 +157,7 @@ describe('a draining worker', () => {
     const drained = worker.drain({ timeoutMs: 60_000 });
     const stateAt = (client: ClusterClient) => client.workers().find(({ id }) => id === 'w3')?.state;
     await until(() => worker.stats().draining && clients.every((client) => stateAt(client) === 'draining'));
-    // All calls that were on their way have ended then.
+    // By then, all calls that were in transit have ended.
     await Promise.all(before.map((load) => load.stop()));
     // The worker's count of rejections would include the pings of clients that wait for their call.
     const sent = () => clients.map((client) => client.stats().workers.find(({ id }) => id === 'w3')!.calls);
@@ -177,7 +177,7 @@ describe('a draining worker', () => {
 });
 
 describe('a director that restarts', () => {
-  it('is found again by workers and clients, whose calls never stop', async () => {
+  it('is rediscovered by workers and clients, without interrupting their calls', async () => {
     await using cluster = await startCluster(2, { lease: LEASE });
     const client = await cluster.client();
     const [director] = cluster.directors;
@@ -225,7 +225,7 @@ describe('connections that reach their maximum age', () => {
 });
 
 describe('nodes that start before their director', () => {
-  it('find it when it comes', async () => {
+  it('connect to it once it starts', async () => {
     await using cluster = await startCluster(0);
     const [director] = cluster.directors;
     const listen = formatAddress(director!.address);
@@ -240,7 +240,7 @@ describe('nodes that start before their director', () => {
 });
 
 describe('nodes whose directors do not answer', () => {
-  it('say so: a worker in its log, a client in the error', async () => {
+  it('report it: a worker in its log, a client in the error', async () => {
     await using cluster = await startCluster(0);
     const nowhere = '127.0.0.1:1';
     const warnings: string[] = [];
@@ -267,7 +267,7 @@ describe('nodes whose directors do not answer', () => {
 });
 
 describe('a worker that loses its director', () => {
-  it('says that it was registered until then', async () => {
+  it('reports that it was registered until then', async () => {
     await using cluster = await startCluster(0);
     const warnings: string[] = [];
     const logger = { ...silentLogger, warn: (_: object, text?: string) => warnings.push(text ?? '') };
@@ -279,7 +279,7 @@ describe('a worker that loses its director', () => {
 });
 
 describe('several directors', () => {
-  it('are tried in turn, so that one that is away does not matter', async () => {
+  it('are tried in order, so one that is down causes no failure', async () => {
     await using cluster = await startCluster(1);
     const directors = ['127.0.0.1:1', ...cluster.addresses];
     for (let n = 0; n < 3; n += 1) {
@@ -290,7 +290,7 @@ describe('several directors', () => {
 });
 
 describe('a call that is not idempotent', () => {
-  it('is not repeated when its worker is lost', async () => {
+  it('is not retried when its worker is lost', async () => {
     const executed = { once: 0 };
     await using cluster = await Cluster.local({ workers: 2, services: [probeService('any', executed)] });
     const client = await cluster.client();

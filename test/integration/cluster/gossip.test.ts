@@ -10,7 +10,7 @@ async function until(holds: () => boolean): Promise<void> {
 }
 
 describe('gossip in a cluster', () => {
-  it('knows all nodes, and brings a worker in that was told of another worker only', async () => {
+  it('discovers all nodes, including a worker whose only seed is another worker', async () => {
     await using cluster = await Cluster.local({ directors: 3, workers: 2, services: [probeService('w')] });
     const [director] = cluster.directors;
     const [seed] = cluster.workers;
@@ -51,7 +51,7 @@ describe('gossip in a cluster', () => {
     expect(await client.service(Probe).whoami({})).to.equal('w');
   });
 
-  it('rotates its keys while everybody goes on', async () => {
+  it('rotates its keys without interrupting any node', async () => {
     await using cluster = await Cluster.local({
       directors: 1,
       workers: 2,

@@ -23,7 +23,7 @@ const PART_BYTES = 250_000;
 
 describe('a transfer', () => {
   for (const isolation of ['streams', 'sockets', 'threads'] as const) {
-    it(`arrives whole with network.isolation "${isolation}"`, async () => {
+    it(`arrives intact with network.isolation "${isolation}"`, async () => {
       await using cluster = await Cluster.local({ network: { isolation }, workers: 1, services: [files] });
       const client = await cluster.client();
       const service = client.service(Files);

@@ -7,7 +7,7 @@ import { until } from './support.js';
 
 const Text = defineService('text', { count: unary<string, number>({ idempotent: true }) });
 
-/** What a director measures that has others beside it, and a disk. */
+/** Metrics that only a director with peers and a disk reports. */
 const OF_OTHERS = ['flotilla_raft_member_lag_entries', 'flotilla_disk_free_bytes', 'flotilla_disk_size_bytes'];
 
 /** Files that name metrics. */
@@ -23,7 +23,7 @@ const PAGES = [
 ];
 
 describe('the metrics of a cluster', () => {
-  it('tell how long calls took at client and worker, by method, class and code', async function () {
+  it('report call durations at client and worker, by method, class and code', async function () {
     const count = (text: string): number => {
       if (text === '') throw RpcError.of('INPUT_INVALID', 'no text');
       return text.length;
@@ -54,7 +54,7 @@ describe('the metrics of a cluster', () => {
     expect([director.notReady(), worker.notReady()]).to.deep.equal([undefined, undefined]);
 
     await until(() => director.status().backups?.last !== undefined);
-    // The delay of the event loop is measured over a while.
+    // Event-loop delay is sampled over an interval.
     const measured = async () => await formatMetrics(director, worker, client);
     await until(async () => (await measured()).includes('flotilla_event_loop_delay_seconds'));
     const all = await measured();

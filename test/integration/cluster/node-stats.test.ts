@@ -24,7 +24,7 @@ describe('the statistics of all nodes', () => {
   });
   after(() => cluster.close());
 
-  it('come from every director and worker, with what they did and do', async () => {
+  it('come from every director and worker, with past and current activity', async () => {
     const client = await cluster.client();
     const { wait, fail } = client.service(Work);
     for (let call = 0; call < 3; call += 1) await wait({ ms: 20 }, { filter: 'role=worker' });
@@ -55,7 +55,7 @@ describe('the statistics of all nodes', () => {
     }
   });
 
-  it('follow the workers that come and go', async () => {
+  it('track workers as they join and leave', async () => {
     const gone = await cluster.addWorker({ id: 'w9' });
     const directors = await connectDirectors({ directors: cluster.addresses, tls: await cluster.tls('client', 'top') });
     try {

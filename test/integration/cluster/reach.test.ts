@@ -30,7 +30,7 @@ describe('reachability in each traffic class', () => {
     expect(lost?.problems[0]).to.include({ trafficClass: 'control', address });
   });
 
-  it('has the size of a path that drops large datagrams', async () => {
+  it('includes the datagram size of a path that drops large datagrams', async () => {
     await using cluster = await Cluster.local({ directors: 1, workers: 1, services: [] });
     const [worker] = cluster.workers;
     if (worker === undefined) throw new Error('expected a worker');

@@ -8,7 +8,7 @@ describe('the services of a worker', () => {
     'one that is not in a list': textService,
     none: undefined,
   })) {
-    it(`are refused with what to give instead: ${what}`, async () => {
+    it(`are rejected with a suggested fix: ${what}`, async () => {
       const error = await Cluster.local({ workers: 1, services: services as never }).catch((thrown: unknown) => thrown);
       expect(error).to.be.instanceOf(FlotillaError).with.property('code', 'SERVICE_INVALID');
       expect((error as Error).message).to.include('implement(Service, handlers)');

@@ -9,7 +9,7 @@ describe('workers that share a certificate', () => {
   });
   after(() => cluster.close());
 
-  it('are as many workers for directors, clients and gossip', async () => {
+  it('count as separate workers for directors, clients and gossip', async () => {
     const tls = await cluster.tls('worker', 'thumbs');
     const names = ['a', 'b', 'c'];
     const workers = await Promise.all(
@@ -26,7 +26,7 @@ describe('workers that share a certificate', () => {
     await until(() => ids.every((id) => membership?.member(id)?.state === 'alive'));
   });
 
-  it('are refused when two of them claim the same id, or one that the certificate is not good for', async () => {
+  it('are rejected when two claim the same id, or one claims an id that the certificate does not cover', async () => {
     const tls = await cluster.tls('worker', 'thumbs');
     const start = (id: string, registerTimeoutMs = 60_000): Promise<Worker> =>
       Worker.start({ id, tls, listen: '127.0.0.1:0', join: cluster.addresses, services: [], registerTimeoutMs });

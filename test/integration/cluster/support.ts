@@ -22,7 +22,7 @@ export const Probe = defineService('probe', {
   whoami: unary<Record<string, never>, string>({ idempotent: true }),
   /** Answers after `ms`. */
   sleep: unary<{ ms: number }, string>({ idempotent: true }),
-  /** As `sleep`, but executing it twice would do harm. */
+  /** Like `sleep`, but not idempotent. */
   once: unary<{ ms: number }, string>(),
 });
 
@@ -44,7 +44,7 @@ export const textService = implement(Text, {
   },
 });
 
-/** What a worker of the given name serves in tests; `executed` counts the calls of `probe.once`. */
+/** The test service of the named worker. `executed` counts the calls of `probe.once`. */
 export function probeService(name: string, executed = { once: 0 }) {
   return implement(Probe, {
     whoami: () => name,

@@ -93,7 +93,7 @@ describe('tracing()', () => {
     for (const api of [trace, context, propagation]) api.disable();
   });
 
-  /** The finished spans as `kind name`, each after the names of those that contain it. Waits until there are `count`. */
+  /** The finished spans as `kind name`, each preceded by the names of its ancestors. Waits until there are `count`. */
   async function paths(count: number): Promise<string[]> {
     const spans = await finished(count);
     const path = (span: ReadableSpan): string => {
@@ -115,7 +115,7 @@ describe('tracing()', () => {
     return span;
   }
 
-  it('gives one trace from an HTTP request over client, worker and nested calls', async () => {
+  it('produces one trace from an HTTP request through client, worker and nested calls', async () => {
     const server = createServer(async (request, response) => {
       const caller = propagation.extract(context.active(), request.headers);
       await trace.getTracer('test').startActiveSpan('GET /', { kind: SpanKind.SERVER }, caller, async (span) => {
@@ -157,7 +157,7 @@ describe('tracing()', () => {
     expect(new Set(codes)).to.deep.equal(new Set(['my.shop/follow OK', 'prices/feed CANCELLED']));
   });
 
-  it('covers streams of requests', async () => {
+  it('covers client streams', async () => {
     expect(await client.service(Shop).add([1, 2])).to.equal(3);
     const got: number[] = [];
     for await (const each of client.service(Shop).chat([1, 2])) got.push(each);
@@ -198,7 +198,7 @@ describe('tracing()', () => {
     }
   });
 
-  it('records errors by their code, at the server only those that are its own', async () => {
+  it('records errors by code, and on the server span only server errors', async () => {
     await errorOf(client.service(Shop).refuse(null));
     const refused = { 'error.type': 'NOT_FOUND', 'flotilla.reason': 'APPLICATION', [CODE]: 'NOT_FOUND' };
     const caller = await spanOf(SpanKind.CLIENT);
@@ -220,18 +220,18 @@ describe('tracing()', () => {
     expect((await spanOf(SpanKind.CLIENT)).events).to.deep.equal([]);
   });
 
-  it('passes the state of the trace on, and keeps the caller’s own headers', async () => {
+  it('propagates the trace state and keeps the caller’s own headers', async () => {
     const headers = { traceparent: `00-${TRACE}-b7ad6b7169203331-01`, tracestate: 'vendor=1' };
     const call = () => client.service(Shop).state(null, { headers: { own: 'yes' } });
     expect(await context.with(propagation.extract(context.active(), headers), call)).to.equal('vendor=1');
   });
 
-  it('covers each worker of a call to all workers', async () => {
+  it('covers each worker of a broadcast call', async () => {
     await client.callAllWorkers('prices.get', 'a');
     expect(await paths(2)).to.deep.equal(['CLIENT prices/get', 'CLIENT prices/get > SERVER prices/get']);
   });
 
-  it('finds the span of the handler where the program has lost the active one', async () => {
+  it('finds the span of the handler when the active context is lost', async () => {
     context.disable();
     try {
       await client.service(Shop).total(['a']);

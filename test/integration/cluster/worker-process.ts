@@ -1,6 +1,6 @@
 /**
- * A worker in a process of its own, so that a test can kill it. This file is both sides: the class for the test, and,
- * when started with `FLOTILLA_TEST_WORKER`, the process.
+ * A worker in a separate process, so that a test can kill it. This file contains both the class that tests use and,
+ * when started with `FLOTILLA_TEST_WORKER`, the process itself.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -31,7 +31,7 @@ export class WorkerProcess {
     return new WorkerProcess(id, message.address, child);
   }
 
-  /** SIGKILL: not a word to anybody. Resolves when the process is gone. */
+  /** Sends SIGKILL, so no peer is notified. Resolves when the process has exited. */
   async kill(): Promise<void> {
     if (this.child.exitCode !== null || this.child.signalCode !== null) return;
     const gone = once(this.child, 'exit');

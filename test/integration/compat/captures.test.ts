@@ -28,13 +28,13 @@ for (const name of readdirSync(CAPTURES)) {
   describe(`what ${name} wrote`, () => {
     const { commit: _commit, ...stored } = storedIn(name);
 
-    it('to a data directory is all there, also after a restart', async () => {
+    it('to a data directory is fully readable, also after a restart', async () => {
       const dataDir = unpackedCapture(name);
       expect(await contentsOf(dataDir, stored)).to.deep.equal(stored);
       expect(await contentsOf(dataDir, stored)).to.deep.equal(stored);
     });
 
-    it('to a backup is all restored', async () => {
+    it('to a backup is fully restored', async () => {
       // A backup has the metadata, but not the user groups.
       const expected = { ...stored, groups: {} };
       expect(await contentsOf(await restoredCapture(name), expected)).to.deep.equal(expected);
@@ -44,12 +44,12 @@ for (const name of readdirSync(CAPTURES)) {
 
 for (const name of readdirSync(CAPTURES).filter((each) => existsSync(join(CAPTURES, each, 'wire.jsonl')))) {
   describe(`what ${name} sent`, () => {
-    it('to other nodes means the same today', () => {
+    it('to other nodes still decodes to the same values', () => {
       for (const line of readFileSync(join(CAPTURES, name, 'wire.jsonl'), 'utf8')
         .trim()
         .split('\n')) {
         const { format, hex, read: before } = JSON.parse(line) as WireCapture;
-        // Later versions may read more in a message, but nothing else.
+        // Later versions may decode additional fields, but no different values.
         expect(readWire(format, hex), `${format}: ${hex}`).to.containSubset(before);
       }
     });

@@ -72,7 +72,7 @@ for (const [source, open] of Object.entries({ 'data directory': unpackedCapture,
       await run(await restoredFrom(dataDir), expectOpen);
     });
 
-    it('of 0.1.0 are gone for good when the rule is removed', async () => {
+    it('of 0.1.0 are removed permanently when the rule is removed', async () => {
       const dataDir = await open('0.1.0');
       await run(dataDir, async (cluster) => {
         await (await cluster.admin('operator')).setAccess('client:*', undefined);
@@ -82,11 +82,11 @@ for (const [source, open] of Object.entries({ 'data directory': unpackedCapture,
       await run(await restoredFrom(dataDir), expectStrict);
     });
 
-    it('of 0.1.0 are only those of the option operators, if it is set', async () => {
+    it('of 0.1.0 are limited to the operators option, if it is set', async () => {
       await run(await open('0.1.0'), (cluster) => expectStrict(cluster, 'admin'), { operators: ['admin'] });
     });
 
-    it('of 0.2.0 do not become more', async () => {
+    it('of 0.2.0 are not extended', async () => {
       expect(await run(await open('0.2.0'), expectStrict)).not.to.include('administers');
     });
   });

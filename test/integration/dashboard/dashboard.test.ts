@@ -41,7 +41,7 @@ describe('the dashboard over HTTP', () => {
     expect((history as ClusterHistory).steps).to.equal(0);
   });
 
-  it('shows keys, but never those of the cluster itself', async () => {
+  it('shows keys, but never the internal keys of the cluster', async () => {
     const { dashboardUrl } = await start('127.0.0.1:0');
     const page = (await (await fetch(`${dashboardUrl}dashboard/keys`)).json()) as KeysPage;
     expect(page.keys.map(({ key }) => key)).to.deep.equal(['shop/currency', 'users/ada']);
@@ -78,7 +78,7 @@ describe('the dashboard over HTTP', () => {
     expect(stored).to.include({ sizeBytes: init.body.length });
   });
 
-  it('writes down the requests for keys that it refuses', async () => {
+  it('logs the key requests that it rejects', async () => {
     const director = await start({ listen: '0.0.0.0:0', metadata: 'read' });
     const client = await testTls({ role: 'client', id: 'curious' });
     await getWith(client.files, `${director.dashboardUrl}dashboard/key?key=%00ticketKeys/master`);
@@ -92,7 +92,7 @@ describe('the dashboard over HTTP', () => {
     expect(audited[1]).to.include({ who: 'client:http', what: 'DELETE /dashboard/key', result: 'denied' });
   });
 
-  it('gives everybody the files of the page, but the cluster only to those with the token', async () => {
+  it('serves static files to everyone, but cluster data only with the token', async () => {
     const { dashboardUrl = '' } = await start({ listen: '127.0.0.1:0', token: TOKEN });
     const page = await fetch(dashboardUrl);
     expect(page.status).to.equal(200);
@@ -105,7 +105,7 @@ describe('the dashboard over HTTP', () => {
     expect((await fetch(`${dashboardUrl}dashboard/keys`, { headers })).status).to.equal(200);
   });
 
-  it('shows the holder of a certificate the keys that it may read', async () => {
+  it('shows a certificate holder the keys that it may read', async () => {
     const director = await start({ listen: '0.0.0.0:0', metadata: 'write' });
     expect(director.dashboardUrl).to.match(/^https:\/\/localhost:\d+\/$/);
     const client = await testTls({ role: 'client', id: 'shop' });
@@ -123,7 +123,7 @@ describe('the dashboard over HTTP', () => {
     await directorClient.close();
   });
 
-  it('ends for the holder of a certificate that is denied', async () => {
+  it('disconnects the holder of a denied certificate', async () => {
     const director = await start('0.0.0.0:0');
     const [stolen, admin] = [
       await testTls({ role: 'client', id: 'stolen' }),

@@ -14,11 +14,11 @@ import { codeOf, Directors } from './directors.js';
 const STOCK = 7;
 const IDS = ['d1', 'd2', 'd3'];
 
-/** Directors with a group of the user's own, and the state machine of each. */
+/** Directors with a user group, and the state machine of each. */
 class World extends Directors {
   readonly machines = new Map<string, ListMachine>();
 
-  /** Three directors that found a cluster without the group. */
+  /** Three directors that bootstrap a cluster without the group. */
   async found(): Promise<void> {
     const own = new Map<string, (address: string) => void>();
     const addresses = Promise.all(
@@ -31,7 +31,7 @@ class World extends Directors {
     await Promise.all(IDS.map((id) => this.start(id, { peers: peers(id) })));
   }
 
-  /** Starts `id` again, or for the first time, with the group in its options. */
+  /** Starts or restarts `id` with the group in its options. */
   async startWith(id: string, options: Partial<DirectorOptions> = {}, dataDir?: string): Promise<Director> {
     await this.running.get(id)?.close();
     const machine = new ListMachine();
@@ -58,7 +58,7 @@ class World extends Directors {
     await this.of(id).group(STOCK).propose(Buffer.from(text), { timeoutMs: 30_000 });
   }
 
-  /** What the group holds, as `id` reads it. */
+  /** The state of the group, as read by `id`. */
   async read(id: string): Promise<string[]> {
     await this.of(id).group(STOCK).readBarrier('linearizable', { timeoutMs: 30_000 });
     return this.machines.get(id)?.items ?? [];
@@ -94,7 +94,7 @@ describe('a group that is added to the options of a cluster', () => {
   });
   afterEach(() => world.close());
 
-  it('begins when the last voter was restarted with it, and lives on as the founded ones do', async () => {
+  it('starts once the last voter has restarted with it, and then behaves like a bootstrapped group', async () => {
     expect(reasonOf(() => world.of('d1').group(STOCK))).to.equal('GROUP_UNKNOWN');
     await world.startWith('d1');
     await world.startWith('d2');
@@ -104,7 +104,7 @@ describe('a group that is added to the options of a cluster', () => {
     expect(() => world.of('d1').group(STOCK)).to.throw(/have been started with it: d3/);
     expect(reasonOf(() => world.of('d1').group(STOCK))).to.equal('GROUP_WAITING');
     expect(await codeOf(world.of('d1').groupStarted(STOCK, { timeoutMs: 50 }))).to.equal('GROUP_WAITING');
-    // Who has no part in it says so too.
+    // A director that is not a member reports that too.
     expect(world.of('d3').status().waitingGroups).to.deep.equal([waiting()]);
     await world.startWith('d3');
     for (const id of IDS) await world.of(id).groupStarted(STOCK, { timeoutMs: 30_000 });
@@ -118,10 +118,10 @@ describe('a group that is added to the options of a cluster', () => {
     ]);
     expect(world.of('d3').status().waitingGroups).to.equal(undefined);
 
-    // A director that is started without it is counted as down, and says so; the others go on.
+    // A director started without the group counts as down and reports it. The others continue.
     await world.of('d2').close();
     await world.start('d2', {});
-    // Also when the others take it for the leader still.
+    // This also holds while the others still consider it the leader.
     await world.write('d3', 'c');
     expect(world.of('d2').status().waitingGroups?.[0]?.problem).to.match(/was started without it/);
     expect(reasonOf(() => world.of('d2').group(STOCK))).to.equal('GROUP_UNKNOWN');
@@ -129,19 +129,19 @@ describe('a group that is added to the options of a cluster', () => {
     expect(await world.read('d2')).to.deep.equal(['a', 'b', 'c']);
   });
 
-  it('is what directors get that are added later, whether they were members before it began or not', async () => {
+  it('is joined by directors that are added later, whether they became members before or after it started', async () => {
     const seed = formatAddress(world.of('d1').address);
     await (await world.admin('d1')).addDirector('d4');
     await world.startWith('d4', { join: seed });
     await world.restartAllWith();
     await world.write('d1', 'a');
-    // A learner of the metadata is let in without anybody's doing.
+    // A learner of the metadata group is admitted automatically.
     await world.of('d4').groupStarted(STOCK, { timeoutMs: 30_000 });
     expect(await world.read('d4')).to.deep.equal(['a']);
     expect(world.rolesAt('d4')).to.deep.equal({ d1: 'voter', d2: 'voter', d3: 'voter', d4: 'learner' });
     const admin = await world.admin('d2');
     await admin.promoteDirector('d4');
-    // One that is added now is added to it with the rest.
+    // A director that is added now joins this group along with the others.
     await admin.addDirector('d5');
     await world.startWith('d5', { join: formatAddress(world.of('d2').address) });
     expect(await world.read('d5')).to.deep.equal(['a']);
@@ -152,7 +152,7 @@ describe('a group that is added to the options of a cluster', () => {
     expect(world.rolesAt('d4')).to.deep.equal({ d2: 'voter', d3: 'voter', d4: 'voter', d5: 'learner' });
   });
 
-  it('takes a founder that was removed before it came as a new member, and says so of one that runs', async () => {
+  it('treats a bootstrap member that was removed before the group existed as new, and reports one that is running', async () => {
     await world.startWith('d1');
     await world.startWith('d3');
     const announced = () => world.of('d1').status().waitingGroups?.[0]?.missing.join() === 'd2';
@@ -179,7 +179,7 @@ describe('a group that is added to the options of a cluster', () => {
     while (problem() === undefined) await new Promise((resolve) => setTimeout(resolve, 20));
     expect(problem()).to.match(/was removed from group 7/);
 
-    // What it says to do helps.
+    // The suggested fix works.
     await world.of('d3').close();
     await rename(join(world.dataDir('d3'), 'groups', `${STOCK}`), join(world.dataDir('d3'), 'left'));
     const file = join(world.dataDir('d3'), 'node.json');
@@ -192,7 +192,7 @@ describe('a group that is added to the options of a cluster', () => {
     expect(world.of('d3').status().waitingGroups).to.equal(undefined);
   });
 
-  it('does not take a director that lost its disk for the member that it was', async () => {
+  it('does not mistake a director that lost its disk for its former member', async () => {
     await world.restartAllWith();
     await world.write('d1', 'a');
     await world.of('d3').close();
@@ -200,7 +200,7 @@ describe('a group that is added to the options of a cluster', () => {
     const seed = formatAddress(world.of('d1').address);
     const disk = world.emptyDisk('d3');
     expect(await codeOf(world.startWith('d3', { join: seed }, disk))).to.equal('MEMBER_DATA_LOST');
-    // Replaced in the metadata only: its membership of the group is still that of the lost disk.
+    // Replaced only in the metadata group: the user group still lists the member of the lost disk.
     const admin = await world.admin('d1');
     await admin.removeDirector('d3', { group: 0 });
     await admin.addDirector('d3', undefined, { group: 0 });

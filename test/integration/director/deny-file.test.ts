@@ -7,7 +7,7 @@ import { Director, formatAddress, silentLogger } from '../../../src/index.js';
 import { type TestTls, temporaryDirectory, testTls } from '../../support/certs.js';
 
 describe('the deny list in the file of a director', () => {
-  it('counts at the port for clients of etcd and at the HTTPS endpoint, too', async () => {
+  it('also applies to the etcd client port and the HTTPS endpoint', async () => {
     const denyFile = join(temporaryDirectory(), 'denied.txt');
     const { files } = await testTls({ role: 'director', id: 'd1' });
     await using director = await Director.start({

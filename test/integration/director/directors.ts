@@ -36,8 +36,8 @@ export class Directors {
   }
 
   /**
-   * Orders to one director. Those of a `ClusterClient` go to the one that feeds its registry, and fail when it takes
-   * another one meanwhile: on a busy machine that happens.
+   * Sends admin requests to one specific director. A `ClusterClient` sends them to the director that feeds its
+   * registry, and they fail if it switches directors meanwhile, which happens on a busy machine.
    */
   async adminAt(director: Director): Promise<ClusterAdmin> {
     const address = formatAddress(director.address);
@@ -57,7 +57,7 @@ export class Directors {
     return client;
   }
 
-  /** What a director has when its disk was replaced. */
+  /** The state of a director after its disk was replaced. */
   emptyDisk(id: string): string {
     this.lives += 1;
     return join(this.dir, `${id}-${this.lives}`);
@@ -75,7 +75,7 @@ export class Directors {
   }
 }
 
-/** The reason or code of what it rejects with; `nothing` when it does not. */
+/** The reason or code of the rejection, or `nothing` if there is none. */
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   return await promise.then(
     () => 'nothing',

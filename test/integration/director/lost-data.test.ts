@@ -11,17 +11,17 @@ describe('a director that lost a part of its data directory', () => {
   });
   afterEach(() => directors.close());
 
-  it('does not go on as a founder that has forgotten its votes', async () => {
+  it('does not start as a bootstrap member that has lost its votes', async () => {
     const director = await directors.start('d1', {});
     await director.close();
     const log = join(directors.dataDir('d1'), 'groups', '0', 'log');
     await rm(log, { recursive: true });
     expect(await codeOf(directors.start('d1', {}))).to.equal('MEMBER_DATA_LOST');
-    // Refused is not repaired: the next start says the same.
+    // The rejection repairs nothing: the next start fails in the same way.
     expect(await codeOf(directors.start('d1', {}))).to.equal('MEMBER_DATA_LOST');
   });
 
-  it('does not go on as a member that was added and has forgotten its votes', async () => {
+  it('does not start as an added member that has lost its votes', async () => {
     const first = await directors.start('d1', {});
     const seed = formatAddress(first.address);
     await first.metadata.put('a', '1');
@@ -32,7 +32,7 @@ describe('a director that lost a part of its data directory', () => {
     expect(await codeOf(directors.start('d2', { join: seed }))).to.equal('MEMBER_DATA_LOST');
   });
 
-  it('does not found a cluster on the logs of another one', async () => {
+  it('does not bootstrap a cluster on the logs of another one', async () => {
     const director = await directors.start('d1', {});
     await director.metadata.put('a', 'of the cluster before');
     await director.close();
@@ -49,7 +49,7 @@ describe('a director that lost a part of its data directory', () => {
     await rm(join(directors.dataDir('d2'), 'node.json'));
     const seed = formatAddress(first.address);
     expect(await codeOf(directors.start('d2', { join: seed }))).to.equal('DATA_DIR_FOREIGN');
-    // As the message says: with the old logs out of the way it joins, under the id that nobody has taken yet.
+    // As the message advises: without the old logs it joins, under the id that is still unused.
     await mkdir(join(directors.dataDir('d2'), 'aside'));
     await rename(join(directors.dataDir('d2'), 'groups'), join(directors.dataDir('d2'), 'aside', 'groups'));
     const second = await directors.start('d2', { join: seed });

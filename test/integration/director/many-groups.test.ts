@@ -20,7 +20,7 @@ describe('a director with hundreds of busy groups', () => {
 
   after(() => cluster.close());
 
-  it('has gauges for each group, and adds up the counters and histograms of all but the first ones', async () => {
+  it('has gauges for each group, and aggregates the counters and histograms of all but the first ones', async () => {
     const text = await formatMetrics(director);
     const others = GROUPS + 1 - LIMITS.measuredGroupsMax;
     expect(text.match(/^flotilla_raft_has_leader{.*} 1$/gm)).to.have.length(GROUPS + 1);
@@ -31,7 +31,7 @@ describe('a director with hundreds of busy groups', () => {
     expect(text.match(new RegExp(`group="group-${GROUPS}"`, 'g'))).to.have.length.within(10, 25);
   });
 
-  it('lets other work run while it formats its metrics', async () => {
+  it('yields to other work while it formats its metrics', async () => {
     const metrics = director.metrics();
     await formatMetrics(); // loads the library
     let turns = 0;
@@ -50,7 +50,7 @@ describe('a director with hundreds of busy groups', () => {
     expect(groups.map(({ group }) => group)).to.include.members(['metadata', 'group-1']);
   });
 
-  it('has groups whose objects share their hidden classes, so that their code is as fast as that of one', () => {
+  it('has groups whose objects share hidden classes, so their code runs as fast as with one group', () => {
     setFlagsFromString('--allow-natives-syntax');
     const haveSameClass = new Function('a', 'b', 'return %HaveSameMap(a, b)') as (a: object, b: object) => boolean;
     const seen = new Set<unknown>();

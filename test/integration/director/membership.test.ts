@@ -14,7 +14,7 @@ describe('the members of a cluster', () => {
   });
   afterEach(() => directors.close());
 
-  it('grow from one to three under writes, survive the first one, and take a lost disk as a new member', async () => {
+  it('grow from one to three during writes, survive losing the first, and re-add a director with a lost disk as a new member', async () => {
     const first = await directors.start('d1', {});
     const client = await directors.client();
     const admin = await directors.adminAt(first);
@@ -61,7 +61,7 @@ describe('the members of a cluster', () => {
     expect(votersOf(directors.running.get('d1'))).to.have.members(['d1', 'd2', 'd3']);
   });
 
-  it('are changed by operators only, where they are named', async () => {
+  it('can be changed only by operators, if any are configured', async () => {
     const first = await directors.start('d1', { operators: ['admin'] });
     expect(votersOf(first)).to.deep.equal(['d1']);
     const [client, admin] = [await directors.client('app'), await directors.client('admin')];
@@ -71,7 +71,7 @@ describe('the members of a cluster', () => {
     expect(first.status().groups[0]?.members.map(({ role }) => role)).to.deep.equal(['voter', 'learner']);
   });
 
-  it('that are removed say so and end', async () => {
+  it('report their removal and exit', async () => {
     const first = await directors.start('d1', {});
     const admin = await directors.adminAt(first);
     await admin.addDirector('d2');
@@ -84,7 +84,7 @@ describe('the members of a cluster', () => {
     await first.metadata.put('still', 'there');
   });
 
-  it('say that the leader was removed although it ended before it could', async () => {
+  it('report that the leader was removed, although it exited before it could reply', async () => {
     const first = await directors.start('d1', {});
     const admin = await directors.adminAt(first);
     const join = formatAddress(first.address);
@@ -95,7 +95,7 @@ describe('the members of a cluster', () => {
       await admin.promoteDirector(id);
     }
     await admin.transferLeadership('d2');
-    // d1, which is asked, passes it on to d2, and has to find the next leader.
+    // d1 receives the request, forwards it to d2, and then has to find the next leader.
     await admin.removeDirector('d2', { timeoutMs: 30_000 });
     expect(votersOf(first)).to.have.members(['d1', 'd3']);
   });

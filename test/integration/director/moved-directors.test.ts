@@ -5,7 +5,7 @@ const IDS = ['d1', 'd2', 'd3'];
 
 /** Three directors that start at new addresses each time. */
 class World extends Directors {
-  /** Starts the directors at the same time, each with `peers` that name all of them where they listen now. */
+  /** Starts the directors concurrently, each with `peers` set to the current addresses of all. */
   async startAll(): Promise<void> {
     const own = new Map<string, (address: string) => void>();
     const entries = IDS.map((id) =>
@@ -23,7 +23,7 @@ class World extends Directors {
     this.running.delete(id);
   }
 
-  /** Resolves when the director takes part: a read that asks the leader succeeds. */
+  /** Resolves when the director participates, that is, when a read through the leader succeeds. */
   async reads(id: string): Promise<void> {
     for (;;) {
       const director = this.running.get(id);
@@ -38,7 +38,7 @@ class World extends Directors {
   }
 }
 
-describe('directors that come back at other addresses', () => {
+describe('directors that restart at new addresses', () => {
   let world: World;
   beforeEach(async () => {
     world = new World();
@@ -46,7 +46,7 @@ describe('directors that come back at other addresses', () => {
   });
   afterEach(() => world.close());
 
-  it('are found through a director that knows where both are, when neither knows of the other', async () => {
+  it('find each other through a third director that knows both addresses', async () => {
     await world.stop('d3');
     await world.stop('d2');
     await world.start('d2', {});
@@ -58,7 +58,7 @@ describe('directors that come back at other addresses', () => {
     await world.reads('d3');
   });
 
-  it('lead again when all of them moved at once and were told so with peers', async () => {
+  it('elect a leader after all of them moved together, given the new addresses in peers', async () => {
     for (const id of IDS) await world.stop(id);
     await world.startAll();
     await world.running.get('d1')?.metadata.put('key', 'value', { timeoutMs: 20_000 });

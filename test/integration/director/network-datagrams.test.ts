@@ -8,7 +8,7 @@ import { RawProxy } from '../transport/quic/raw-peer.js';
 import { skipWithoutSegmentation, until } from '../transport/quic/support.js';
 import { Directors } from './directors.js';
 
-describe('directors with the datagrams of a network', () => {
+describe('directors with network-sized datagrams', () => {
   let directors: Directors;
   let proxies: RawProxy[];
   let fragments: number;
@@ -42,12 +42,12 @@ describe('directors with the datagrams of a network', () => {
     expect(fragments).to.be.above(0);
   });
 
-  it('replicate in ordinary packets with one that wants long ones only for bulk', async () => {
+  it('replicate in ordinary packets with a director that uses long packets only for bulk', async () => {
     await replicate(() => true, 'bulk');
     expect(fragments).to.equal(0);
   });
 
-  /** Founds a cluster of two, which need each other for every write. The path between them loses what does not pass. */
+  /** Bootstraps a cluster of two, so every write needs both. The path between them drops what the filter rejects. */
   async function replicate(passes: (datagram: Buffer) => boolean, ofSecond?: 'bulk'): Promise<void> {
     const path = (datagram: Buffer) => {
       if (datagram[0] === FRAGMENT) fragments += 1;

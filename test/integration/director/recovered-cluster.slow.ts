@@ -39,7 +39,7 @@ describe('the survivor of a lost majority', () => {
     const report = await recoverCluster(directors.dataDir('d2'));
     expect(report.lost).to.deep.equal(['d1', 'd3']);
 
-    // The old command line is still good.
+    // The old command line is still valid.
     const recovered = await directors.start('d2', { listen: peers.d2, peers });
     expect(recovered.clusterId).to.equal(report.clusterId).and.not.equal(formerId);
     expect(recovered.status().groups[0]?.members.map(({ node }) => node)).to.deep.equal(['d2']);
@@ -48,7 +48,7 @@ describe('the survivor of a lost majority', () => {
     expect((await recovered.metadata.get('plain'))?.modRevision).to.equal(revision);
     expect((await recovered.metadata.put('more', 'c')).revision).to.be.greaterThan(revision);
 
-    // A former member with its data is refused, and one without is told what to do.
+    // A former member with its data is rejected, and one without data gets instructions.
     const raft = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 };
     const former = await directors.start('d1', { listen: peers.d1, peers, raft });
     expect(former.status().groups[0]?.leader).to.equal(undefined);

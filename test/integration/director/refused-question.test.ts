@@ -9,7 +9,7 @@ import { MemoryNetWorld } from '../raft/net-world.js';
 const S = defineService('s', { feed: serverStream<null, number>(), ask: unary<object, null>() });
 
 describe('the connections to another director', () => {
-  it('stay when it refuses a question, with the bulk transfers on them', async () => {
+  it('stay open, with their bulk transfers, when it rejects a request', async () => {
     const world = new MemoryNetWorld();
     const { clock, random } = world;
     const [a, b, bulkA, bulkB] = [

@@ -130,7 +130,7 @@ describe('etcd: users, roles and passwords', () => {
     });
   });
 
-  it('end a quiet watch when its permission is revoked', async () => {
+  it('end an idle watch when its permission is revoked', async () => {
     const range = { key: key('q'), range_end: key('s5') };
     const watch = (await addUser('bert', { permType: 'READ', ...range }))
       .stream('Watch.Watch')
@@ -144,7 +144,7 @@ describe('etcd: users, roles and passwords', () => {
     watch.cancel();
   });
 
-  it('keep hashes and passwords from root, from other clients and from the audit log', async () => {
+  it('hide hashes and passwords from root, from other clients and from the audit log', async () => {
     const { kvs } = await root.call<RangeReply>('KV.Range', { key: key('\0'), range_end: key('\0') });
     expect(kvs.filter((item) => item.key[0] === 0)).to.deep.equal([]);
     expect(await root.failure('KV.Put', { key: key('\0etcd-auth/state') })).to.equal(DENIED);
@@ -153,7 +153,7 @@ describe('etcd: users, roles and passwords', () => {
     expect(JSON.stringify([audit, await operator.admin.accessRules()])).to.not.match(/secret|scrypt/);
   });
 
-  it('accept a bcrypt hash of etcd, and end the tokens of the previous password', async () => {
+  it('accept an etcd bcrypt hash, and invalidate the tokens of the previous password', async () => {
     const before = await addUser('cleo', { permType: 'READ', key: key('a') });
     const hashedPassword = Buffer.from('$2a$04$t6wUZGYN0QG96jP4mrMj3OrgE5zJF02I1de5OjAvaKqohQ4HBwDom').toString(
       'base64',
@@ -161,7 +161,7 @@ describe('etcd: users, roles and passwords', () => {
     await root.call('Auth.UserChangePassword', { name: 'cleo', hashedPassword });
     expect(await before.failure('KV.Range', { key: key('a') })).to.equal('16 etcdserver: invalid auth token');
     expect(await anonymous.failure('Auth.Authenticate', { name: 'cleo', password: 'secret' })).to.include('failed');
-    // The first login replaces the hash, which must not end a concurrent one.
+    // The first login replaces the hash, which must not invalidate a concurrent login.
     for (const cleo of await Promise.all([logIn('cleo', 'from etcd'), logIn('cleo', 'from etcd')])) {
       expect(await cleo.failure('KV.Range', { key: key('a') })).to.equal(OK);
     }
@@ -205,7 +205,7 @@ describe('etcd: users, roles and passwords', () => {
     expect(await statusOf('/health', 'GET')).to.equal(200);
   });
 
-  it('give way to the stored rules when authentication is disabled', async () => {
+  it('fall back to the stored rules when authentication is disabled', async () => {
     await root.call('Auth.AuthDisable', {});
     expect(audit.findLast(({ result }) => result === 'ok')).to.include({
       who: 'client:etcd:root',

@@ -16,7 +16,7 @@ import { startGateway } from './gateway.js';
 
 const GRPC = { 'content-type': 'application/grpc' };
 
-/** Sends a request over HTTP/2. Resolves to the status of gRPC, or else of HTTP, followed by the error or the body. */
+/** Sends a request over HTTP/2. Resolves to the gRPC status, or else the HTTP status, followed by the error or body. */
 async function post(session: ClientHttp2Session, path: string, body: string | Buffer, headers = {}): Promise<string> {
   const stream = session.request({ ':method': 'POST', ':path': path, ...headers }).end(body);
   const all: Record<string, unknown> = {};
@@ -47,7 +47,7 @@ describe('etcd: the client port', () => {
     await close();
   });
 
-  it('has the health service of gRPC', async () => {
+  it('serves the gRPC health service', async () => {
     expect(await post(session, '/grpc.health.v1.Health/Check', framed(), GRPC)).to.equal('0 0801');
     expect(await post(session, '/grpc.health.v1.Health/Check', framed(10, 1, 97), GRPC)).to.equal('5 unknown service');
     const watch = session
@@ -75,7 +75,7 @@ describe('etcd: the client port', () => {
     expect(await director.metadata.get('a')).to.equal(undefined);
   });
 
-  it('limits the values that wait for an HTTP/2 client that does not read', async () => {
+  it('limits the values buffered for an HTTP/2 client that does not read', async () => {
     await director.metadata.put('large', Buffer.alloc(1_000_000));
     const stalled = connect(url).on('error', () => undefined);
     const responses = Array.from({ length: 600 }, () => once(stalled.request({ ':path': '/kv/large' }), 'response'));
@@ -166,7 +166,7 @@ describe('etcd: the certificates of existing clients', () => {
     });
   }
 
-  /** Who the director takes the client for, according to the audit log, or why it rejects the client. */
+  /** The client's identity according to the audit log, or the reason why the director rejects the client. */
   async function identityAt(director: Director, client: SecureClientSessionOptions): Promise<string | undefined> {
     audit.length = 0;
     causes.length = 0;
@@ -175,7 +175,7 @@ describe('etcd: the certificates of existing clients', () => {
       'error',
       () => undefined,
     );
-    // An administrator's call is logged as an act, and any other as denied.
+    // An administrator's call is logged as an action, and any other as denied.
     await post(session, '/etcdserverpb.Auth/AuthDisable', framed(), GRPC).catch(() => undefined);
     session.destroy();
     while (audit.length + causes.length === 0) await new Promise((go) => setTimeout(go, 10));
@@ -204,7 +204,7 @@ describe('etcd: the certificates of existing clients', () => {
     expect(causes.at(-1)).to.include('does not use TLS');
   });
 
-  it('name an etcd user if they are from the client authority, and never a node', async () => {
+  it('identify an etcd user, and never a node, if the client CA issued them', async () => {
     await using director = await start({ ...files, allowsAnonymous: true });
     const intermediate = await authority('Intermediate', others);
     const below = await commonNameOnly('below', intermediate);
@@ -237,7 +237,7 @@ describe('etcd: the certificates of existing clients', () => {
     session.destroy();
   });
 
-  it('fail the start when their files cannot work', async () => {
+  it('fail startup when their files are unusable', async () => {
     for (const [etcdTls, message] of [
       [{ certFile: files.certFile }, 'give both'],
       [{ clientCA: files.clientCaFile }, 'has no "clientCA"'],

@@ -64,7 +64,7 @@ export class EtcdClient {
     });
   }
 
-  /** Opens a stream in both directions. */
+  /** Opens a bidirectional stream. */
   stream<Request, Response>(path: string): ClientDuplexStream<Request, Response> {
     const [service = '', method = ''] = path.split('.');
     const open = this.service(service)[method] as unknown as () => ClientDuplexStream<Request, Response>;

@@ -2,7 +2,7 @@ import { Director, type DirectorOptions, formatAddress } from '../../../src/inde
 import { pemFor } from '../transport/quic/support.js';
 import { EtcdClient } from './etcd-client.js';
 
-/** A director that speaks etcd, and a client of it. */
+/** A director that serves the etcd API, and a client for it. */
 export async function startGateway(
   options: Partial<DirectorOptions> = {},
 ): Promise<{ director: Director; client: EtcdClient; close: () => Promise<void> }> {

@@ -24,7 +24,7 @@ describe('etcd: HTTP', () => {
     return { status: response.status, json: (await response.json()) as Record<string, unknown> };
   };
 
-  it('has the JSON form of all calls', async () => {
+  it('serves the JSON form of all calls', async () => {
     await post('/v3/kv/put', { key: base64('json'), value: base64('1') });
     const { json } = await post('/v3/kv/range', { key: base64('json'), sortOrder: 'DESCEND' });
     expect(json).to.deep.include({ count: '1' });
@@ -65,7 +65,7 @@ describe('etcd: HTTP', () => {
     expect((await fetch(key, { method: 'DELETE' })).status).to.equal(204);
   });
 
-  it('only reads without a certificate, unless the director allows writes', async () => {
+  it('is read-only without a certificate, unless the director allows writes', async () => {
     const { director: careful, close: end } = await startGateway();
     const at = `http://${formatAddress(careful.etcdAddress!)}`;
     await careful.metadata.put('a', '1');
@@ -91,12 +91,12 @@ describe('etcd: HTTP', () => {
     await end();
   });
 
-  it('refuses web pages, which would use the rights of this machine', async () => {
+  it('rejects web pages, which would act with the permissions of this machine', async () => {
     const { status } = await fetch(`${url}/kv/a`, { headers: { origin: 'http://example.com' } });
     expect(status).to.equal(403);
   });
 
-  it('refuses a web page whose own name points to this machine (DNS rebinding), but not a probe', async () => {
+  it('rejects a web page whose own name points to this machine (DNS rebinding), but not a probe', async () => {
     const statusOf = (path: string, host: string): Promise<number | undefined> =>
       new Promise((resolve) => {
         httpGet(`${url}${path}`, { headers: { host }, agent: false }, (response) =>
@@ -108,7 +108,7 @@ describe('etcd: HTTP', () => {
     expect(await statusOf('/health', 'etcd.example')).to.equal(200);
   });
 
-  it('knows clients by their certificates', async () => {
+  it('identifies clients by their certificates', async () => {
     const { ca, cert, key } = await pemFor('client', 'web');
     const { host, port } = director.etcdAddress!;
     const read = (more: object): Promise<number | string> =>

@@ -22,7 +22,7 @@ describe('etcd: keys', () => {
   const range = (from: string, to: string, more = {}) =>
     client.call<RangeReply>('KV.Range', { key: key(from), range_end: key(to), ...more });
 
-  it('are the same for clients of etcd and of Flotilla', async () => {
+  it('are shared by etcd clients and Flotilla clients', async () => {
     await put('shared/ä', '1');
     const entry = await director.metadata.get('shared/ä');
     expect(entry?.text()).to.equal('1');
@@ -62,7 +62,7 @@ describe('etcd: keys', () => {
     expect([succeeded, header.revision]).to.deep.equal([true, (await range('t/a', '')).header.revision]);
     expect(responses[0]?.response_range?.kvs[0]?.value).to.have.length(100_000);
     expect(responses[1]?.response_txn?.responses[0]?.response_range?.kvs[0]?.value).to.have.length(100_000);
-    // The director proposes a few commands of its own, so one transaction would not tell.
+    // The director proposes a few internal commands, so one transaction would be inconclusive.
     const entriesOfTwenty = async (failure: object): Promise<number> => {
       const before = entries() ?? 0;
       for (let n = 0; n < 20; n += 1)
@@ -73,7 +73,7 @@ describe('etcd: keys', () => {
     expect(await entriesOfTwenty({ request_put: { key: key('t/b') } })).to.be.at.least(20);
   });
 
-  it('are read sorted, filtered, limited, and as they were', async () => {
+  it('are read sorted, filtered, limited, and at past revisions', async () => {
     const revisions: number[] = [];
     for (const [name, value] of [
       ['c', '1'],
@@ -101,7 +101,7 @@ describe('etcd: keys', () => {
     expect(await read({ count_only: true })).to.deep.equal(['', 3, false]);
   });
 
-  it('are read in one reply, however many bytes they have', async () => {
+  it('are read in one reply regardless of size', async () => {
     const value = 'x'.repeat(700_000);
     for (let number = 0; number < 10; number += 1) await put(`large/${number}`, value);
     const { kvs, count } = await range('large/', 'large0');
@@ -127,7 +127,7 @@ describe('etcd: keys', () => {
     expect(textOf((await range('d/', 'd0')).kvs)).to.equal('d/a=d/a');
   });
 
-  it('change in transactions, also within each other, which compare the state before them', async () => {
+  it('change in transactions, including nested ones, which compare against the state before the transaction', async () => {
     await put('t/a', '1');
     const inner = {
       compare: [{ target: 'VALUE', result: 'EQUAL', key: key('t/a'), value: key('1') }],
@@ -172,7 +172,7 @@ describe('etcd: keys', () => {
     expect(await client.failure('KV.Range', { key: name, revision: header.revision - 1 })).to.equal(compacted);
   });
 
-  it('are served while other connections send nonsense', async () => {
+  it('are served while other connections send garbage', async () => {
     const { host, port } = director.etcdAddress!;
     for (const bytes of [
       'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\xff\xff\xff\xff\xff\xff\xff\xff\xff',

@@ -6,7 +6,7 @@ import { pemFor } from '../transport/quic/support.js';
 import type { EtcdClient } from './etcd-client.js';
 import { startGateway } from './gateway.js';
 
-describe('etcd: the rights of a client', () => {
+describe('etcd: client permissions', () => {
   const denied = '7 etcdserver: permission denied';
   const key = (text: string): Buffer => Buffer.from(text);
   const audit: AuditEntry[] = [];
@@ -26,7 +26,7 @@ describe('etcd: the rights of a client', () => {
     await close();
   });
 
-  it('are those of its access rule, for keys, for the keys of leases, and for open watches', async () => {
+  it('follow the access rule for keys, for the keys of leases, and for open watches', async () => {
     const [others, own] = await Promise.all(
       [1, 2].map(() => client.call<{ ID: number }>('Lease.LeaseGrant', { TTL: 60 })),
     );
@@ -86,7 +86,7 @@ describe('etcd: the rights of a client', () => {
     expect(await director.metadata.get('mine/a')).to.equal(undefined);
   });
 
-  it('end what observes an election or waits for a lock when they are taken away', async () => {
+  it('end election observers and lock waiters when they are revoked', async () => {
     await operator.admin.setAccess('client:etcd', ['*']);
     while ((await client.failure('KV.Range', { key: key('other/a') })) !== 'no failure');
     await client.call('Lock.Lock', { name: key('taken') });
@@ -101,7 +101,7 @@ describe('etcd: the rights of a client', () => {
     expect(await waiting).to.equal(denied);
   });
 
-  it('are those of its certificate, and what an administrator does is written down', async () => {
+  it('follow the certificate, and administrator actions are audited', async () => {
     const { ca, cert, key: privateKey } = await pemFor('client', 'operator');
     const { host, port } = director.etcdAddress!;
     const options = { host, port, path: '/v3/cluster/member/add', method: 'POST', agent: false };

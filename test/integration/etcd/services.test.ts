@@ -51,7 +51,7 @@ describe('etcd: the other services', () => {
     await own.revoke();
   });
 
-  it('lock, one after the other', async () => {
+  it('grant a lock to one client at a time', async () => {
     const leases = await Promise.all(
       [1, 2].map(() => client.call<{ ID: number }>('Lease.LeaseGrant', { TTL: 30 }).then(({ ID }) => ID)),
     );
@@ -99,7 +99,7 @@ describe('etcd: the other services', () => {
     expect(await client.failure('Cluster.MemberRemove', { ID: header.member_id })).to.equal(denied);
   });
 
-  it('follow the access rules, which clients without a certificate have as `client:etcd`', async () => {
+  it('follow the access rules, which treat clients without a certificate as `client:etcd`', async () => {
     expect(await client.failure('Auth.UserList', {})).to.equal('7 etcdserver: permission denied');
     expect(await client.call('Auth.AuthStatus', {})).to.include({ enabled: false });
     const reserved = await client.call<RangeReply>('KV.Range', { key: Buffer.from([0]), range_end: Buffer.from([0]) });

@@ -45,7 +45,7 @@ describe('etcd: watches', () => {
 
   afterEach(() => stream.cancel());
 
-  /** Takes the next responses from the stream, until they have `events` events. */
+  /** Reads responses from the stream until they contain `events` events. */
   async function next(events = 0): Promise<Response[]> {
     const taken: Response[] = [];
     for (let count = -1; count < events; ) {
@@ -73,7 +73,7 @@ describe('etcd: watches', () => {
     );
   }
 
-  it('see what other clients of etcd and of Flotilla change, many on one stream', async () => {
+  it('see changes by other etcd and Flotilla clients, with many watches on one stream', async () => {
     create({ key: key('w/'), range_end: key('w0'), prev_kv: true });
     create({ key: key('w/b'), watch_id: 7, filters: ['NOPUT'] });
     const [first, second] = [...(await next()), ...(await next())];
@@ -91,7 +91,7 @@ describe('etcd: watches', () => {
     ]);
   });
 
-  it('begin in the past, report their progress, and end when they are cancelled', async () => {
+  it('start at a past revision, report their progress, and end when they are cancelled', async () => {
     await put('past', '1');
     const { header } = await client.call<{ header: Header }>('KV.Range', { key: key('past') });
     await put('past', '2');
@@ -111,7 +111,7 @@ describe('etcd: watches', () => {
     expect((await next())[0]).to.include({ watch_id: 1, created: true });
   });
 
-  it('are told that their history is compacted, and why they are refused', async () => {
+  it('report that their history is compacted, and why they are rejected', async () => {
     for (const value of ['1', '2', '3']) await put('old', value);
     const { header } = await client.call<{ header: Header }>('KV.Range', { key: key('old') });
     await client.call('KV.Compact', { revision: header.revision });
@@ -128,7 +128,7 @@ describe('etcd: watches', () => {
     expect((await next())[0]).to.include({ canceled: true, cancel_reason: 'etcdserver: request is too large' });
   });
 
-  it('are notified of the progress while they are idle, if they ask for that and their start revision exists', async () => {
+  it('receive progress notifications while idle, if requested and their start revision exists', async () => {
     create({ key: key('idle') });
     create({ key: key('idle'), progress_notify: true, start_revision: 1_000_000 });
     create({ key: key('idle'), progress_notify: true });
@@ -143,7 +143,7 @@ describe('etcd: watches', () => {
     expect([...notified]).to.deep.equal([2]);
   });
 
-  it('get long events in fragments, if they ask for that', async () => {
+  it('receive large events in fragments, if requested', async () => {
     create({ key: key('f/'), range_end: key('f0'), fragment: true });
     await next();
     const success = ['a', 'b', 'c'].map((name) => ({

@@ -7,7 +7,7 @@ import { closeEndpoints, endpoint } from '../transport/quic/support.js';
 import { CLUSTER, GossipHost, KEY } from './gossip-host.js';
 
 const NODES = 30;
-/** The profile for one machine, with half its times: what is awaited here comes sooner, on a slow machine as well. */
+/** The single-machine profile with halved intervals, so that expected events occur sooner, even on a slow machine. */
 const OPTIONS = { probeIntervalMs: 500, stallToleranceMs: 250, pushPullIntervalMs: 5_000, reconnectIntervalMs: 2_000 };
 
 describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
@@ -54,7 +54,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
     for (const { node } of hosts) expect(node.counters.datagrams.undecodable).to.equal(0);
   });
 
-  it('all hear of one that stops without a word', async () => {
+  it('all detect a node that crashes', async () => {
     const victim = hosts[7]!;
     gone.add(victim.id);
     await victim.kill();
@@ -62,7 +62,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
     await until('all agree', isAgreed);
   });
 
-  it('take back one that stood still for ten seconds', async () => {
+  it('readmit a node that was paused for ten seconds', async () => {
     const sleeper = hosts[11]!;
     sleeper.pause();
     await new Promise((resolve) => setTimeout(resolve, 10_000));
@@ -74,7 +74,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
     ).to.equal(false);
   });
 
-  it('change keys without losing anyone', async () => {
+  it('rotate keys without losing a member', async () => {
     const before = failed.size;
     const next = new Uint8Array(32).fill(8);
     for (const { node } of up()) node.keyring.install(next);
@@ -92,7 +92,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
     expect(failed.size).to.equal(before);
   });
 
-  it('are not moved by replayed and forged datagrams from a stranger’s socket', async () => {
+  it('ignore replayed and forged datagrams from an unknown socket', async () => {
     const victim = hosts[3]!;
     const stranger = await endpoint('client', 'stranger');
     const channel = stranger.datagrams(() => {}, { bytesMax: 2_000 });
@@ -118,7 +118,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
     expect(isAgreed()).to.equal(true);
   });
 
-  it('hear of a leave before the node is gone, and call nobody dead for it', async () => {
+  it('are notified of a leave before the node exits, and do not declare it dead', async () => {
     const leaver = hosts[20]!;
     gone.add(leaver.id);
     await leaver.node.leave();
@@ -128,7 +128,7 @@ describe(`${NODES} gossip nodes on real UDP and QUIC sockets`, () => {
   });
 });
 
-/** Real time passes: the machine may be slow, so that only the end of patience is a failure. */
+/** Uses real time. The machine may be slow, so only reaching the deadline is a failure. */
 async function until(what: string, holds: () => boolean): Promise<void> {
   const endMs = performance.now() + 90_000;
   while (!holds()) {

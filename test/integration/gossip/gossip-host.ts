@@ -26,12 +26,12 @@ export interface GossipHostOptions extends Partial<GossipNodeOptions> {
 export const KEY = new Uint8Array(32).fill(7);
 export const CLUSTER = 'test-cluster';
 
-/** A gossip node with an RPC server around it, on any transport. It can stand still as a process under SIGSTOP does. */
+/** A gossip node with its RPC server, on any transport. It can be paused like a process under SIGSTOP. */
 export class GossipHost {
   readonly node: GossipNode;
   readonly endpoint: Endpoint;
   readonly server: RpcServer;
-  /** Every datagram as it came from the network. */
+  /** Every raw datagram received from the network. */
   readonly heard: { readonly bytes: Uint8Array; readonly from: SocketAddress }[] = [];
   private readonly heldBack: (() => void)[] = [];
   private isPaused = false;
@@ -82,12 +82,12 @@ export class GossipHost {
     for (const run of this.heldBack.splice(0)) run();
   }
 
-  /** Bytes arrive at the node's port from somewhere. */
+  /** Delivers bytes to the node's port from an arbitrary source. */
   inject(bytes: Uint8Array, from: SocketAddress): void {
     this.receiver?.(bytes, from);
   }
 
-  /** The end without a word. */
+  /** Stops without notifying any peer. */
   async kill(): Promise<void> {
     this.node.close();
     this.server.close();

@@ -90,7 +90,7 @@ describe('the HTTP gateway', () => {
       await until(() => site.client.stats().workers.every(({ outstanding }) => outstanding === 0));
     });
 
-    it('reports the answers of proxies, a response that is cut off, and a source that stalls', async () => {
+    it('reports proxy responses, a truncated response, and a source that stalls', async () => {
       const answering = (response: Response) => createClient({ fetch: async () => response }).service(Web);
       const proxied = answering(new Response('<html>', { status: 502 })).echo({});
       expect(await failure(proxied)).to.include({ code: 'UNAVAILABLE', message: 'HTTP 502' });
@@ -118,7 +118,7 @@ describe('the HTTP gateway', () => {
       expect(await (await post(`${base}/size`, new Uint8Array(1_500_000), BYTES)).json()).to.equal(1_500_000);
     });
 
-    it('does not let a handler take a broken upload for a whole one', async () => {
+    it('does not let a handler mistake a truncated upload for a complete one', async () => {
       const { completed } = site;
       const malformed = await post(`${base}/collect`, '1\n{', LINES);
       expect(malformed.status).to.equal(400);
@@ -160,7 +160,7 @@ describe('the HTTP gateway', () => {
       stalled.destroy();
     });
 
-    it('answers pipelined requests in order, and leaves no call behind when their client leaves', async () => {
+    it('answers pipelined requests in order, and leaks no call when their client disconnects', async () => {
       const get = (message: string) =>
         `GET /test.web/count?message=${message} HTTP/1.1\r\nhost: localhost\r\naccept: text/event-stream\r\n\r\n`;
       const socket = connect(Number(new URL(url).port), '127.0.0.1');
@@ -176,7 +176,7 @@ describe('the HTTP gateway', () => {
       expect(handled()).to.have.length(2);
     });
 
-    it('stops the worker while the HTTP client does not read', async () => {
+    it('applies backpressure to the worker while the HTTP client does not read', async () => {
       const reader = request(`${base}/flood`, {
         method: 'POST',
         headers: { ...EVENTS, 'content-type': 'application/json' },
@@ -190,7 +190,7 @@ describe('the HTTP gateway', () => {
       await cancelled();
     });
 
-    it('stops an upload while the worker does not read', async () => {
+    it('applies backpressure to an upload while the worker does not read', async () => {
       let sent = 0;
       const chunk = Buffer.alloc(65_536);
       const source = new Readable({ read: () => void (sent++ < 1_000 && source.push(chunk)) });
@@ -254,7 +254,7 @@ describe('the HTTP gateway', () => {
       expect(await statusOf(`${await site.gateway({ services: ['hidden.*'] })}/hidden/secret`)).to.equal(200);
     });
 
-    it('rejects internal services and wrong options when it is created', () => {
+    it('rejects internal services and invalid options when it is created', () => {
       const wrong: readonly (readonly [object, string])[] = [
         [{ services: [defineService('flotilla.node', { stats: unary() })] }, 'internal'],
         [{ services: ['flotilla.node.*'] }, 'internal'],
@@ -271,7 +271,7 @@ describe('the HTTP gateway', () => {
       }
     });
 
-    it('tells the handler the authenticated user, whom a request cannot forge', async () => {
+    it('passes the authenticated user to the handler, and a request cannot forge it', async () => {
       const authenticate: GatewayOptions['authenticate'] = async ({ headers }, method) => {
         if (method !== 'test.web.about') throw new RpcError('PERMISSION_DENIED', 'not this one');
         return headers.get('authorization') === 'Bearer right' ? 'zoë' : undefined;
@@ -288,7 +288,7 @@ describe('the HTTP gateway', () => {
       expect(await open.about({})).to.not.have.property('user');
     });
 
-    it('passes on only the listed headers, in both directions', async () => {
+    it('forwards only the listed headers, in both directions', async () => {
       const options = { requestHeaders: ['X-Tenant'], responseHeaders: ['x-public'] };
       const response = await direct(options, { 'x-tenant': 'a', cookie: 'b=c' }, 'POST', 'about');
       expect(await response.json()).to.deep.include({ headers: { 'x-tenant': 'a' } });
@@ -296,7 +296,7 @@ describe('the HTTP gateway', () => {
       expect((await direct({}, {})).headers.has('x-public')).to.equal(false);
     });
 
-    it('rejects other origins, the content types of forms, and GETs of other sites', async () => {
+    it('rejects other origins, form content types, and cross-site GETs', async () => {
       const statusOf = async (...args: Parameters<typeof direct>): Promise<number> => (await direct(...args)).status;
       for (const origin of ['https://other.test', 'null', 'http://localhost:8081']) {
         expect(await statusOf({}, { origin }), origin).to.equal(403);
@@ -313,7 +313,7 @@ describe('the HTTP gateway', () => {
       expect(await statusOf({}, { origin: 'https://proxy.test', 'sec-fetch-site': 'same-origin' })).to.equal(200);
     });
 
-    it('admits listed origins with cookies, and all origins only without', async () => {
+    it('allows listed origins with cookies, and all origins only without cookies', async () => {
       const headers = { origin: 'https://app.test', 'access-control-request-headers': 'content-type' };
       const listed = await direct({ origins: ['https://app.test'] }, headers, 'OPTIONS');
       expect(Object.fromEntries(listed.headers)).to.include({
@@ -327,7 +327,7 @@ describe('the HTTP gateway', () => {
       expect(any.headers.has('access-control-allow-credentials')).to.equal(false);
     });
 
-    it('rejects a host name that was not listed, as DNS rebinding sends it', async () => {
+    it('rejects an unlisted host name, as sent by DNS rebinding', async () => {
       const headers = {
         host: 'rebound.test:8080',
         origin: 'http://rebound.test:8080',

@@ -133,7 +133,7 @@ describe('the HTTP gateway with other software', () => {
     },
   };
   for (const [name, mount] of Object.entries(frameworks)) {
-    it(`serves calls and streams in ${name}, and cancels them when the client leaves`, async () => {
+    it(`serves calls and streams in ${name}, and cancels them when the client disconnects`, async () => {
       const web = createClient({ url: `${await mount()}/rpc` }).service(Web);
       expect(await web.echo({ id: 1n })).to.deep.equal({ id: 1n });
       expect(await web.collect([1, 2])).to.deep.equal({ items: [1, 2] });
@@ -149,7 +149,7 @@ describe('the HTTP gateway with other software', () => {
     });
   }
 
-  it('names the cause when a body parser of Express runs first', async () => {
+  it('names the cause when an Express body parser runs first', async () => {
     const url = await site.listen(express().use(express.json()).use(toNodeListener(gateway())));
     expect(await (await post(`${url}/test.web/echo`)).text()).to.include('mount the gateway before body parsers');
   });

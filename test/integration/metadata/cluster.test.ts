@@ -13,7 +13,7 @@ describe('metadata of three directors', () => {
     return client.metadata;
   }
 
-  it('is the same at every client and director', async () => {
+  it('is identical at every client and director', async () => {
     const writer = await metadataOf();
     await writer.put('config/a', { json: { on: true } });
     const readers = [await metadataOf([cluster.addresses[2] as string]), ...cluster.directors.map((d) => d.metadata)];
@@ -33,7 +33,7 @@ describe('metadata of three directors', () => {
   });
 
   // This test comes last, because it leaves only two directors.
-  it('loses and repeats nothing when the leader stops during writes and watches', async () => {
+  it('loses and duplicates nothing when the leader stops during writes and watches', async () => {
     const [writer, watcher] = [await metadataOf(), await metadataOf()];
     const told: number[] = [];
     const watch = watcher.watch('counter');

@@ -10,8 +10,8 @@ import { CLUSTER, heartbeat, MemoryNetWorld, say, type TestDirector } from './ne
 const LINK = { name: 'flotilla.raft.link', definition: bidiStream<unknown, unknown>() };
 const HELLO = encodeHello({ classNumber: 1, instance: '0123456789abcdef', clusterId: CLUSTER, address: undefined });
 
-/** A director with a good certificate that does not follow the rules. */
-describe('a director that sends what it should not', () => {
+/** A director with a valid certificate that violates the protocol. */
+describe('a director that violates the protocol', () => {
   let world: MemoryNetWorld;
   let victim: TestDirector;
   let channel: RpcChannel;
@@ -39,21 +39,21 @@ describe('a director that sends what it should not', () => {
   async function sendAll(frames: readonly unknown[]): Promise<unknown> {
     const end = (async () => {
       for await (const _frame of channel.bidiStream(LINK, frames)) {
-        // what comes back does not matter
+        // the response is irrelevant
       }
       return 'ended';
     })();
     return await world.run(end.catch((error: { code?: string }) => error.code));
   }
 
-  it('is not listened to before a hello', async () => {
+  it('is ignored before its hello', async () => {
     for (const first of [Buffer.of(FRAME_KIND.BATCH), Buffer.from('garbage'), Buffer.alloc(2_000, 4)]) {
       expect(await sendAll([first, HELLO])).to.equal('INVALID_ARGUMENT');
     }
     expect(victim.network.counters.linksOpened).to.equal(0);
   });
 
-  it('is counted and said once, and its other frames are taken', async () => {
+  it('is counted and logged once, and its other frames are accepted', async () => {
     const batch = Buffer.of(FRAME_KIND.BATCH, 1, 2, 3);
     expect(await sendAll([HELLO, batch, batch, { not: 'bytes' }, 'text', Buffer.alloc(0), Buffer.of(77)])).to.equal(
       'ended',

@@ -11,7 +11,7 @@ import {
   type TestDirector,
 } from './net-world.js';
 
-/** Sends heartbeats as a leader does until one of this call arrives. */
+/** Sends heartbeats like a leader until one sent by this call arrives. */
 async function beatUntilHeard(
   world: NetWorld,
   from: TestDirector,
@@ -28,7 +28,7 @@ async function beatUntilHeard(
 }
 
 onBothTransports('links between directors', (current) => {
-  it('come back after a peer was restarted, and the loss is reported', async () => {
+  it('reconnect after a peer restarts, and report the loss', async () => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
@@ -43,7 +43,7 @@ onBothTransports('links between directors', (current) => {
     expect(a.network.counters.restarts).to.equal(1);
   });
 
-  it('come back when the other side was restarted and speaks first', async () => {
+  it('reconnect when the peer restarts and sends first', async () => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
@@ -58,7 +58,7 @@ onBothTransports('links between directors', (current) => {
     expect(b.group.lost).to.include(a.id);
   });
 
-  it('report every loss while a peer is away, and go on when it returns', async () => {
+  it('report every loss while a peer is down, and resume when it returns', async () => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
@@ -75,7 +75,7 @@ onBothTransports('links between directors', (current) => {
     await beatUntilHeard(world, a, again, 1_000);
   });
 
-  it('follow their channel to a new connection without a loss', async () => {
+  it('move with their channel to a new connection without loss', async () => {
     const world = current();
     const a = await world.director('d1', { connectionAgeMsMax: 300 });
     const b = await world.director('d2');
@@ -91,7 +91,7 @@ onBothTransports('links between directors', (current) => {
     await world.until('the old connections to end', () => b.server.connectionCount <= 2);
   });
 
-  it('end when a director leaves, which the others see at once', async () => {
+  it('close when a director leaves, which the others detect immediately', async () => {
     const world = current();
     const a = await world.director('d1');
     const b = await world.director('d2');
@@ -103,7 +103,7 @@ onBothTransports('links between directors', (current) => {
     expect(await world.run(b.server.drain({ timeoutMs: 5_000 }))).to.equal(true);
   });
 
-  it('do not hold up a server that drains, and carry on until it is done', async () => {
+  it('do not block a draining server, and keep working until the drain ends', async () => {
     const world = current();
     for (const [self, other] of [
       ['d1', 'd2'],
@@ -119,7 +119,7 @@ onBothTransports('links between directors', (current) => {
     }
   });
 
-  it('are made by nothing but a call of connect', async () => {
+  it('are established by calling connect alone', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     expect(a.network.isConnected(b.id)).to.equal(false);
@@ -135,7 +135,7 @@ describe('links between directors in memory', () => {
   });
   afterEach(() => world.close());
 
-  it('are given up when a peer says nothing, long before the connection is', async () => {
+  it('are abandoned when a peer is silent, long before the connection times out', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     await beatUntilHeard(world, a, b, 1);
     world.network.cut(a.endpoint.address, b.endpoint.address);
@@ -150,7 +150,7 @@ describe('links between directors in memory', () => {
     await beatUntilHeard(world, a, b, 1_000);
   });
 
-  it('of both classes are made again after a cut that only one side noticed', async () => {
+  it('of both classes are re-established after a partition that only one side detected', async () => {
     for (const [patient, impatient] of [
       ['d1', 'd2'],
       ['d4', 'd3'],
@@ -166,7 +166,7 @@ describe('links between directors in memory', () => {
           await world.pass(60);
         }
       };
-      // The follower led before, so appends go over a link that it has dialed.
+      // The follower was the previous leader, so appends use a link that it dialed.
       say(follower, leader, append(1, 10));
       await beat(2_000);
       say(leader, follower, append(1, 10));
@@ -182,7 +182,7 @@ describe('links between directors in memory', () => {
     }
   });
 
-  it('are made again when the peer has lost their connection, although it speaks on others', async () => {
+  it('are re-established when the peer has lost their connection but still sends on others', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     await beatUntilHeard(world, a, b, 1);
     world.network.cut(a.endpoint.address, b.endpoint.address);
@@ -197,7 +197,7 @@ describe('links between directors in memory', () => {
     expect(b.group.rounds.at(-1)).to.equal(149);
   });
 
-  it('that the peer has dialed are used at once when it has lost the others without a word', async () => {
+  it('that the peer dialed are used immediately when it has silently lost the others', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     await beatUntilHeard(world, a, b, 1);
     for (const connection of [...b.endpoint.connections()] as MemoryConnection[]) connection.fail('timeout', 'lost');
@@ -210,7 +210,7 @@ describe('links between directors in memory', () => {
     expect(a.group.rounds.at(-1)).to.equal(109);
   });
 
-  it('are kept while a peer has nothing to say but answers for its links', async () => {
+  it('stay open while a peer is idle but still responds on its links', async () => {
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     for (let round = 1; round <= 400; round += 1) {
       say(a, b, heartbeat(round));
@@ -221,7 +221,7 @@ describe('links between directors in memory', () => {
     expect(a.network.counters.linksBroken).to.equal(0);
   });
 
-  it('hold no more than the budget for a peer that does not read, and say what was lost', async () => {
+  it('buffer at most the budget for a peer that does not read, and report what was dropped', async () => {
     const options = { peerBytesMax: 1_000_000, silenceMsMax: 3_600_000 };
     const [a, b] = [await world.director('d1', { options }), await world.director('d2')];
     await beatUntilHeard(world, a, b, 1);
@@ -254,7 +254,7 @@ describe('links between directors in memory', () => {
     expect(a.network.waitingBytes).to.be.within(450_000, 600_000);
   });
 
-  it('collect heartbeats of many groups for the time they are told to', async () => {
+  it('batch the heartbeats of many groups for the configured time', async () => {
     const [a, b] = [await world.director('d1', { options: { heartbeatWindowMs: 10 } }), await world.director('d2')];
     await beatUntilHeard(world, a, b, 1);
     const before = a.network.counters.framesSent;
@@ -270,7 +270,7 @@ describe('links between directors in memory', () => {
     expect(a.network.counters.framesSent - before).to.equal(3);
   });
 
-  it('to a peer whose address nobody knows drop what is sent, and say so', async () => {
+  it('to a peer with an unknown address drop messages and report it', async () => {
     const a = await world.director('d1');
     a.network.send('d9' as NodeId, a.group.id, 1 as never, heartbeat(1));
     a.network.flush();

@@ -12,7 +12,7 @@ onBothTransports('messages between directors', (current) => {
     expect(b.group.received).to.deep.equal([{ node: a.id, from: 5, message }]);
   });
 
-  it('keep their order in each class, once both sides use the same links', async () => {
+  it('stay in order within each class once both sides use the same links', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     // Until then, messages may overtake those on a link that has not answered yet.
@@ -40,7 +40,7 @@ onBothTransports('messages between directors', (current) => {
     }
   });
 
-  it('may be far longer than a frame', async () => {
+  it('may be far larger than a frame', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     const data = Buffer.alloc(9_000_000, 1);
@@ -66,7 +66,7 @@ onBothTransports('messages between directors', (current) => {
     expect(b.network.counters.droppedUnknownGroup).to.equal(1);
   });
 
-  it('of all groups and of one turn leave in one frame', async () => {
+  it('of all groups in one event-loop iteration are sent in one frame', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     say(a, b, heartbeat(1));
@@ -78,7 +78,7 @@ onBothTransports('messages between directors', (current) => {
     await world.until('all of them', () => b.network.counters.droppedUnknownGroup === 99);
   });
 
-  it('reach a director that does not know where the sender is, and its answers come back', async () => {
+  it('reach a director that does not know the sender’s address, and its replies arrive', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2', { knowsPeers: false })];
     say(b, a, heartbeat(1));
@@ -90,7 +90,7 @@ onBothTransports('messages between directors', (current) => {
     expect(b.addresses.get(a.id)).to.deep.equal(a.endpoint.address);
   });
 
-  it('are refused from a director of another cluster, which is said once', async () => {
+  it('from a director of another cluster are rejected, which is logged once', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2', { clusterId: 'another' })];
     for (let n = 1; n <= 30; n += 1) {

@@ -1,6 +1,6 @@
 /**
- * Directors with a network between them and recording inboxes for groups: on the memory transport in virtual time, or
- * on QUIC over loopback.
+ * Networked directors whose groups are recording inboxes, on the memory transport in virtual time or on QUIC over
+ * loopback.
  */
 import {
   type Clock,
@@ -36,7 +36,7 @@ import { closeEndpoints, pause, endpoint as quicEndpoint, until } from '../trans
 
 export const CLUSTER = 'c0ffee00c0ffee00';
 
-/** What a group of a director gets. */
+/** What one group of a director receives. */
 export class RecordingInbox implements GroupInbox {
   readonly id: GroupId;
   readonly received: { readonly node: NodeId; readonly from: MemberId; readonly message: RaftMessage }[] = [];
@@ -63,7 +63,7 @@ export class RecordingInbox implements GroupInbox {
     return this.onPropose(command, options);
   }
 
-  /** The rounds of the heartbeats that came. */
+  /** The rounds of the received heartbeats. */
   get rounds(): number[] {
     return this.received.flatMap(({ message }) => (message.type === 'heartbeat' ? [message.round] : []));
   }
@@ -88,13 +88,13 @@ export interface DirectorOptions {
   readonly clusterId?: string;
   readonly options?: GivenPeerNetworkOptions;
   readonly snapshots?: SnapshotStore;
-  /** Where it listens; default: anywhere. */
+  /** The listen address. Default: any. */
   readonly address?: SocketAddress;
-  /** Whether it knows where the others are before they say so. Default true. */
+  /** Whether it knows the addresses of the others before they announce them. Default: true. */
   readonly knowsPeers?: boolean;
   readonly connectionAgeMsMax?: number;
   readonly deflate?: ChunkDeflate;
-  /** Whether it takes forwarded commands only as a whole, as versions up to 0.2.0 do. */
+  /** Whether it accepts forwarded commands only in one piece, as versions up to 0.2.0 do. */
   readonly takesNoParts?: boolean;
 }
 
@@ -168,8 +168,7 @@ export abstract class NetWorld {
   }
 
   /**
-   * Its process ends: in memory without a word, so that the peers have to find out; over QUIC the peers see their
-   * connections close.
+   * Ends its process. In memory this is silent, so peers have to detect it; over QUIC they see their connections close.
    */
   async crash({ endpoint, bulkEndpoint, id, network }: TestDirector): Promise<void> {
     this.directors.delete(id);
@@ -237,7 +236,7 @@ export class QuicNetWorld extends NetWorld {
   }
 }
 
-/** Runs the same facts on both transports. */
+/** Runs the same tests on both transports. */
 export function onBothTransports(name: string, facts: (current: () => NetWorld) => void): void {
   for (const transport of ['memory', 'QUIC'] as const) {
     describe(`${name} over ${transport}`, () => {
@@ -269,7 +268,7 @@ export function append(index: number, bytes: number): RaftMessage {
   };
 }
 
-/** Sends one message and ends the turn. */
+/** Sends one message and ends the event-loop iteration. */
 export function say(from: TestDirector, to: TestDirector, message: RaftMessage, member = 1): void {
   from.network.send(to.id, GROUP, member as MemberId, message);
   from.network.flush();

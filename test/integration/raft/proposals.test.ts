@@ -22,7 +22,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     expect(seen[0]?.timeoutMs).to.be.within(1, 4_000);
   });
 
-  it('may be as long as a command may be', async () => {
+  it('may have the maximum command size', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     const command = Buffer.alloc(3_000_000, 7);
@@ -30,7 +30,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     expect(Buffer.compare(reply, command)).to.equal(0);
   });
 
-  it('goes as a whole to a director that takes no parts', async () => {
+  it('is sent in one piece to a director that does not accept parts', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2', { takesNoParts: true })];
     const command = Buffer.alloc(300_000, 7);
@@ -38,7 +38,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     expect(Buffer.compare(reply, command)).to.equal(0);
   });
 
-  it('fails as the leader says', async () => {
+  it('fails with the leader’s error', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     b.group.onPropose = async () => {
@@ -64,7 +64,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     expect(error).to.have.property('reason').that.is.oneOf(['CONNECTION_LOST', 'NOT_CONNECTED']);
   });
 
-  it('fails where no such group runs, and where its address is not known', async () => {
+  it('fails if the group does not run there, or the address is unknown', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     const nowhere = a.network.forward(b.id, 9 as GroupId, Buffer.of(1), {}).catch((error: Error) => error);
@@ -87,7 +87,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
     expect(await world.run(failure)).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
   });
 
-  it('is refused from another cluster', async () => {
+  it('is rejected from another cluster', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2', { clusterId: 'another' })];
     const failure = await world.run(a.network.forward(b.id, GROUP, Buffer.of(1), {}).catch((error: Error) => error));
@@ -96,7 +96,7 @@ onBothTransports('a proposal for the leader on another node', (current) => {
 });
 
 onBothTransports('the service between directors', (current) => {
-  it('refuses every caller that is no director', async () => {
+  it('rejects every caller that is not a director', async () => {
     const world = current();
     const b = await world.director('d2');
     for (const role of ['worker', 'client'] as const) {
@@ -126,7 +126,7 @@ onBothTransports('the service between directors', (current) => {
     expect(b.network.counters.linksOpened).to.equal(0);
   });
 
-  it('takes no damaged parts of a command', async () => {
+  it('rejects corrupt parts of a command', async () => {
     const world = current();
     const [a, b] = [await world.director('d1'), await world.director('d2')];
     const proposed: Uint8Array[] = [];

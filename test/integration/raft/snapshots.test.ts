@@ -52,7 +52,7 @@ async function bytesOf(store: MemorySnapshotStore, at = meta()): Promise<Buffer>
   return Buffer.concat(found);
 }
 
-/** Works at once, so that it takes no virtual time. */
+/** Completes synchronously, so it takes no virtual time. */
 async function pair(world: NetWorld, options: Parameters<NetWorld['director']>[1] = {}) {
   const deflate = promptDeflate;
   const a = await world.director('d1', { deflate, ...options });
@@ -67,7 +67,7 @@ function connectionsOf({ endpoint, bulkEndpoint }: TestDirector): Connection[] {
 }
 
 onBothTransports('snapshots between directors', (current) => {
-  it('arrive whole, and only then is the group told', async () => {
+  it('arrive completely before the group is notified', async () => {
     const world = current();
     const { a, b, store } = await pair(world);
     const bytes = content(3_000_000);
@@ -85,7 +85,7 @@ onBothTransports('snapshots between directors', (current) => {
     expect(snapshotBytesSent).to.be.lessThan(0.8 * bytes.length);
   });
 
-  it('of 24 MB go on where they were cut', async () => {
+  it('of 24 MB resume where they were interrupted', async () => {
     const world = current();
     const { a, b, store } = await pair(world);
     const bytes = content(24 * 1024 * 1024);
@@ -99,12 +99,12 @@ onBothTransports('snapshots between directors', (current) => {
     const { snapshotRetries, snapshotsResumed, snapshotBytes } = a.network.counters;
     expect(snapshotRetries).to.equal(2);
     expect(snapshotsResumed).to.equal(2);
-    // What was under way when it broke is sent again, nothing else.
+    // Only the data that was in flight at the interruption is sent again.
     expect(snapshotBytes).to.be.lessThan(1.7 * bytes.length);
     expect(b.group.count('installSnapshot')).to.equal(1);
   });
 
-  it('leave room for heartbeats while they are moved', async () => {
+  it('do not block heartbeats during their transfer', async () => {
     const world = current();
     const { a, b } = await pair(world, { options: { snapshot: { compressAboveBytes: Number.POSITIVE_INFINITY } } });
     say(a, b, heartbeat(0));
@@ -126,7 +126,7 @@ onBothTransports('snapshots between directors', (current) => {
     expect(b.group.lost).to.deep.equal([]);
   });
 
-  it('are refused from one that belongs to another cluster', async () => {
+  it('are rejected from a director of another cluster', async () => {
     const world = current();
     const a = await world.director('d1', { deflate: promptDeflate });
     const b = await world.director('d2', { clusterId: 'another', snapshots: new MemorySnapshotStore() });
@@ -137,7 +137,7 @@ onBothTransports('snapshots between directors', (current) => {
     expect(b.group.received).to.deep.equal([]);
   });
 
-  it('are empty where a state machine is', async () => {
+  it('are empty for an empty state machine', async () => {
     const world = current();
     const { a, b, store } = await pair(world);
     const source = await storeWith(Buffer.alloc(0));
@@ -182,7 +182,7 @@ describe('a snapshot on a QUIC connection that stalls', () => {
 });
 
 onBothTransports('a snapshot sender', (current) => {
-  it('delivers the newer message when the leader says it again, to both who asked', async () => {
+  it('delivers the newer message when the leader resends it, and answers both requests', async () => {
     const world = current();
     const { a, b, store } = await pair(world);
     const source = await storeWith(content(2_000_000));
@@ -195,7 +195,7 @@ onBothTransports('a snapshot sender', (current) => {
     expect((await store.latest())?.meta.index).to.equal(200);
   });
 
-  it('sends the newest snapshot that there is', async () => {
+  it('sends the latest available snapshot', async () => {
     const world = current();
     const { a, b } = await pair(world);
     const source = await storeWith(content(1_000), meta(300));
@@ -203,7 +203,7 @@ onBothTransports('a snapshot sender', (current) => {
     expect(b.group.received.map(({ message }) => message)).to.deep.equal([install(meta(300))]);
   });
 
-  it('gives up when the snapshot is not there any more', async () => {
+  it('gives up when the snapshot no longer exists', async () => {
     const world = current();
     const { a, b } = await pair(world);
     const sending = a.network.sendSnapshot(b.id, GROUP, FROM, install(meta()), new MemorySnapshotStore());
@@ -211,7 +211,7 @@ onBothTransports('a snapshot sender', (current) => {
     expect(a.network.counters.snapshotRetries).to.equal(0);
   });
 
-  it('gives up when the receiver stays away', async () => {
+  it('gives up when the receiver stays down', async () => {
     const world = current();
     const { a, b } = await pair(world, { options: { snapshot: { attemptsMax: 3 } } });
     const { id } = b;

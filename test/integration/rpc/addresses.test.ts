@@ -12,7 +12,7 @@ const PORT = 7401;
 const BULK_PORT = 7402;
 const ROUND_TRIP_MS = 40;
 
-/** Directors on a memory network, a resolver that knows one name, and a client that notes where it connects. */
+/** Directors on a memory network, a resolver that knows one name, and a client that records where it connects. */
 class Site extends MemoryWorld {
   /** The addresses of the name `directors`. */
   records: string[] = [];
@@ -23,7 +23,7 @@ class Site extends MemoryWorld {
     super({ latencyMs: ROUND_TRIP_MS / 2, refusesUnusedPorts: false });
   }
 
-  /** Starts a director that names a bulk port, and listens there if `hasBulk`. */
+  /** Starts a director that advertises a bulk port, and listens there if `hasBulk`. */
   director(id: string, host: string, { hasBulk = true, port = PORT } = {}) {
     const identity = testIdentity('director', id);
     const { clock, random } = this;
@@ -95,7 +95,7 @@ describe('a channel to a name', () => {
     expect(await site.run(who(null, { waitForReady: true }))).to.equal('d1');
   });
 
-  it('takes its bulk calls along when it fails over', async () => {
+  it('also moves its bulk calls when it fails over', async () => {
     site.records = ['10.9.0.1', '10.9.0.2'];
     const first = site.director('d1', '10.9.0.1');
     site.director('d2', '10.9.0.2');
@@ -117,7 +117,7 @@ describe('a channel to a name', () => {
     expect(site.dialled.map((text) => text.split(' ')[0])).to.deep.equal(['10.9.0.1', '10.9.0.2', '10.9.0.2']);
   });
 
-  it('passes over another node, and reports it soon if the other addresses are silent', async () => {
+  it('skips a different node, and reports it promptly if the other addresses are silent', async () => {
     site.records = ['10.9.0.1', '10.9.0.2'];
     site.director('d1', '10.9.0.1');
     const error = await site.run(failureOf(site.client('directors', { id: 'd2' }).who(null, { timeoutMs: 1_000 })));
@@ -150,7 +150,7 @@ describe('a channel to a name', () => {
 });
 
 describe('a channel to an IP address', () => {
-  it('reports what the transport knows of a handshake that was given up before its timeout', async () => {
+  it('reports the transport’s diagnosis of a handshake that was abandoned before its timeout', async () => {
     const site = new Site();
     const { channel, who } = site.client('10.9.0.1');
     const failure = failureOf(who(null, { timeoutMs: 2_000 }));

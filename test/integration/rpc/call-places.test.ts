@@ -25,7 +25,7 @@ const methods = {
 const Jobs = defineService('jobs', methods);
 const Renewals = defineService('flotilla.renewals', methods);
 
-describe('the places for calls of a server', () => {
+describe('the call slots of a server', () => {
   let world: MemoryWorld;
   let gate: Gate<string>;
 
@@ -56,7 +56,7 @@ describe('the places for calls of a server', () => {
     world.serve([implement(Jobs, handlers), implement(Renewals, handlers)], { limits });
   }
 
-  /** A channel with another certificate than `c1`, which the attacks use. */
+  /** A channel whose certificate differs from `c1`, which the attacks use. */
   function channelAs(role: 'client' | 'worker', id: string) {
     const identity = testIdentity(role, id);
     const retry = { attemptsMax: 1 };
@@ -109,7 +109,7 @@ describe('the places for calls of a server', () => {
     await world.until('all handlers to end', () => world.rpc.inFlight === 0);
   });
 
-  it('are taken by a stream with its first message, or with its first answer', async () => {
+  it('are taken by a stream with its first message, or with its first reply', async () => {
     serve({ concurrentCallsMax: 1 });
     const client = await RawClient.greet(world);
     const [news, sum] = [client.open(), client.open()];
@@ -136,7 +136,7 @@ describe('the places for calls of a server', () => {
     expect(answers).to.deep.equal(['first', 'more']);
   });
 
-  it('leave a call whose message stops arriving, with an error for its caller', async () => {
+  it('are released by a call whose message stops arriving, with an error for its caller', async () => {
     serve({});
     const client = await RawClient.greet(world);
     const [silent, slow] = [client.open(), client.open()];
@@ -153,7 +153,7 @@ describe('the places for calls of a server', () => {
     expect(framesOf(slow.data).map((each) => each.type)).to.include(FRAME.MESSAGE);
   });
 
-  it('leave a call whose message takes longer than any may, also that of a stream', async () => {
+  it('are released by a call whose message exceeds the time limit, including a stream message', async () => {
     serve({});
     const client = await RawClient.greet(world);
     const calls = ['jobs.quick', 'jobs.sum'].map((method, i) => {
@@ -188,7 +188,7 @@ describe('the places for calls of a server', () => {
     expect(await world.run(serviceClient(Jobs, second).quick(3))).to.equal(3);
   });
 
-  it('of a class are at most half of what others leave, for one certificate', async () => {
+  it('of a class are limited for one certificate to half of what others leave free', async () => {
     serve({ concurrentCallsMax: 100, callsPerPeerMax: 25, classCallsMax: { bulk: 8, control: 2 } });
     const greedy = serviceClient(Jobs, world.channel({ retry: { attemptsMax: 1 } }));
     const honest = serviceClient(Jobs, channelAs('client', 'honest'));
@@ -208,7 +208,7 @@ describe('the places for calls of a server', () => {
     expect(await world.run(greedy.quick(4, bulk))).to.equal(4);
   });
 
-  it('go on counting for a certificate whose connection has ended while its handlers run', async () => {
+  it('still count against a certificate whose connection has closed while its handlers run', async () => {
     serve({ callsPerPeerMax: 1 });
     const first = world.channel();
     const lost = failureOf(serviceClient(Jobs, first).wait(null));
@@ -222,7 +222,7 @@ describe('the places for calls of a server', () => {
     expect(await world.run(second.quick(2))).to.equal(2);
   });
 
-  it('are separate for calls by which the cluster works, and for those by which clients follow it', async () => {
+  it('are separate for the cluster’s internal calls and for calls by which clients follow the cluster', async () => {
     serve({ concurrentCallsMax: 1 });
     const running = serviceClient(Jobs, world.channel()).wait(null);
     await world.until('the handler', () => world.rpc.inFlight === 1);
@@ -239,7 +239,7 @@ describe('the places for calls of a server', () => {
     await world.run(Promise.all([running, ...followers]));
   });
 
-  it('are those of the class alone, for calls and for their streams', async () => {
+  it('are limited only by the class, for calls and for their streams', async () => {
     serve({ classCallsMax: { control: 1, bulk: 1 }, classStreamsMax: { data: 2 } });
     const jobs = serviceClient(Jobs, world.channel({ retry: { attemptsMax: 1 } }));
     const renewals = serviceClient(Renewals, channelAs('worker', 'w9')).wait(null, { priority: 'control' });

@@ -14,7 +14,7 @@ const Texts = defineService('texts', {
 onBothTransports('compression', (world) => {
   const text = 'a text that repeats itself, '.repeat(20_000);
 
-  /** Counts what leaves the client's endpoint. */
+  /** Counts the bytes that the client's endpoint sends. */
   function sentBytes(): number {
     return world().clientEndpoint.counters.bytesSent;
   }
@@ -37,7 +37,7 @@ onBothTransports('compression', (world) => {
   }
 
   for (const algorithm of ['gzip', 'deflate-raw'] as const) {
-    it(`shortens requests, replies and stream messages with ${algorithm}, and changes none`, async () => {
+    it(`shrinks requests, replies and stream messages losslessly with ${algorithm}`, async () => {
       serve({ algorithm, aboveBytes: 1_000 });
       const channel = world().channel({ compression: { algorithm } });
       const client = serviceClient(Texts, channel);
@@ -57,7 +57,7 @@ onBothTransports('compression', (world) => {
     });
   }
 
-  it('is left out where a message would not get shorter, or the call says so', async () => {
+  it('is skipped if a message would not shrink, or the call disables it', async () => {
     serve();
     const channel = world().channel({ compression: { aboveBytes: 100 } });
     const client = serviceClient(Texts, channel);
@@ -70,7 +70,7 @@ onBothTransports('compression', (world) => {
       expect(await world().run(client.echo(short, { compress: true }))).to.equal(short);
   });
 
-  it('has a size of its own for the messages of streaming calls, both ways', async () => {
+  it('has a separate size threshold for stream messages, in both directions', async () => {
     for (const streamsAboveBytes of [100, Number.POSITIVE_INFINITY]) {
       const policy = { aboveBytes: streamsAboveBytes === 100 ? Number.POSITIVE_INFINITY : 100, streamsAboveBytes };
       serve(policy);
@@ -89,7 +89,7 @@ onBothTransports('compression', (world) => {
     }
   });
 
-  it('is left out, both ways, for a streaming method that is not compressible', async () => {
+  it('is skipped in both directions for a streaming method that is not compressible', async () => {
     serve({ aboveBytes: 100 });
     const channel = world().channel({ compression: { aboveBytes: 100 } });
     const client = serviceClient(Texts, channel);
@@ -99,7 +99,7 @@ onBothTransports('compression', (world) => {
     for (const bytes of await sentBy(() => collect(client.plainChat([text])))) expect(bytes).to.be.above(text.length);
   });
 
-  it('of a long reply takes place in the background, while the server answers other calls', async () => {
+  it('of a large reply runs in the background while the server answers other calls', async () => {
     const packing = deferred<Buffer | undefined>();
     const compressor = { accepts: (bytes: number) => bytes > 1_000, compress: () => packing.promise };
     const echo = (input: string): string => (input === 'long' ? text : input);
@@ -120,7 +120,7 @@ onBothTransports('compression', (world) => {
     expect(world().rpc.inFlight).to.equal(0);
   });
 
-  /** What leaves each end for it. */
+  /** The bytes that each side sends for it. */
   async function sentBy(call: () => Promise<unknown>): Promise<number[]> {
     const ends = [world().clientEndpoint.counters, world().serverEndpoint.counters];
     const before = ends.map(({ bytesSent }) => bytesSent);

@@ -7,9 +7,9 @@ import { MemoryWorld } from './world.js';
 
 const Target = defineService('target', { count: unary<unknown[], number>() });
 
-describe('a server that gets many short requests which are long when decompressed', () => {
-  it('handles them in many turns, and other clients between them', async () => {
-    // Every turn is over after the first compressed frame, as it is when that took more than its share of the turn.
+describe('a server that receives many small requests that decompress to a large size', () => {
+  it('spreads them over many event-loop iterations, and serves other clients in between', async () => {
+    // Each iteration ends after the first compressed frame, as if that frame had used up its time slice.
     const world = new MemoryWorld({ isTurnOver: () => true });
     const order: string[] = [];
     world.serve(

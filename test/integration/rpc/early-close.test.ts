@@ -6,10 +6,10 @@ import { systemClock, systemRandom } from '../../../src/system/index.js';
 import { testIdentity } from '../../../src/testing/index.js';
 import { closeEndpoints, endpoint, until } from '../transport/quic/support.js';
 
-describe('connections that a client leaves in 0-RTT, over QUIC', () => {
+describe('connections that a client abandons in 0-RTT, over QUIC', () => {
   afterEach(closeEndpoints);
 
-  it('are let go by the server after the handshake timeout, long before the idle timeout', async () => {
+  it('are released by the server after the handshake timeout, long before the idle timeout', async () => {
     const [node, peer] = [
       await endpoint('worker', 'w1', { transport: { handshakeTimeoutMs: 1_000 } }),
       await endpoint('client', 'c1'),
@@ -38,7 +38,7 @@ describe('connections that a client leaves in 0-RTT, over QUIC', () => {
       await leaving.close();
     }
     expect(early).to.be.above(20);
-    // Some never hear of the close: quiche cannot say it before the handshake is done.
+    // Some never receive the close, because quiche cannot send it before the handshake completes.
     await until('the server to let go of all', () => server.connectionCount === 0);
   });
 });

@@ -52,7 +52,7 @@ const store = implement(Store, {
 
 const clientOf = (channel: RpcChannel) => serviceClient(Store, channel);
 
-/** Makes one random call, which may be slow, be cancelled, reach its deadline, or be left early by either side. */
+/** Makes one random call, which may be slow, be cancelled, reach its deadline, or be abandoned by either side. */
 async function randomCall(client: ReturnType<typeof clientOf>, random: Prng): Promise<void> {
   const afterMs = 1 + random.int(300);
   const ending = random.int(4);

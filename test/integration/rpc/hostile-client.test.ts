@@ -71,7 +71,7 @@ onBothTransports('a server', (world) => {
     world().serve(server.implementation, options);
   }
 
-  /** A well-behaved client of the same server is served. */
+  /** Checks that the server still serves a well-behaved client. */
   async function othersAreServed(): Promise<void> {
     const channel = world().channel();
     const client = serviceClient(Target, channel);
@@ -90,7 +90,7 @@ onBothTransports('a server', (world) => {
     return framesOf(stream.data);
   }
 
-  it('closes the connection of a client whose hello is not that of its certificate', async () => {
+  it('closes the connection of a client whose hello does not match its certificate', async () => {
     setUp();
     for (const [fields, code] of [
       [{ id: 'c2' }, CLOSE_CODES.UNAUTHENTICATED],
@@ -108,7 +108,7 @@ onBothTransports('a server', (world) => {
     }
   });
 
-  it('takes nothing but a hello as the first frame, once, and on the control lane', async () => {
+  it('accepts only a hello as the first frame, only once, and only on the control lane', async () => {
     setUp();
     const starts = [
       [preamble(STREAM_KIND.CONTROL_LANE, 0), request('target.echo', 1, 'x')],
@@ -126,7 +126,7 @@ onBothTransports('a server', (world) => {
     expect(world().rpc.counters.violations).to.equal(starts.length);
   });
 
-  it('closes the connection at garbage on a lane, and at a lane that ends or is reset', async () => {
+  it('closes the connection on garbage in a lane, and when a lane ends or is reset', async () => {
     setUp();
     const acts: ((lane: RawStream, client: RawClient) => void)[] = [
       (lane, client) => client.send(lane, Buffer.alloc(100, 0xff)),
@@ -148,7 +148,7 @@ onBothTransports('a server', (world) => {
     }
   });
 
-  it('skips frames and streams of kinds it does not know, and goes on', async () => {
+  it('skips frames and streams of unknown kinds, and continues', async () => {
     setUp();
     const client = await RawClient.greet(world());
     const lane = client.lane();
@@ -170,7 +170,7 @@ onBothTransports('a server', (world) => {
     await othersAreServed();
   });
 
-  it('answers every damaged request with a coded error and goes on', async () => {
+  it('answers every corrupt request with a coded error and continues', async () => {
     setUp({ limits: { messageBytesMax: 100_000 } });
     const client = await RawClient.greet(world());
     const lane = client.lane();
@@ -215,7 +215,7 @@ onBothTransports('a server', (world) => {
     await othersAreServed();
   });
 
-  it('answers every damaged call stream with a coded error and goes on', async () => {
+  it('answers every corrupt call stream with a coded error and continues', async () => {
     setUp({ limits: { messageBytesMax: 100_000 } });
     const client = await RawClient.greet(world());
     const call = preamble(STREAM_KIND.CALL, 1);
@@ -251,7 +251,7 @@ onBothTransports('a server', (world) => {
     await othersAreServed();
   });
 
-  it('closes the connection when the id of a call in progress is used again, and ends both calls', async () => {
+  it('closes the connection when the id of an in-flight call is reused, and ends both calls', async () => {
     setUp();
     const again: ((client: RawClient, lane: RawStream) => void)[] = [
       (client, lane) => client.send(lane, request('target.wait', 5, null)),
@@ -285,7 +285,7 @@ onBothTransports('a server', (world) => {
     expect(server.started).to.equal(0);
   });
 
-  it('lets an id be used again once its call is answered, although the handler still runs', async () => {
+  it('allows an id to be reused once its call is answered, although the handler still runs', async () => {
     setUp();
     const client = await RawClient.greet(world());
     const lane = client.lane();
@@ -300,7 +300,7 @@ onBothTransports('a server', (world) => {
     expect(framesOf(lane.data)).to.have.length(2);
   });
 
-  it('serves others while a client opens streams without end', async () => {
+  it('serves others while a client opens streams endlessly', async () => {
     setUp({ limits: { helloTimeoutMs: 300 } });
     const client = await RawClient.greet(world());
     let opened = 0;
@@ -323,7 +323,7 @@ onBothTransports('a server', (world) => {
     expect(world().rpc.inFlight).to.equal(0);
   });
 
-  it('keeps little for a client that does not read its replies, and serves others', async () => {
+  it('buffers little for a client that does not read its replies, and serves others', async () => {
     const accepted: Connection[] = [];
     setUp({ onAccept: (connection) => accepted.push(connection) });
     const client = await RawClient.greet(world());
@@ -341,7 +341,7 @@ onBothTransports('a server', (world) => {
     expect(callsStarted * text.length, 'replies made').to.be.below(20 * 1024 * 1024);
     expect(client.closed).to.equal(undefined);
     lane.stream.resume();
-    // Header, load, the text's own header: cutting 24 MB into frames anew at every look would take longer than the test.
+    // Header, load, and the header of the text. Reparsing 24 MB into frames on every check would outlast the test.
     const replyBytes = 10 + 2 + 3 + text.length;
     await world().until('all replies', () => lane.sizeBytes >= (id - 1) * replyBytes);
     expect(framesOf(lane.data)).to.have.length(id - 1);
@@ -359,7 +359,7 @@ describe('a server in virtual time', () => {
   });
   afterEach(() => world.close());
 
-  it('closes a connection whose hello does not come, or comes a byte a second', async () => {
+  it('closes a connection whose hello never arrives, or arrives at one byte per second', async () => {
     const silent = await RawClient.connect(world);
     const slow = await RawClient.connect(world);
     const bytes = Buffer.concat([preamble(STREAM_KIND.CONTROL_LANE, 0), hello()]);
@@ -373,7 +373,7 @@ describe('a server in virtual time', () => {
     expect(world.rpc.connectionCount).to.equal(0);
   });
 
-  it('reads nothing but the control lane before the hello, and all of it after', async () => {
+  it('reads only the control lane before the hello, and everything after it', async () => {
     const client = await RawClient.connect(world);
     const lane = client.lane();
     client.send(lane, request('target.echo', 1, 'early'));
@@ -392,7 +392,7 @@ describe('a server in virtual time', () => {
     expect(client.control.sizeBytes).to.equal(0);
   });
 
-  it('refuses streams whose beginning does not come in time', async () => {
+  it('rejects streams whose first bytes do not arrive in time', async () => {
     const client = await RawClient.greet(world);
     const [half, headless] = [client.open(), client.open()];
     client.send(half, Buffer.of(STREAM_KIND.CALL));
@@ -403,7 +403,7 @@ describe('a server in virtual time', () => {
     expect(client.closed).to.equal(undefined);
   });
 
-  it('serves a client that sends a byte a second, in its time', async () => {
+  it('eventually serves a client that sends one byte per second', async () => {
     const client = await RawClient.greet(world);
     const lane = client.lane();
     for (const [i, byte] of request('target.echo', 1, 'slow').entries()) {
@@ -415,7 +415,7 @@ describe('a server in virtual time', () => {
     expect(framesOf(lane.data)[0]).to.include({ type: FRAME.REPLY, callId: 1 });
   });
 
-  it('closes a connection for which too much waits because it reads nothing', async () => {
+  it('closes a connection that buffers too much because its client does not read', async () => {
     const client = await RawClient.greet(world);
     client.handler.serve = ({ stream }) => stream?.pause();
     const lane = client.lane();
@@ -426,13 +426,14 @@ describe('a server in virtual time', () => {
     }
     expect(client.closed).to.include({ code: CLOSE_CODES.EXCESSIVE_LOAD });
     const madeBytes = world.rpc.counters.callsStarted * sizeBytes;
-    // Neither before the limit nor long after it: a few replies more, for what has left and what came in the same turn.
+    // Neither before the limit nor long after it: allow a few more replies, for those already sent and those of the
+    // same iteration.
     expect(madeBytes - LIMITS.connectionBufferBytesMax).to.be.within(0, 4 * sizeBytes);
     const client2 = serviceClient(Target, world.channel());
     expect(await world.run(client2.echo('healthy'))).to.equal('healthy');
   });
 
-  it('refuses calls whose parts would together take more memory than a connection may, until others have ended', async () => {
+  it('rejects calls whose parts together would exceed the memory limit of a connection, until others have ended', async () => {
     const client = await RawClient.greet(world);
     const long = frame(FRAME.MESSAGE, 0, 1, message(Buffer.alloc(3_900_000)));
     const almost = long.subarray(0, -10);
@@ -473,7 +474,7 @@ describe('a server in virtual time', () => {
     await world.until('the handler to end', () => world.rpc.inFlight === 0);
   });
 
-  it('survives whatever bytes come on its streams, and serves others meanwhile', async () => {
+  it('survives arbitrary bytes on its streams, and serves others meanwhile', async () => {
     const healthy = serviceClient(Target, world.channel());
     const act = fc.record({
       to: fc.constantFrom('control', 'lane', 'call', 'new'),

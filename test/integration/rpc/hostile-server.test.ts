@@ -26,7 +26,7 @@ const Target = defineService('target', {
 const MiB = 2 ** 20;
 const ACK = { version: 1, features: [], id: 'w1', role: 'worker', messageBytesMax: 4_000_000, methods: [] };
 
-/** A server written by hand: records what clients send and answers as the test says. */
+/** A minimal fake server that records what clients send and replies as the test directs. */
 class RawServer extends RecordingConnection {
   readonly accepted: Connection;
   greet: (control: RecordingStream) => void = (control) => write(control.stream, ack());
@@ -90,7 +90,7 @@ onBothTransports('a client', (world) => {
     expect(servers[0]?.closes[0]).to.include({ by: 'peer', code });
   }
 
-  it('closes a connection whose hello is not that of the certificate, or broken', async () => {
+  it('closes a connection whose hello is malformed or does not match the certificate', async () => {
     for (const [fields, code] of [
       [{ id: 'w2' }, CLOSE_CODES.UNAUTHENTICATED],
       [{ role: 'director' }, CLOSE_CODES.UNAUTHENTICATED],
@@ -106,7 +106,7 @@ onBothTransports('a client', (world) => {
     }
   });
 
-  it('ends all its calls when garbage comes on a lane', async () => {
+  it('ends all its calls when garbage arrives on a lane', async () => {
     for (const bytes of [Buffer.alloc(64, 0xff), Buffer.of(0, 0, 0, 1), Buffer.from('00100000', 'hex')]) {
       const channel = setUp();
       const calls = [failureOf(client.ask(1)), failureOf(collect(client.feed(null)))];
@@ -152,7 +152,7 @@ onBothTransports('a client', (world) => {
     }
   });
 
-  it('ignores answers to calls it does not know and frames it does not know', async () => {
+  it('ignores replies to unknown calls, and unknown frames', async () => {
     setUp();
     const call = client.ask(1);
     const { stream, callId } = await sent(FRAME.REQUEST);
@@ -209,7 +209,7 @@ onBothTransports('a client', (world) => {
     expect(servers[0]?.closes).to.deep.equal([]);
   });
 
-  it('takes streams that the server opens for what they say, or refuses them', async () => {
+  it('handles server-initiated streams by their declared kind, or rejects them', async () => {
     setUp();
     const call = client.ask(1);
     const { callId } = await sent(FRAME.REQUEST);
@@ -228,13 +228,13 @@ onBothTransports('a client', (world) => {
     expect(servers[0]?.closes).to.deep.equal([]);
   });
 
-  it('gives up calls to a server that never answers, and its hello neither', async () => {
+  it('times out calls to a server that sends neither replies nor a hello', async () => {
     const channel = setUp((server) => {
       server.greet = () => undefined;
     });
     expect(await world().run(failureOf(client.ask(1)))).to.include({ reason: 'DEADLINE', maybeExecuted: true });
     expect(channel.inFlight).to.equal(0);
-    // The server keeps the deadline by itself: it is told of what it cannot know.
+    // The server enforces the deadline itself, so it is notified only of what it cannot know.
     const controller = new AbortController();
     const aborted = failureOf(client.ask(1, { timeoutMs: 0, signal: controller.signal }));
     await world().until('the request', () => channel.inFlight === 1);
@@ -257,7 +257,7 @@ describe('a client with little memory for buffers', () => {
     await honest.close();
   });
 
-  it('leaves a server that sends messages without their last byte, and goes on with another one', async () => {
+  it('disconnects from a server that withholds the last byte of its messages, and continues with another', async () => {
     const servers: RawServer[] = [];
     world.serverEndpoint.listen((connection) => {
       const server = new RawServer(connection);

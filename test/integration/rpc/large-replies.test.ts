@@ -21,7 +21,7 @@ const LARGE = 100_000;
 onBothTransports('a large reply to a call on a lane', (world) => {
   beforeEach(() => void world().serve(files));
 
-  it('arrives whole, with its headers', async () => {
+  it('arrives intact, with its headers', async () => {
     let headers: unknown;
     const client = serviceClient(Files, world().channel());
     const reply = await world().run(client.read(3_000_000, { onHeaders: (got) => (headers = got) }));
@@ -55,7 +55,7 @@ describe('large replies of a server with a bulk port', () => {
     await world.close();
   });
 
-  /** Makes one call after the other. Returns `b` for each that used the bulk connection, and `m` for the others. */
+  /** Makes sequential calls. Returns `b` for each that used the bulk connection, and `m` for the others. */
   async function routes(sizes: readonly number[], read = client.read, priority?: 'data'): Promise<string> {
     let taken = '';
     for (const size of sizes) {
@@ -83,7 +83,7 @@ describe('large replies of a server with a bulk port', () => {
     expect(await routes([10])).to.equal('b');
   });
 
-  it('leave the diverted calls the slots, deadline and measurements of the class data', async () => {
+  it('keep the slots, deadline and metrics of the data class for diverted calls', async () => {
     const Slow = defineService('slow', { read: unary<{ size: number; ms: number }, Uint8Array>() });
     const slow = implement(Slow, { read: ({ size, ms }) => pause(world.clock, ms).then(() => contentOf(size)) });
     await bulk.close();

@@ -31,7 +31,7 @@ describe('latency of unary calls in virtual time', () => {
     expect(bulk.p50Ms).to.be.within(1_000 * 0.87, 1_200);
   });
 
-  it('is that of class bulk for a message too long for a lane', async () => {
+  it('is that of class bulk for a message too large for a lane', async () => {
     const channel = world.channel();
     const filler = Buffer.alloc(LIMITS.laneFrameBytesMax + 1);
     await world.run(() => serviceClient(Demo, channel).wait({ ms: 1, filler }));
@@ -39,7 +39,7 @@ describe('latency of unary calls in virtual time', () => {
     expect(channel.latency.bulk.count).to.equal(1);
   });
 
-  it('counts errors of the handler, and nothing for calls without an answer', async () => {
+  it('counts errors of the handler, and nothing for calls without a reply', async () => {
     const channel = world.channel();
     const demo = serviceClient(Demo, channel);
     for (const priority of ['control', 'data', 'bulk'] as const) {
@@ -53,7 +53,7 @@ describe('latency of unary calls in virtual time', () => {
   });
 });
 
-describe('the time of unary handlers at the server in virtual time', () => {
+describe('server-side duration of unary handlers in virtual time', () => {
   let world: MemoryWorld;
   beforeEach(() => {
     world = new MemoryWorld();
@@ -61,7 +61,7 @@ describe('the time of unary handlers at the server in virtual time', () => {
   });
   afterEach(() => world.close());
 
-  it('is recorded by class without the time on the network, failures and long messages too', async () => {
+  it('is recorded by class without network time, also for failures and large messages', async () => {
     const demo = serviceClient(Demo, world.channel());
     await world.run(() => demo.wait({ ms: 100 }));
     await world.run(() => failureOf(demo.wait({ ms: 100, fails: true })));
@@ -73,7 +73,7 @@ describe('the time of unary handlers at the server in virtual time', () => {
     expect(world.rpc.counters).to.include({ callsFailed: 1, dataCallsFailed: 1, controlCallsFailed: 0 });
   });
 
-  it('goes on after the caller has gone, for the handler does', async () => {
+  it('keeps running after the caller has left, as the handler does', async () => {
     const demo = serviceClient(Demo, world.channel());
     await world.run(() => failureOf(demo.wait({ ms: 400 }, { timeoutMs: 50 })));
     expect(world.rpc.handlerLatency.data.count).to.equal(0);
@@ -90,7 +90,7 @@ describe('the time of unary handlers at the server in virtual time', () => {
     expect([control.count, data.count]).to.deep.equal([1, 2]);
   });
 
-  it('is each method’s own, also for rare calls beside thousands of another method', async () => {
+  it('is tracked per method, also for rare calls among thousands of another method', async () => {
     const demo = serviceClient(Demo, world.channel());
     for (let round = 0; round < 3; round++) {
       await world.run(Promise.all(Array.from({ length: 999 }, () => demo.now({}))));
@@ -102,7 +102,7 @@ describe('the time of unary handlers at the server in virtual time', () => {
     expect(world.rpc.handlerLatency.data).to.include({ count: 3_000, sumMs: 60 });
   });
 
-  it('leaves streams out', async () => {
+  it('excludes streams', async () => {
     const demo = serviceClient(Demo, world.channel());
     const read = async () => {
       const numbers: number[] = [];

@@ -91,7 +91,7 @@ onBothTransports('a channel', (world) => {
     for (const connection of world().serverEndpoint.connections()) connection.close(code, 'cut by the test');
   }
 
-  it('connects with the first call or when told to, and says so', async () => {
+  it('connects on the first call or on request, and reports it', async () => {
     const { channel, client } = setUp();
     expect(channel.state).to.equal('idle');
     const states: string[] = [];
@@ -106,7 +106,7 @@ onBothTransports('a channel', (world) => {
     expect(channel.counters).to.include({ connects: 1, connectFailures: 0, retries: 0 });
   });
 
-  it('fails calls in progress at once when its connection ends, and says which may have run', async () => {
+  it('fails in-flight calls immediately when its connection ends, and reports which may have run', async () => {
     const { client } = setUp({}, { retry: { attemptsMax: 1 } });
     const calls = [client.wait(null), client.waitOnce(null)].map((call) => errorOf(call));
     await world().until('both handlers', () => server.started === 2);
@@ -119,7 +119,7 @@ onBothTransports('a channel', (world) => {
     await world().until('the handlers to be done', () => world().rpc.inFlight === 0);
   });
 
-  it('connects again by itself, with pauses', async () => {
+  it('reconnects automatically, with backoff', async () => {
     const { channel, client } = setUp();
     for (let i = 0; i < 3; i++) {
       expect(await world().run(client.quick(i, { waitForReady: true }))).to.equal(i);
@@ -149,7 +149,7 @@ onBothTransports('a channel', (world) => {
     expect(channel.inFlight).to.equal(0);
   });
 
-  it('repeats idempotent calls on the next connection, and no others', async () => {
+  it('retries idempotent calls on the next connection, and no others', async () => {
     const { client, channel } = setUp(
       {},
       { reconnect: { baseMs: 5, maxMs: 5 }, retry: { backoff: { baseMs: 100, maxMs: 200 } } },
@@ -165,7 +165,7 @@ onBothTransports('a channel', (world) => {
     expect(channel.counters.retries).to.equal(1);
   });
 
-  it('remembers over retries that an attempt may have run', async () => {
+  it('remembers across retries that an attempt may have run', async () => {
     const { client } = setUp({}, { reconnect: { baseMs: 60_000, maxMs: 60_000 } });
     const call = errorOf(client.wait(null));
     await world().until('the handler', () => server.started === 1);
@@ -174,7 +174,7 @@ onBothTransports('a channel', (world) => {
     server.gate.open('');
   });
 
-  it('retries what the server says is worth it, within attempts and budget', async () => {
+  it('retries errors that the server marks as retryable, within the attempt limit and budget', async () => {
     const budget = new RetryBudget({ tokensMax: 3, tokensPerSuccess: 0 });
     const { client, channel } = setUp({}, { retry: { attemptsMax: 3, backoff: { baseMs: 1, maxMs: 1 }, budget } });
     server.flakyFailures = 2;
@@ -193,7 +193,7 @@ onBothTransports('a channel', (world) => {
     expect(channel.counters.retries).to.equal(3);
   });
 
-  it('hears of abort and close during the pause before a retry', async () => {
+  it('reacts to abort and close during the backoff before a retry', async () => {
     const { client, channel } = setUp({}, { retry: { backoff: { baseMs: 60_000, maxMs: 60_000 } }, timeoutMs: 0 });
     server.flakyFailures = 100;
     const controller = new AbortController();
@@ -209,7 +209,7 @@ onBothTransports('a channel', (world) => {
     expect(channel.inFlight).to.equal(0);
   });
 
-  it('is refused by an overloaded server, at once and with a time to wait', async () => {
+  it('is rejected immediately by an overloaded server, with a retry delay', async () => {
     const { client, channel } = setUp(
       { limits: { concurrentCallsMax: 2, retryAfterMs: 70 } },
       { retry: { attemptsMax: 1 } },
@@ -228,7 +228,7 @@ onBothTransports('a channel', (world) => {
     expect(await world().run(client.quick(3))).to.equal(3);
   });
 
-  it('is refused while its certificate has as many connections as it may, and gets one when another ends', async () => {
+  it('is refused while its certificate is at the connection limit, and connects when another connection ends', async () => {
     const { channel: first, client } = setUp({ limits: { connectionsPerPeerMax: 2 } });
     await world().run(client.quick(1));
     expect(await world().run(serviceClient(Jobs, world().channel()).quick(2))).to.equal(2);
@@ -245,7 +245,7 @@ onBothTransports('a channel', (world) => {
     expect(world().rpc.connectionCount).to.equal(2);
   });
 
-  it('is refused by the limit of its traffic class while other classes are served, each counted by itself', async () => {
+  it('is rejected at the limit of its traffic class while other classes are served, each counted separately', async () => {
     const { client } = setUp({ limits: { classCallsMax: { data: 1 } } }, { retry: { attemptsMax: 1 } });
     const running = client.wait(null);
     await world().until('the handler', () => server.started === 1);
@@ -260,7 +260,7 @@ onBothTransports('a channel', (world) => {
     expect(world().rpc.counters).to.include({ callsStarted: 4, controlCallsStarted: 1, bulkCallsStarted: 1 });
   });
 
-  it('gives its calls the time of their traffic class when they set none', async () => {
+  it('applies the default timeout of the traffic class to calls that set none', async () => {
     const { client } = setUp({}, { timeoutMs: 60_000, classTimeoutsMs: { control: 30 } });
     const patient = client.wait(null);
     expect((await errorOf(client.wait(null, { priority: 'control' }))).reason).to.equal('DEADLINE');
@@ -268,7 +268,7 @@ onBothTransports('a channel', (world) => {
     expect(await world().run(patient)).to.equal('done');
   });
 
-  it('sees its server drain: what runs is finished, what is new is refused', async () => {
+  it('sees its server drain: in-flight calls finish and new calls are rejected', async () => {
     const { client, channel } = setUp({}, { retry: { attemptsMax: 1 } });
     const running = client.wait(null);
     const feed = collect(client.feed(null));
@@ -289,7 +289,7 @@ onBothTransports('a channel', (world) => {
     await world().until('the hello', () => late.peerDraining);
   });
 
-  it('leaves a drain without an end after its time', async () => {
+  it('abandons a drain that does not finish within its timeout', async () => {
     const { client } = setUp();
     const running = client.wait(null);
     await world().until('the handler', () => server.started === 1);
@@ -342,7 +342,7 @@ onBothTransports('a channel', (world) => {
     server.gate.open('');
   });
 
-  it('closes at once with everything in it failing, also by `await using`', async () => {
+  it('closes immediately and fails all its calls, also through `await using`', async () => {
     const { client, channel } = setUp();
     const running = [client.wait(null), client.busy(2), collect(client.feed(null))].map((call) => errorOf(call));
     await world().until('the handlers', () => server.started === 3);
@@ -359,7 +359,7 @@ onBothTransports('a channel', (world) => {
     await channel.close();
   });
 
-  it('is gone at the server as soon as it closes, however young the connection', async () => {
+  it('is removed at the server as soon as it closes, however new the connection', async () => {
     setUp();
     for (let i = 0; i < 40; i++) {
       const channel = world().channel({ target: { ...world().target, earlyData: i % 2 === 0 } });
@@ -374,7 +374,7 @@ onBothTransports('a channel', (world) => {
     await world().until('the handlers to be done', () => world().rpc.inFlight === 0);
   });
 
-  it('moves to a new connection by age without a failed call, and lets the old one finish', async () => {
+  it('replaces a connection at its maximum age without a failed call, and lets the old one finish', async () => {
     const { client, channel } = setUp({}, { connectionAgeMsMax: 100 });
     const running = client.waitOnce(null);
     const feed = collect(client.feed(null));
@@ -389,13 +389,13 @@ onBothTransports('a channel', (world) => {
     server.gate.open('done');
     expect(await world().run(running)).to.equal('done');
     expect(await world().run(feed)).to.deep.equal([1, 2]);
-    // Once for each connection, and none that is only half made.
+    // Once for each connection, and never for a half-open one.
     await world().until('the last rotation to end', () => channel.counters.connects > channel.counters.rotations);
     await world().run(channel.close());
     await world().until('all connections to end', () => world().rpc.connectionCount === 0);
   });
 
-  it('tells which connection carries a stream, because a later one says nothing about the silence of that one', async () => {
+  it('reports which connection carries a stream, because activity on a newer one does not prove that one alive', async () => {
     const { client, channel } = setUp({}, { connectionAgeMsMax: 100 });
     const carriers: Carrier[] = [];
     const onCarrier = (carrier: Carrier): void => void carriers.push(carrier);
@@ -411,7 +411,7 @@ onBothTransports('a channel', (world) => {
     expect(await world().run(feed)).to.deep.equal([1, 2]);
   });
 
-  it('moves to a new connection after many streams, and lets those in progress finish', async () => {
+  it('moves to a new connection after many streams, and lets open ones finish', async () => {
     const { client, channel } = setUp({}, { connectionStreamsMax: 10 });
     const feed = collect(client.feed(null));
     await world().until('the stream at the server', () => server.started === 1);
@@ -447,7 +447,7 @@ onBothTransports('a channel', (world) => {
     expect(world().rpc.counters.refusedEarlyData).to.equal(0);
   });
 
-  it('has a call that the server refuses in 0-RTT go after the handshake', async () => {
+  it('resends after the handshake a call that the server rejects in 0-RTT', async () => {
     const Early = defineService('early', { unsafe: unary<null, boolean>() });
     world().serve(implement(Early, { unsafe: (_, { earlyData }) => earlyData }));
     const first = world().channel();
@@ -460,7 +460,7 @@ onBothTransports('a channel', (world) => {
     expect(world().rpc.counters.callsStarted).to.equal(2);
   });
 
-  it('has a stream that the server refuses in 0-RTT go after the handshake', async () => {
+  it('resends after the handshake a stream that the server rejects in 0-RTT', async () => {
     const Early = defineService('early', { feed: serverStream<number, number | boolean>() });
     const implementation = implement(Early, {
       async *feed(count, { earlyData }) {
@@ -480,7 +480,7 @@ onBothTransports('a channel', (world) => {
     expect(channel.inFlight).to.equal(0);
   });
 
-  it('sends the one message of a server stream in 0-RTT, and none of a stream of messages', async () => {
+  it('sends the single request of a server stream in 0-RTT, but no messages of a client stream', async () => {
     const Early = defineService('early', {
       feed: serverStream<null, boolean>({ idempotent: true }),
       sum: clientStream<number, boolean>({ idempotent: true }),
@@ -522,7 +522,7 @@ describe('a channel in virtual time', () => {
   });
   afterEach(() => world.close());
 
-  it('says that a call was not sent when the connection ended before it could be', async () => {
+  it('reports a call as not sent when the connection ended before it could be sent', async () => {
     const channel = world.channel({ retry: { attemptsMax: 1 } });
     const client = serviceClient(Jobs, channel);
     await world.run(client.quick(1));
@@ -533,7 +533,7 @@ describe('a channel in virtual time', () => {
     expect(world.rpc.counters.callsStarted).to.equal(1);
   });
 
-  it('says that calls may have run when the peer vanished, after the idle timeout', async () => {
+  it('reports that calls may have run when the peer vanished, after the idle timeout', async () => {
     const channel = world.channel({ retry: { attemptsMax: 1 } });
     const client = serviceClient(Jobs, channel);
     await world.run(client.quick(1));
@@ -553,7 +553,7 @@ describe('a channel in virtual time', () => {
       return { signal: controller.signal };
     },
   })) {
-    it(`executes no call later that it said was not executed, after a ${how} while the peer is cut off`, async () => {
+    it(`never executes a call that it reported as not executed, after a ${how} while the peer is partitioned`, async () => {
       const own = new MemoryWorld({ latencyMs: 5, idleTimeoutMs: 30_000, windowBytes: 20_000 });
       const executed = new Set<number>();
       const Numbers = defineService('numbers', { add: unary<{ at: number; text: string }, number>() });
@@ -576,7 +576,7 @@ describe('a channel in virtual time', () => {
     });
   }
 
-  it('says that a call in 0-RTT may have run although the handshake never ended', async () => {
+  it('reports that a 0-RTT call may have run although the handshake never completed', async () => {
     const first = world.channel();
     await world.run(serviceClient(Jobs, first).quick(1));
     await world.run(first.close());
@@ -589,7 +589,7 @@ describe('a channel in virtual time', () => {
     expect(await world.run(call)).to.include({ maybeExecuted: true });
   });
 
-  it('tries again ever less often, with jitter, as long as a peer accepts and then refuses it', async () => {
+  it('backs off with jitter while a peer accepts and then refuses its connections', async () => {
     const attempts: number[] = [];
     world.serverEndpoint.listen((connection) => {
       attempts.push(world.clock.nowMs());
@@ -607,7 +607,7 @@ describe('a channel in virtual time', () => {
     expect(last - (attempts.at(-2) ?? 0)).to.be.within(2_500, 5_200);
   });
 
-  it('comes back ever less often while its certificate has too many connections; others get theirs', async () => {
+  it('backs off while its certificate has too many connections, and others can still connect', async () => {
     const own = new MemoryWorld();
     own.serve(server.implementation, { limits: { connectionsPerPeerMax: 1 } });
     await own.run(serviceClient(Jobs, own.channel()).quick(1));
@@ -658,7 +658,7 @@ describe('a channel in virtual time', () => {
     await own.close();
   });
 
-  it('keeps its connection while the one that is to replace it cannot be made', async () => {
+  it('keeps its connection while the replacement cannot be established', async () => {
     const channel = world.channel({ connectionAgeMsMax: 500 });
     const client = serviceClient(Jobs, channel);
     await world.run(client.once(1));
@@ -680,7 +680,7 @@ describe('a channel in virtual time', () => {
     expect(failed).to.be.above(0);
   });
 
-  it('has counts that come down whatever becomes of its calls', async () => {
+  it('decrements its counters however its calls end', async () => {
     const outcome = fc.record({
       how: fc.nat(3),
       stream: fc.boolean(),

@@ -25,7 +25,7 @@ import { collect, MemoryWorld } from './world.js';
 /** One change to the bytes that pass in one direction. */
 interface Mutation {
   readonly direction: 'toServer' | 'toClient';
-  /** Where, counted over all streams of the direction in the order of delivery. */
+  /** The offset, counted over all streams of the direction in delivery order. */
   readonly at: number;
   readonly type: 'flip' | 'drop' | 'double' | 'insert' | 'splice' | 'cut';
   readonly size: number;
@@ -38,7 +38,7 @@ const mutations = fc.record<Mutation>({
   size: fc.oneof(fc.integer({ min: 1, max: 8 }), fc.integer({ min: 1, max: 255 })),
 });
 
-/** Changes the bytes of one direction as its mutations say, and remembers what passed. */
+/** Applies mutations to the bytes of one direction, and records what passed. */
 class Mutator {
   passedBytes = 0;
   private readonly mutations: Mutation[];
@@ -81,7 +81,7 @@ class Mutator {
   }
 }
 
-/** Stands between a client and the server, as both, and changes what passes. */
+/** A relay between a client and the server that mutates the traffic. */
 class Relay {
   readonly toServer: Mutator;
   readonly toClient: Mutator;
@@ -175,7 +175,7 @@ function serve(world: MemoryWorld): void {
   );
 }
 
-/** Everything a client can do, once. */
+/** Exercises every client feature once. */
 function talk(client: ServiceClient<typeof Session.methods, CallOptions>): Promise<unknown>[] {
   const options = { timeoutMs: 1_000, headers: { a: 'b' } };
   return [
@@ -190,7 +190,7 @@ function talk(client: ServiceClient<typeof Session.methods, CallOptions>): Promi
   ];
 }
 
-describe('a session whose bytes are changed on their way', () => {
+describe('a session whose bytes are mutated in transit', () => {
   async function session(all: readonly Mutation[]) {
     const world = new MemoryWorld();
     serve(world);
@@ -225,7 +225,7 @@ describe('a session whose bytes are changed on their way', () => {
     expect(relay.toClient.passedBytes).to.be.above(160_000);
   });
 
-  it('ends every call with a result or a coded error, and harms nobody else', async () => {
+  it('ends every call with a result or a coded error, and affects no other client', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(mutations, { minLength: 1, maxLength: 6 }), async (all) => {
         const { results } = await session(all);

@@ -120,7 +120,7 @@ describe('a client written from the wire protocol page', () => {
     return PageClient.connect(client, target, { id: 'c1', features });
   }
 
-  it('finds the workers at a director, and hears of changes', async () => {
+  it('finds the workers at a director, and is notified of changes', async () => {
     const page = await toDirector();
     const watch = page
       .call('flotilla.registry.watch', 1)
@@ -174,7 +174,7 @@ describe('a client written from the wire protocol page', () => {
     watch.stream.stop(6);
   });
 
-  it('hears from a director that has no news in each watch, or with the feature `heartbeat` once for all of them', async () => {
+  it('receives idle notices from a director on each watch, or once for all watches with the feature `heartbeat`', async () => {
     const watchBoth = (page: PageClient): PageStream[] => [
       page
         .call('flotilla.registry.watch', 1)
@@ -200,7 +200,7 @@ describe('a client written from the wire protocol page', () => {
     }
   });
 
-  it('reads what the director says about the cluster, and may not register', async () => {
+  it('reads the cluster information from the director, and may not register', async () => {
     const page = await toDirector();
     page.lane.send(
       frame(0x10, 0x01, 1, Buffer.concat([named('flotilla.cluster.members', 1_000), pack({})])),
@@ -227,7 +227,7 @@ describe('a client written from the wire protocol page', () => {
     expect(stats.calls).to.have.all.keys('control', 'data', 'bulk');
   });
 
-  it('is told version, identity, common features and the numbers of the methods', async () => {
+  it('receives the version, identity, common features and method numbers', async () => {
     const { ack } = await toWorker(['gzip', 'teleport']);
     expect(ack).to.include({ version: 1, id: 'w1', role: 'worker', messageBytesMax: 4_194_304, draining: false });
     expect(ack.features).to.deep.equal(['gzip']);
@@ -251,7 +251,7 @@ describe('a client written from the wire protocol page', () => {
     expect(replyOf(await page.answer(8))).to.deep.equal([undefined, new Date(1_000), new Date(0)]);
   });
 
-  it('sends and gets headers', async () => {
+  it('sends and receives headers', async () => {
     const page = await toWorker();
     const head = Buffer.concat([named('probe.greet', 0), headers({ place: 'afar' })]);
     page.lane.send(frame(0x10, 0x03, 9, Buffer.concat([head, pack(null)])));
@@ -262,7 +262,7 @@ describe('a client written from the wire protocol page', () => {
     expect(unpack(body.subarray(payloadAt))).to.equal('hello c1 from afar');
   });
 
-  it('gets errors as number and map', async () => {
+  it('receives errors as a number and a map', async () => {
     const page = await toWorker();
     page.lane.send(
       frame(0x10, 0x01, 1, Buffer.concat([named('probe.fail', 0), pack(null)])),
@@ -281,7 +281,7 @@ describe('a client written from the wire protocol page', () => {
     expect(errorOf(await page.answer(4)).fields.reason).to.equal('KIND_MISMATCH');
   });
 
-  it('cancels a call, and its time runs out', async () => {
+  it('cancels a call, and lets another time out', async () => {
     const page = await toWorker();
     aborts.length = 0;
     page.lane.send(
@@ -294,7 +294,7 @@ describe('a client written from the wire protocol page', () => {
     expect(aborts).to.deep.equal(['DEADLINE', 'CANCELLED_BY_CALLER']);
   });
 
-  it('gets a long reply on a stream that the server opens', async () => {
+  it('receives a large reply on a stream that the server opens', async () => {
     const page = await toWorker();
     page.lane.send(frame(0x10, 0x01, 5, Buffer.concat([named('probe.bytes', 0), pack(100_000)])));
     await until('the reply stream', () => page.fromServer[0]?.ended === true);
@@ -325,7 +325,7 @@ describe('a client written from the wire protocol page', () => {
     expect(call.frames().every(({ callId }) => callId === 21)).to.equal(true);
   });
 
-  it('sends a client stream, and a unary call with a long message', async () => {
+  it('sends a client stream, and a unary call with a large message', async () => {
     const page = await toWorker();
     const sum = page.call('probe.sum', 31);
     for (const number of [1, 2, 3]) sum.send(frame(TYPE.message, 0, 31, pack(number)));
@@ -341,7 +341,7 @@ describe('a client written from the wire protocol page', () => {
     expect(unpack(long.frames()[0]?.body as Buffer)).to.have.length(100_000);
   });
 
-  it('finds call id 0 in the error of a stream whose call was refused', async () => {
+  it('finds call id 0 in the error of a stream whose call was rejected', async () => {
     const page = await toWorker();
     const refused = page.call('probe.nothing', 41).end();
     await until('the error', () => refused.ended);
@@ -350,7 +350,7 @@ describe('a client written from the wire protocol page', () => {
     expect(errorOf(error as PageFrame).fields.reason).to.equal('METHOD_UNKNOWN');
   });
 
-  it('leaves a stream by resetting it', async () => {
+  it('abandons a stream by resetting it', async () => {
     const page = await toWorker();
     aborts.length = 0;
     const endless = page
@@ -364,7 +364,7 @@ describe('a client written from the wire protocol page', () => {
     expect(aborts).to.deep.equal(['CANCELLED_BY_CALLER']);
   });
 
-  it('loses only the stream when its kind is unknown, and the connection when it breaks the rules of lanes', async () => {
+  it('loses only the stream when its kind is unknown, and the connection when it violates the lane rules', async () => {
     const page = await toWorker();
     const unknown = page.open().send(Buffer.of(99, 1));
     await until('the refusal', () => unknown.resetCode !== undefined);
@@ -382,7 +382,7 @@ describe('a client written from the wire protocol page', () => {
     expect((error as Error).message).to.include('code 3');
   });
 
-  it('hears that the worker is going away', async () => {
+  it('is notified that the worker is going away', async () => {
     const page = await toWorker();
     const drained = worker.drain({ timeoutMs: 5_000 });
     expect((await page.frame(page.control, ({ type }) => type === TYPE.goingAway)).body).to.have.length(0);

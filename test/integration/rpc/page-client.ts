@@ -1,6 +1,6 @@
 /**
- * A client written from the book's wire protocol page: bytes are made and read here, by hand, and nothing of
- * `src/rpc` is used. Only the QUIC connection comes from Flotilla.
+ * A client written from the book's wire protocol page. It encodes and decodes all bytes itself and uses nothing from
+ * `src/rpc`. Only the QUIC connection comes from Flotilla.
  */
 import type { Connection, ConnectionHandler, ConnectTarget, Endpoint, Stream } from '../../../src/transport/index.js';
 
@@ -11,7 +11,7 @@ export interface PageFrame {
   readonly body: Buffer;
 }
 
-/** What came on one stream. */
+/** The data received on one stream. */
 export class PageStream {
   private bytes = Buffer.alloc(0);
   ended = false;
@@ -78,7 +78,7 @@ export class PageClient implements ConnectionHandler {
     this.connection = endpoint.connect({ ...target, earlyData: false }, this);
   }
 
-  /** Connects, says hello, opens a data lane. */
+  /** Connects, sends the hello and opens a data lane. */
   static async connect(
     endpoint: Endpoint,
     target: ConnectTarget,
@@ -121,12 +121,12 @@ export class PageClient implements ConnectionHandler {
     return opened;
   }
 
-  /** A call with a stream of its own: `03 01`, then OPEN. */
+  /** A call with a dedicated stream: `03 01`, then OPEN. */
   call(method: string, callId: number): PageStream {
     return this.open().send(Buffer.of(3, 1), frame(0x20, 0x01, callId, named(method, 0)));
   }
 
-  /** The first frame of `stream` that `fits`, as soon as it is there. */
+  /** Resolves to the first frame of `stream` that satisfies `fits`. */
   async frame(stream: PageStream, fits: (frame: PageFrame) => boolean): Promise<PageFrame> {
     await until('a frame', () => stream.frames().some(fits) || this.closeCode !== undefined);
     const found = stream.frames().find(fits);
@@ -170,7 +170,7 @@ export function headers(entries: Readonly<Record<string, string>>): Buffer {
   return Buffer.concat([Buffer.of(map.length >> 8, map.length & 0xff), map]);
 }
 
-/** MessagePack, in encodings that are valid but not the shortest: a receiver takes any. */
+/** MessagePack in encodings that are valid but not the shortest, since a receiver must accept any. */
 export function pack(value: unknown): Buffer {
   if (value === null) return Buffer.of(0xc0);
   if (typeof value === 'boolean') return Buffer.of(value ? 0xc3 : 0xc2);

@@ -1,4 +1,4 @@
-/** A peer that writes frames by hand, to say what the protocol forbids. */
+/** A peer that writes raw frames, so that it can violate the protocol. */
 import { SendBuffer } from '../../../src/base/index.js';
 import {
   beginFrame,
@@ -38,7 +38,7 @@ export class RawClient {
     return client;
   }
 
-  /** Connects and says a good hello. */
+  /** Connects and sends a valid hello. */
   static async greet(world: RawWorld, identity: { readonly id?: string } = {}): Promise<RawClient> {
     const client = await RawClient.connect(world);
     client.send(client.control, preamble(STREAM_KIND.CONTROL_LANE, 0), hello(identity));
@@ -73,10 +73,10 @@ export interface RawFrame {
   readonly body: Buffer;
 }
 
-/** A source whose turns are never over. */
+/** A source whose time slice never ends. */
 export const EAGER = { isTurnOver: () => false, putBack: () => {}, keep: () => true };
 
-/** The frames in what a stream received. */
+/** The frames that a stream received. */
 export function framesOf(data: Buffer): RawFrame[] {
   const frames: RawFrame[] = [];
   const sink = {

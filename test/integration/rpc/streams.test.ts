@@ -165,7 +165,7 @@ onBothTransports('streaming calls', (world) => {
     expect(world().rpc.counters).to.include({ callsStarted: 2, callsSucceeded: 2, callsFailed: 0, callsCancelled: 0 });
   });
 
-  it('take a client stream from async and plain iterables', async () => {
+  it('accept a client stream from async and plain iterables', async () => {
     const { client } = setUp();
     const numbers = Array.from({ length: 500 }, (_, i) => i);
     expect(await world().run(client.sum(numbers))).to.equal(124_750);
@@ -176,7 +176,7 @@ onBothTransports('streaming calls', (world) => {
     expect(await world().run(client.sum([]))).to.equal(0);
   });
 
-  it('go both ways at once, each message answered before the next is sent', async () => {
+  it('run in both directions concurrently, each message answered before the next is sent', async () => {
     const { client, channel } = setUp();
     const answers: string[] = [];
     let next = new Gate<string | undefined>();
@@ -217,7 +217,7 @@ onBothTransports('streaming calls', (world) => {
     await idle(channel);
   });
 
-  it('deliver what came before a failure, then the failure', async () => {
+  it('deliver the messages that preceded a failure, then the failure', async () => {
     const { client, channel } = setUp();
     const got: number[] = [];
     const error = await errorOf(
@@ -255,7 +255,7 @@ onBothTransports('streaming calls', (world) => {
     expect(later, 'its handler has begun').to.include({ reason: 'INPUT_INVALID', maybeExecuted: true });
   });
 
-  it('do nothing until the first message is asked for', async () => {
+  it('do nothing until the first message is requested', async () => {
     const { client, channel } = setUp();
     client.count({ to: 5 });
     expect(channel.state).to.equal('idle');
@@ -265,7 +265,7 @@ onBothTransports('streaming calls', (world) => {
     expect(server.produced).to.equal(0);
   });
 
-  it('let a slow reader hold back the producer', async () => {
+  it('apply backpressure from a slow reader to the producer', async () => {
     const { client, channel } = setUp();
     const sizeBytes = 16 * 1024;
     const iterator = client.count({ to: 10_000, sizeBytes })[Symbol.asyncIterator]();
@@ -285,7 +285,7 @@ onBothTransports('streaming calls', (world) => {
     expect(server.produced).to.be.below(10_000);
   });
 
-  it('let a slow handler hold back the client', async () => {
+  it('apply backpressure from a slow handler to the client', async () => {
     const { client, channel } = setUp();
     let sent = 0;
     const part = Buffer.alloc(16 * 1024);
@@ -339,7 +339,7 @@ onBothTransports('streaming calls', (world) => {
     await idle(channel);
   });
 
-  it('end with their deadline on both sides, whichever clock is first', async () => {
+  it('end with their deadline on both sides, whichever timer fires first', async () => {
     const { client, channel } = setUp();
     const error = await onceBegun(server.contexts, () => errorOf(collect(client.forever(null, { timeoutMs: 60 }))));
     expect(error).to.include({ code: 'DEADLINE_EXCEEDED', reason: 'DEADLINE' });
@@ -352,7 +352,7 @@ onBothTransports('streaming calls', (world) => {
     expect(callsCancelled + callsFailed, 'counted once').to.equal(1);
   });
 
-  it('have no deadline of their own', async () => {
+  it('have no default deadline', async () => {
     const { client } = setUp();
     const iterator = client.forever(null)[Symbol.asyncIterator]();
     await world().run(iterator.next());
@@ -361,7 +361,7 @@ onBothTransports('streaming calls', (world) => {
     server.gate.open();
   });
 
-  it('fail with the error of the caller’s iterable, which the handler hears of', async () => {
+  it('fail with the error of the caller’s iterable, and notify the handler', async () => {
     const { client, channel } = setUp();
     const gate = new Gate();
     async function* broken() {
@@ -379,7 +379,7 @@ onBothTransports('streaming calls', (world) => {
     expect((server.failures[0] as RpcError).reason).to.equal('CANCELLED_BY_CALLER');
   });
 
-  it('fail with the first message that has no encoding', async () => {
+  it('fail with the first message that cannot be encoded', async () => {
     const { client, channel } = setUp();
     const second = await errorOf(client.sum([1, Symbol('s') as unknown as number]));
     expect(second, 'its handler may have begun').to.include({ reason: 'INPUT_INVALID', maybeExecuted: true });
@@ -387,7 +387,7 @@ onBothTransports('streaming calls', (world) => {
     await idle(channel);
   });
 
-  it('reach their handlers when the connection ends', async () => {
+  it('notify their handlers when the connection ends', async () => {
     const { client, channel } = setUp();
     const reading = collect(client.forever(null));
     const gate = new Gate();
@@ -410,7 +410,7 @@ onBothTransports('streaming calls', (world) => {
     expect(server.finished.sort()).to.deep.equal(['forever', 'sum']);
   });
 
-  it('carry messages of 3 MB, and refuse those that are larger than allowed', async () => {
+  it('carry messages of 3 MB, and reject those above the limit', async () => {
     const { client, channel } = setUp();
     const large = await world().run(collect(client.count({ to: 2, sizeBytes: 3_000_000 })));
     expect(large.map((part) => (part as Buffer).length)).to.deep.equal([3_000_000, 3_000_000]);
@@ -423,14 +423,14 @@ onBothTransports('streaming calls', (world) => {
     await idle(channel);
   });
 
-  it('run hundreds at a time beside each other', async () => {
+  it('run concurrently by the hundreds', async () => {
     const { client, channel } = setUp();
     const sums = Array.from({ length: 300 }, (_, i) => client.sum([i, 1]));
     expect(await world().run(Promise.all(sums))).to.deep.equal(Array.from({ length: 300 }, (_, i) => i + 1));
     await idle(channel);
   });
 
-  it('refuse a second next() while one waits, without harm to it', async () => {
+  it('reject a second next() while one is pending, without affecting it', async () => {
     const { client } = setUp();
     const iterator = client.forever(null)[Symbol.asyncIterator]();
     await world().run(iterator.next());
@@ -442,7 +442,7 @@ onBothTransports('streaming calls', (world) => {
   });
 });
 
-/** Long enough that everything that can move has moved. */
+/** Long enough for all possible progress to be made. */
 function pauseOf({ clock }: { readonly clock: { setTimer(ms: number, fire: () => void): unknown } }): Promise<void> {
   return new Promise((resolve) => clock.setTimer(150, resolve));
 }

@@ -23,18 +23,18 @@ const files = implement(Files, {
 });
 
 describe('a streaming call', () => {
-  it('without a priority uses the bulk connection, and becomes bulk when it has carried much', async () => {
+  it('without a priority uses the bulk connection, and becomes bulk after carrying enough data', async () => {
     expect(await classesAfter(1)).to.deep.equal({ main: [], bulk: ['data'] });
     expect(await classesAfter(4)).to.deep.equal({ main: [], bulk: ['bulk'] });
   });
 
-  it('with a priority keeps to it', async () => {
+  it('with a priority keeps that priority', async () => {
     expect(await classesAfter(4, 'data')).to.deep.equal({ main: ['data'], bulk: [] });
     expect(await classesAfter(1, 'bulk')).to.deep.equal({ main: [], bulk: ['bulk'] });
   });
 });
 
-describe('the time for a call that sets none', () => {
+describe('the default timeout of a call', () => {
   const Slow = defineService('slow', { size: unary<Uint8Array, number>() });
   const slow = implement(Slow, {
     size: async (bytes) => {
@@ -44,7 +44,7 @@ describe('the time for a call that sets none', () => {
   });
   let gate = new Gate();
 
-  it('is that of bulk when its message is long, and that of data otherwise', async () => {
+  it('is that of bulk for a large message, and that of data otherwise', async () => {
     gate = new Gate();
     const world = new MemoryWorld();
     world.serve(slow);
@@ -61,7 +61,7 @@ describe('the time for a call that sets none', () => {
   });
 });
 
-/** Makes a call with `count` replies, and returns the classes that its stream has at the server's end, by connection. */
+/** Makes a call with `count` replies, and returns the server-side classes of its stream, by connection. */
 function classesAfter(count: number, priority?: 'data' | 'bulk'): Promise<Classes> {
   return classesOf(async (client, world) => {
     const replies = await world.run(collect(client.read(count, priority === undefined ? {} : { priority })));
@@ -74,7 +74,7 @@ interface Classes {
   readonly bulk: string[];
 }
 
-/** Returns the classes of the streams for calls that `use` has made, as they are at the server's end. */
+/** Returns the server-side classes of the call streams that `use` has opened. */
 async function classesOf(
   use: (client: ServiceClient<typeof Files.methods, CallOptions>, world: MemoryWorld) => Promise<void>,
 ): Promise<Classes> {

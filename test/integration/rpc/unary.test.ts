@@ -86,7 +86,7 @@ onBothTransports('unary calls', (world) => {
     return error as RpcError;
   }
 
-  it('return what a handler returns, at once or later, also nothing', async () => {
+  it('return the result of a handler, whether synchronous, asynchronous or undefined', async () => {
     const { client } = setUp();
     for (const value of [0, 'text', null, undefined, { a: [1, new Date(5), Buffer.from('b')] }, 2n ** 60n]) {
       expect(await world().run(client.echo(value))).to.deep.equal(value);
@@ -94,7 +94,7 @@ onBothTransports('unary calls', (world) => {
     }
   });
 
-  it('run many at a time, each with its own answer', async () => {
+  it('run concurrently, each with its own reply', async () => {
     const { client, channel } = setUp();
     const numbers = Array.from({ length: 2_000 }, (_, i) => i);
     const answers = numbers.map((i) => (i % 2 === 0 ? client.echo(i) : client.later(i)));
@@ -112,7 +112,7 @@ onBothTransports('unary calls', (world) => {
     expect(await world().run(slow)).to.equal('done');
   });
 
-  it('carry 3 MB both ways, each on a stream of its own', async () => {
+  it('carry 3 MB in both directions, each on a dedicated stream', async () => {
     const { client, channel } = setUp();
     const bytes = Buffer.alloc(3 * 1024 * 1024, 'flotilla');
     const answer = (await world().run(client.echo(bytes))) as Buffer;
@@ -121,7 +121,7 @@ onBothTransports('unary calls', (world) => {
     expect(channel.inFlight + world().rpc.inFlight).to.equal(0);
   });
 
-  it('carry messages of every size around what a lane takes', async () => {
+  it('carry messages of every size around the lane limit', async () => {
     const { client } = setUp();
     const sizes = [0, 1, 60_000, 65_000, 65_500, 65_536, 65_550, 70_000, LIMITS.laneFrameBytesMax * 2];
     for (const size of [...sizes, 47_800, 47_900, 48_000, 48_100, 48_800]) {
@@ -143,18 +143,18 @@ onBothTransports('unary calls', (world) => {
     expect(world().rpc.counters.refusedUnknownMethod).to.equal(6);
   });
 
-  it('tell that the method is of another kind, also when called with a stream', async () => {
+  it('report that the method is of another kind, also when called with a stream', async () => {
     const { channel } = setUp();
     const stream = channel.serverStream({ name: 'demo.echo', definition: { kind: 'serverStream' } }, 1);
     await world().run(async () => {
       const messages: unknown[] = [];
       for await (const message of stream) messages.push(message);
-      // A unary method answers one message on a stream: that is how long messages travel.
+      // A unary method answers one message on a stream, because large messages travel that way.
       expect(messages).to.deep.equal([1]);
     });
   });
 
-  it('pass on an RpcError with its details', async () => {
+  it('propagate an RpcError with its details', async () => {
     const error = await errorOf(setUp().client.fail('rpc'));
     expect(error).to.include({ code: 'NOT_FOUND', reason: 'APPLICATION', message: 'no such thing', retryable: false });
     expect(error.details).to.deep.equal({ id: 7 });
@@ -171,19 +171,19 @@ onBothTransports('unary calls', (world) => {
     expect(world().errors).to.have.length(3);
   });
 
-  it('blame the handler for an output that has no encoding', async () => {
+  it('blame the handler for an output that cannot be encoded', async () => {
     const error = await errorOf(setUp().client.fail('symbol'));
     expect(error).to.include({ code: 'INTERNAL', reason: 'OUTPUT_INVALID', maybeExecuted: true, retryable: false });
   });
 
-  it('refuse an input that has no encoding before anything is sent', async () => {
+  it('reject an input that cannot be encoded before anything is sent', async () => {
     const { client } = setUp();
     const error = await errorOf(client.echo(Symbol('s')));
     expect(error).to.include({ reason: 'INPUT_INVALID', maybeExecuted: false });
     expect(await world().run(client.echo(1))).to.equal(1);
   });
 
-  it('check input against a schema, at once and later', async () => {
+  it('validate input against a synchronous or asynchronous schema', async () => {
     const { client } = setUp();
     expect(await world().run(client.checked({ age: 7 }))).to.equal(7);
     const error = await errorOf(client.checked({ age: 200 }));
@@ -194,7 +194,7 @@ onBothTransports('unary calls', (world) => {
     expect((await errorOf(client.checkedLater('x'.repeat(100_000)))).message).to.include('not good');
   });
 
-  it('check output against a schema, and say that the handler ran', async () => {
+  it('validate output against a schema, and report that the handler ran', async () => {
     const error = await errorOf(setUp().client.wrongOutput(undefined));
     expect(error).to.include({ code: 'INTERNAL', reason: 'OUTPUT_INVALID', maybeExecuted: true });
   });
@@ -210,7 +210,7 @@ onBothTransports('unary calls', (world) => {
     expect(await world().run(client.echo(2))).to.equal(2);
   });
 
-  it('keep their lane whole when a handler sets headers that cannot be sent', async () => {
+  it('keep their lane intact when a handler sets headers that cannot be sent', async () => {
     const service = defineService('odd', { long: unary<number, string>(), echo: unary<string, string>() });
     world().serve(
       implement(service, {
@@ -230,7 +230,7 @@ onBothTransports('unary calls', (world) => {
     }
   });
 
-  it('refuse messages that are too large, either way', async () => {
+  it('reject oversized messages in both directions', async () => {
     const { client } = setUp({ limits: { messageBytesMax: 100_000 } });
     await world().run(client.echo(1));
     for (const size of [100_001, 200_000, 3_000_000]) {
@@ -245,7 +245,7 @@ onBothTransports('unary calls', (world) => {
     expect((await world().run(small.size(500))).length).to.equal(500);
   });
 
-  it('leave it to the server whether the first message of a connection is too large', async () => {
+  it('let the server decide whether the first message of a connection is too large', async () => {
     setUp({ limits: { messageBytesMax: 6_000_000 } });
     const first = (bytes: number) =>
       serviceClient(Demo, world().channel({ messageBytesMax: 8_000_000 })).echo(Buffer.alloc(bytes), { timeoutMs: 0 });
@@ -267,7 +267,7 @@ onBothTransports('unary calls', (world) => {
     expect(await world().run(client.echo(1))).to.equal(1);
   });
 
-  it('reach the handler with their deadline as a time that is left', async () => {
+  it('pass their deadline to the handler as the remaining time', async () => {
     const { client } = setUp();
     const call = client.wait('a', { timeoutMs: 10_000 });
     await world().until('the handler', () => server.started.length > 0);
@@ -281,7 +281,7 @@ onBothTransports('unary calls', (world) => {
     await world().run(none);
   });
 
-  it('take a timeout of many weeks for what it is', async () => {
+  it('honour a timeout of many weeks', async () => {
     const { client } = setUp();
     const call = client.wait('a', { timeoutMs: 4_000_000_000 });
     await world().until('the handler', () => server.started.length > 0);
@@ -291,7 +291,7 @@ onBothTransports('unary calls', (world) => {
     expect(await world().run(call)).to.equal('done');
   });
 
-  it('stop with the caller’s signal, which the handler hears of', async () => {
+  it('stop with the caller’s signal, and notify the handler', async () => {
     const { client, channel } = setUp();
     const controller = new AbortController();
     const call = errorOf(client.wait('a', { signal: controller.signal }));
@@ -307,11 +307,11 @@ onBothTransports('unary calls', (world) => {
     expect(early).to.include({ reason: 'CANCELLED_BY_CALLER', maybeExecuted: false });
   });
 
-  it('never reach their handler when they are cancelled before they have left', async () => {
+  it('never reach their handler when they are cancelled before they are sent', async () => {
     const { client } = setUp();
     await world().run(client.echo(1));
     const controller = new AbortController();
-    // The call in progress keeps the next one from leaving at once.
+    // The in-flight call prevents the next one from being sent immediately.
     const other = client.wait('other');
     const call = errorOf(client.wait('a', { signal: controller.signal }));
     controller.abort();
@@ -355,7 +355,7 @@ onBothTransports('unary calls', (world) => {
     inner.gate.open('');
   });
 
-  it('give the handler its peer, and values that interceptors left', async () => {
+  it('give the handler its peer, and values that interceptors set', async () => {
     const Who = defineService('who', { am: unary<null, unknown>() });
     world().serve(
       implement(Who, {
@@ -389,7 +389,7 @@ onBothTransports('unary calls', (world) => {
     expect(seen).to.equal(1);
   });
 
-  it('carry every code there is', async () => {
+  it('carry every error code', async () => {
     const Codes = defineService('codes', { fail: unary<string, null>() });
     world().serve(
       implement(Codes, {
@@ -404,8 +404,8 @@ onBothTransports('unary calls', (world) => {
   });
 });
 
-describe('unary calls one after the other', () => {
-  it('go on over one connection after their ids have come round', async () => {
+describe('sequential unary calls', () => {
+  it('continue on one connection after their ids wrap around', async () => {
     const world = new MemoryWorld({ latencyMs: 0.01 });
     let connections = 0;
     world.serve(implement(Demo, new Server().handlers), { onAccept: () => (connections += 1) });

@@ -13,7 +13,7 @@ const feeds = implement(Feeds, {
   echo: (input) => input,
 });
 
-/** A worker with feeds and a client, whose windows are soon used up. */
+/** A worker with feeds and a client, whose windows are soon exhausted. */
 async function feedWorld(): Promise<QuicWorld> {
   const transport = { connectionWindowBytes: 2 ** 20, streamWindowBytes: 2 ** 18 };
   const world = new QuicWorld(
@@ -27,7 +27,7 @@ async function feedWorld(): Promise<QuicWorld> {
 describe('streams that nobody reads', () => {
   afterEach(closeEndpoints);
 
-  it('do not keep other calls from their replies, however many they are', async () => {
+  it('do not block the replies of other calls, regardless of their number', async () => {
     const world = await feedWorld();
     const channel = world.channel();
     const client = serviceClient(Feeds, channel);
@@ -36,11 +36,11 @@ describe('streams that nobody reads', () => {
       const feed = client.feed(null)[Symbol.asyncIterator]();
       await feed.next();
       open.push(feed);
-      // The next calls get another connection, before the window of this one is used up.
+      // The next calls use another connection before the window of this one is exhausted.
       await world.until('another connection', () => channel.counters.connects === at + 2);
       expect(await client.echo(at)).to.equal(at);
     }
-    // The old connections still bring what their streams have left.
+    // The old connections still deliver the remaining data of their streams.
     const read = async (feed: AsyncIterator<Buffer>): Promise<void> => {
       for (let at = 0; at < 20; at += 1) expect((await feed.next()).done).to.equal(false);
     };
@@ -48,7 +48,7 @@ describe('streams that nobody reads', () => {
     await world.close();
   });
 
-  it('tell their handlers that the caller has left, although that was the last call of an old connection', async () => {
+  it('notify their handlers that the caller has left, even for the last call of an old connection', async () => {
     const world = await feedWorld();
     const channel = world.channel();
     const feed = serviceClient(Feeds, channel).feed(null)[Symbol.asyncIterator]();

@@ -7,8 +7,8 @@ import { MemoryNetWorld } from '../raft/net-world.js';
 
 const S = defineService('s', { feed: serverStream<null, number>(), put: unary<string, null>() });
 
-describe('requests that are given up while the peer is cut off', () => {
-  it('take bounded memory and end no connection', async () => {
+describe('requests that are abandoned while the peer is partitioned', () => {
+  it('use bounded memory and close no connection', async () => {
     const world = new MemoryNetWorld();
     const { clock, random } = world;
     const [a, b] = [await world.endpointOf('client', 'c1'), await world.endpointOf('worker', 'w1')];

@@ -165,7 +165,7 @@ export class QuicWorld extends World {
   }
 }
 
-/** Runs the same facts on both transports. */
+/** Runs the same tests on both transports. */
 export function onBothTransports(name: string, facts: (current: () => World) => void): void {
   for (const transport of ['memory', 'QUIC'] as const) {
     describe(`${name} over ${transport}`, () => {
@@ -191,7 +191,7 @@ export async function failureOf(promise: Promise<unknown>): Promise<Error> {
   throw new Error(`resolved with ${JSON.stringify(value)?.slice(0, 200)}`);
 }
 
-/** A promise with its two ends outside. */
+/** A promise with its resolve and reject functions exposed. */
 export class Gate<T = void> {
   readonly promise: Promise<T>;
   open!: (value: T) => void;
@@ -218,7 +218,7 @@ export async function collect<T>(messages: AsyncIterable<T>, countMax = Number.P
 
 const SERVER = { role: 'worker', id: testIdentity('worker', 'w1').id } as const;
 
-/** Repeats a call that fails at its deadline until a handler has begun: on a busy machine the time may be over before that. */
+/** Retries a call that times out until a handler has started. On a busy machine the deadline may expire before that. */
 export async function onceBegun(begun: readonly unknown[], call: () => Promise<RpcError>): Promise<RpcError> {
   for (;;) {
     const error = await call();

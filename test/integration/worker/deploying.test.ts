@@ -155,7 +155,7 @@ describe('a drain', () => {
     expect(await fenced()).to.equal(false);
   });
 
-  it('on a signal leaves the exit to a program that has its own listener, and no listener behind', async () => {
+  it('on a signal leaves the exit to a program that has its own listener, and leaks no listener', async () => {
     const before = process.listeners('SIGTERM');
     const worker = await cluster.addWorker({ drainOnSignal: true });
     const [listener] = process.listeners('SIGTERM');
@@ -171,7 +171,7 @@ describe('a drain', () => {
     expect(process.listeners('SIGTERM')).to.deep.equal(before);
   });
 
-  it('rejects options that it does not understand, before it begins', async () => {
+  it('rejects unknown options before it starts', async () => {
     const worker = await cluster.addWorker();
     await rejects(worker.drain({ timeout: 5 } as never), /did you mean timeoutMs/, 'OPTION_INVALID');
     await rejects(worker.drain(5 as never), /timeoutMs: 5/, 'OPTION_INVALID');

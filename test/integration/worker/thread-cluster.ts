@@ -64,7 +64,7 @@ export class ThreadCluster {
     return this.jobs.run({ job, input }, { waitForReady: true, timeoutMs: 100_000, ...options });
   }
 
-  /** Waits until a handler has reported the event, and forgets it. */
+  /** Waits until a handler has reported the event, and removes it from the record. */
   async sees(event: string): Promise<void> {
     await until(() => this.events.includes(event));
     this.events.splice(this.events.indexOf(event), 1);

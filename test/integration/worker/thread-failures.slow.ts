@@ -25,7 +25,7 @@ describe('a pool of threads', () => {
     const cancel = new AbortController();
     const other = errorOf(pool.run('compute', null, { signal: cancel.signal }));
     await pool.sees('computing');
-    // The second crash needs a new thread, and the lock that the first has held.
+    // The second crash needs a new thread, and the lock that the first thread held.
     for (const how of ['exit', 'throw']) {
       expect(await errorOf(pool.run('crash', how))).to.include({ reason: 'HANDLER_FAILED', retryable: false });
     }
@@ -39,7 +39,7 @@ describe('a pool of threads', () => {
     await pool.sees('CANCELLED_BY_CALLER');
   });
 
-  it('gives a call to another thread when its thread crashes before it has begun', async () => {
+  it('moves a call to another thread when its thread crashes before the call starts', async () => {
     await pool.addWorker({ threads: 1, graceMs: 600_000 });
     await pool.run('crashLater');
     await pool.run('thread');
@@ -100,7 +100,7 @@ describe('a pool of threads', () => {
     expect((await busy).reason).to.equal('CANCELLED_BY_CALLER');
   });
 
-  it('prevents the start of a worker when its module does not load or lacks a handler', async () => {
+  it('prevents worker startup when its module does not load or lacks a handler', async () => {
     const start = (...args: Parameters<typeof inThreads>) => pool.cluster.addWorker({ services: [inThreads(...args)] });
     const broken = join(temporaryDirectory(), 'broken.mjs');
     writeFileSync(broken, "throw new Error('no model');");

@@ -44,14 +44,14 @@ describe('a handler in a thread', () => {
     expect(await pool.run('instances')).to.deep.equal({ point: { x: 1 }, url: 'https://a.example/b', json: 5 });
   });
 
-  it('takes over a large input, and leaves a small one to the main thread', async () => {
+  it('takes ownership of a large input, and leaves a small one to the main thread', async () => {
     const [small, large] = [Buffer.alloc(100_000, 1), Buffer.alloc(2 ** 21, 2)];
     const echoed = (await pool.run('echo', [small, large])) as Buffer[];
     expect(Buffer.concat(echoed).equals(Buffer.concat([small, large]))).to.equal(true);
     expect((last.input as { input: Buffer[] }).input.map(({ length }) => length)).to.deep.equal([100_000, 0]);
   });
 
-  it('gives away a large output, and cannot send it again as an empty one', async () => {
+  it('transfers a large output, and cannot resend it as an empty one', async () => {
     for (let i = 0; i < 2; i++) expect(await pool.run('kept', 'small')).to.have.length(100_000);
     expect(await pool.run('kept', 'large')).to.have.length(2 ** 21);
     const error = await errorOf(pool.run('kept', 'large'));
@@ -65,7 +65,7 @@ describe('a handler in a thread', () => {
     expect((await errorOf(pool.jobs.parse('https://a.example/'))).reason).to.equal('OUTPUT_INVALID');
   });
 
-  it('fails with OUTPUT_INVALID for what cannot be sent', async () => {
+  it('fails with OUTPUT_INVALID for output that cannot be sent', async () => {
     const error = await errorOf(pool.run('function'));
     expect(error.reason).to.equal('OUTPUT_INVALID');
     expect(error.message).to.include('output.list[0] is a function');

@@ -5,9 +5,9 @@ export interface Attack {
   readonly name: string;
   /** What `run` returns if the cluster resists. */
   readonly expected: string;
-  /** The attacker has no certificate and only sends datagrams, so honest clients must hardly notice it. */
+  /** The attacker has no certificate and only sends datagrams, so honest clients must be barely affected. */
   readonly isByStranger?: boolean;
-  /** Runs it, and returns what was seen in a few words. */
+  /** Runs the attack, and returns a short description of the outcome. */
   run(target: Target): Promise<string>;
 }
 

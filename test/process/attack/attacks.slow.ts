@@ -25,7 +25,7 @@ const SELECTED = [
 ];
 
 describe('a cluster of real processes under attack', () => {
-  it('resists, and serves an honest client all the time', async function () {
+  it('resists, and serves an honest client throughout', async function () {
     this.timeout(600_000);
     const attacks = ATTACKS.filter(({ name }) => SELECTED.some((part) => name.includes(part)));
     expect(SELECTED.filter((part) => !attacks.some(({ name }) => name.includes(part)))).to.deep.equal([]);

@@ -1,4 +1,4 @@
-/** Attacks by the holder of one client certificate, with calls. */
+/** RPC attacks by the holder of one client certificate. */
 import { gzipSync } from 'node:zlib';
 import { FLAG, FRAME } from '../../../src/rpc/wire/frame.js';
 import { frame, framesOf, head, message, open, RawClient, type RawWorld } from '../../integration/rpc/raw-peer.js';
@@ -23,12 +23,12 @@ export async function connections(
       if (!(await holdsWithin(15_000, holds))) throw new Error(`waited for: ${what}`);
     },
   };
-  // Without compression, replies are as long as they can be.
+  // Without compression, replies have their maximum size.
   const hello = { id, features: [] };
   return await Promise.all(Array.from({ length: count }, () => RawClient.greet(world, hello)));
 }
 
-/** A request whose message is short until it is decompressed. */
+/** A request whose message is small until it is decompressed. */
 export function compressed(method: string, callId: number, value: unknown): Buffer {
   const plain = message(value);
   const prefix = Buffer.alloc(5);
@@ -73,7 +73,7 @@ export const compressedRequests: Attack = {
 
 const LOSES = 'the peer loses connections, and keeps the node’s memory no longer';
 
-/** Whether the node has closed connections because they hold too much. How much memory that took is measured for all attacks. */
+/** Whether the node has closed connections for buffering too much. Memory use is measured for all attacks. */
 async function hasLost(clients: readonly RawClient[]): Promise<string> {
   const isClosed = await holdsWithin(30_000, () => clients.some(({ closed }) => closed !== undefined));
   return isClosed ? LOSES : 'all its connections stay open';

@@ -1,4 +1,4 @@
-/** Attacks with datagrams: by strangers without a certificate, and by peers that use faults of the QUIC library. */
+/** Datagram attacks, by outsiders without a certificate and by peers that exploit bugs in the QUIC library. */
 import { randomBytes } from 'node:crypto';
 import dgram from 'node:dgram';
 import { rmSync } from 'node:fs';
@@ -9,7 +9,7 @@ import { RawClient } from '../../integration/transport/quic/raw-peer.js';
 import { type Attack, holdsWithin, pause } from './attack.js';
 import type { Target } from './target.js';
 
-/** Datagrams of random bytes, two thirds of which begin like those of QUIC. */
+/** Datagrams of random bytes, two thirds of which begin like QUIC packets. */
 function garbage(index: number): Buffer {
   const datagram = randomBytes(1_200);
   if (index % 3 === 0) datagram[0] = 0x40 | ((datagram[0] ?? 0) & 0x3f);
@@ -61,7 +61,7 @@ export const silentStrangers: Attack = {
       while (!isOver) {
         const stranger = await RawClient.open(address, { ca });
         strangers.push(stranger);
-        // Only the answer to a Retry is sent, and nothing to the server's part of a handshake.
+        // Answers only the Retry, and never the server's handshake flight.
         stranger.peer.socket.once('message', (datagram) => {
           try {
             stranger.native.recv(datagram, { from: address, to: stranger.peer.address });
@@ -104,7 +104,7 @@ async function withForger<Result>(
     await client.run('the handshake', () => client.native.isEstablished());
     await pause(100);
     const forger = new FrameForger(keyLogFile, client.native.destinationId());
-    // Without acknowledgements the worker can answer nothing, and keeps what it wants to answer.
+    // Without acknowledgements the worker cannot send its responses, and keeps them queued.
     client.peer.socket.removeAllListeners('message');
     return await attack((frames) => client.peer.send(forger.packet(frames), address));
   } finally {
@@ -113,8 +113,8 @@ async function withForger<Result>(
 }
 
 /**
- * Floods `w1` with forged frames over one connection, and returns whether it refuses the certificate. The worker ends a
- * connection that says no hello after five seconds.
+ * * Floods `w1` with forged frames over one connection, and returns whether it rejects the certificate. The worker
+ * closes a connection that sends no hello after five seconds.
  */
 function flood(target: Target, id: string, count: number, frames: (index: number) => Buffer): Promise<boolean> {
   const { process } = target.node('w1');
@@ -135,8 +135,8 @@ export const connectionIds: Attack = {
   async run(target) {
     const { engine } = await target.endpoint('client', 'retirer');
     const perDatagram = 1_100;
-    // On a busy machine the worker has a processor for a small part of the time, and the attack must go on until it has cost
-    // enough of that. What the connections of one certificate cost is added up.
+    // On a busy machine the worker gets little CPU time, so the attack must continue until it has consumed enough. The
+    // cost is summed over all connections of one certificate.
     for (let connection = 0; connection < 8; connection += 1) {
       const isRefused = await flood(target, 'retirer', 800, (i) =>
         // The worker drops what arrives before its handshake is complete, and without this frame the others have no effect.
@@ -151,8 +151,9 @@ export const connectionIds: Attack = {
 };
 
 /**
- * The endless loop needs a connection that sends from an id which it is about to retire. Later versions of quiche get there by
- * the first sequence below. Version 0.18 does only when a connection has several paths, and Flotilla gives each one path for life.
+ * The infinite loop needs a connection that sends from an id which it is about to retire. Later versions of quiche
+ * reach that state through the first sequence below. Version 0.18 does so only when a connection has several paths, and
+ * a Flotilla connection has one path for its lifetime.
  */
 export const retiringIds: Attack = {
   name: 'connection ids that retire each other (CVE-2025-7054)',
@@ -165,7 +166,7 @@ export const retiringIds: Attack = {
     };
     for (let connection = 0; connection < 30; connection += 1) {
       const ids = RETIRING_IDS[connection] ?? Array.from({ length: 12 }, some);
-      // In a hung worker, nobody could answer the next handshake.
+      // A hung worker could not answer the next handshake.
       await withForger(target, 'replacer', async (send) => {
         const frames = ids.map(([sequence, retirePriorTo]) => newConnectionId(sequence, retirePriorTo));
         for (let at = 0; at < frames.length; at += 5) await send(Buffer.concat(frames.slice(at, at + 5)));
@@ -175,7 +176,9 @@ export const retiringIds: Attack = {
   },
 };
 
-/** Sequence numbers with what they retire: those of quiche's own test, and ids that come again after they were retired. */
+/**
+ * Sequence numbers and the ids that they retire: those of quiche's own test, and ids that reappear after retirement.
+ */
 const RETIRING_IDS: readonly (readonly (readonly [number, number])[])[] = [
   [
     [8, 1],

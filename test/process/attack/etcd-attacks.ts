@@ -1,4 +1,4 @@
-/** Attacks on the port for clients of etcd, by one that follows the protocol as far as it wants. */
+/** Attacks on the etcd client port, by a client that follows the protocol only where it suits it. */
 import { connect, type Socket } from 'node:net';
 import { formatAddress, type SocketAddress } from '../../../src/base/index.js';
 import { RangeRequest, TxnRequest, WatchRequest } from '../../../src/etcd/messages.js';
@@ -13,7 +13,7 @@ import type { Target } from './target.js';
 const ALL = { key: 'attack/', range_end: 'attack0' };
 const GOES_ON = 'calls go on';
 
-/** Makes the same calls on some connections, and leaves after a while. */
+/** Makes the same calls on several connections, and disconnects after a while. */
 export async function flood<S extends Schema>(
   target: Target,
   path: string,
@@ -121,7 +121,7 @@ export const unreadEtcdReplies: Attack = {
     }
     await pause(4_000);
     const isServed = await holdsWithin(40_000, async () => {
-      // They fill the memory for replies again and again, until the director closes their connections.
+      // They repeatedly fill the reply memory until the director closes their connections.
       for (const sleeper of clients) for (let call = 0; call < 10; call += 1) sleeper.call('KV/Range', [request]);
       await pause(500);
       const read = client.call('KV.Range', { key }, 5_000);
@@ -159,7 +159,7 @@ export const emptyOperations: Attack = {
   expected: 'they are refused',
   async run(target) {
     const client = await RawEtcd.connect(target.etcd);
-    // The field `success` with an operation of no bytes.
+    // The field `success` with an empty operation.
     const request = Buffer.alloc(2_000_000, Buffer.from([0x12, 0]));
     let refused = 0;
     while (refused < 20 && !client.isClosed) {

@@ -1,4 +1,4 @@
-/** Attacks with the fragments of long packets, which nothing authenticates until they are put together. */
+/** Attacks with long-packet fragments, which are unauthenticated until they are reassembled. */
 import { randomBytes } from 'node:crypto';
 import { Prng } from '../../../src/base/index.js';
 import { newConnectionId, takesFragments } from '../../../src/transport/quic/socket/connection-id.js';
@@ -33,9 +33,9 @@ export const hostileFragments: Attack = {
         await client.run('the handshake', () => client.native.isEstablished());
       }
       const ids = clients.map(({ native }) => native.destinationId());
-      // On other systems the worker takes no fragments, and has to drop these.
+      // On other systems the worker accepts no fragments, and has to drop these.
       if (process.platform === 'linux' && !ids.every(takesFragments)) return 'the worker takes no fragments';
-      // The worker ends a connection that says no hello after five seconds.
+      // The worker closes a connection that sends no hello after five seconds.
       for (let round = 0, endMs = performance.now() + 2_500; performance.now() < endMs; round += 1) {
         const at = round % CONNECTIONS;
         const { peer } = clients[at] as RawClient;
@@ -77,13 +77,13 @@ function hostile(id: Uint8Array, random: Prng): Buffer[] {
   const whole = (): Buffer[] =>
     Array.from({ length: 16 }, (_, i) => one(i, PACKET_BYTES_MAX, 1_024, i < 15 ? 1_024 : 1_023));
   const kinds = [
-    // Whole packets of garbage, in any order, and in one datagram.
+    // Complete garbage packets, in any order, and in one datagram.
     () => random.shuffle(whole()),
     () => [Buffer.concat(whole())],
-    // A packet that never becomes whole, and one byte that takes the memory of a packet.
+    // A packet that is never completed, and one byte that occupies the memory of a packet.
     () => whole().slice(1),
     () => [one(15, 15 * 1_024 + 1, 1_024, 1)],
-    // The same fragment again, and fragments that disagree about their packet.
+    // A duplicate fragment, and fragments that disagree about their packet.
     () => [0, 0, 0, 0].map((index) => one(index, 4_000, 2_000, 2_000)),
     () => [one(0, 4_000, 2_000, 2_000), one(1, 4_000, 3_000, 1_000), one(1, 2_001, 2_000, 1)],
     // Numbers at and beyond their limits, and a fragment that ends early.

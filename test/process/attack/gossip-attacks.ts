@@ -22,7 +22,7 @@ async function gossipOf(target: Target) {
   return { channel, gossip, ...(await gossip.secrets({})) };
 }
 
-/** Seals messages for a member as another one would, in a session of its own. */
+/** Seals messages for a member as another one would, in a separate session. */
 async function forgerOf(target: Target): Promise<(to: string, messages: readonly GossipMessage[]) => Uint8Array> {
   const { channel, clusterId, keys } = await gossipOf(target);
   await channel.close();
@@ -70,7 +70,7 @@ export const inventedMembers: Attack = {
         facts: { ...facts, id: nodeId(`x${at}`), incarnation },
       }));
       const push = envelope.wrap(encodeExchangePush({ sender: nodeId('traitor'), entries }));
-      // The director refuses what comes too fast, but takes the first.
+      // The director rate-limits these, but accepts the first.
       await gossip.push(push).catch((error: unknown) => (incarnation === 1 ? Promise.reject(error) : undefined));
       await pause(200);
     }

@@ -1,6 +1,7 @@
 /**
- * A client that calls a worker, and reads from the director as clients of Flotilla and of etcd do, all the time and in a
- * process of its own. Its arguments are the directory of the certificates and both addresses of a director. It answers each message with what happened since the last.
+ * A client in a separate process that continuously calls a worker and reads from the director, as both a Flotilla
+ * client and an etcd client. Its arguments are the certificate directory and both addresses of a director. It answers
+ * each message with the results since the previous one.
  */
 import { ClusterClient, ensureNodeCertificate, LatencyHistogram } from '../../../src/index.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';

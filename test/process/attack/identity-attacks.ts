@@ -1,4 +1,4 @@
-/** Attacks by the holder of one certificate who wants to act as somebody else. */
+/** Impersonation attacks by the holder of one certificate. */
 import { createHmac } from 'node:crypto';
 import { nodeId, RpcError, type SocketAddress } from '../../../src/base/index.js';
 import { ClusterClient, systemClock } from '../../../src/index.js';
@@ -16,7 +16,7 @@ import { put } from '../../unit/metadata/machine/kv-harness.js';
 import { type Attack, holdsWithin } from './attack.js';
 import type { Target } from './target.js';
 
-/** Who can open a ticket can put any certificate into it; `forged-ticket.test.ts` does that. */
+/** Anyone who can decrypt a ticket can put any certificate into it, as `forged-ticket.test.ts` does. */
 export const forgedTicket: Attack = {
   name: 'a session ticket of another node, opened with the key that a worker gets',
   expected: 'the key opens only its own tickets',
@@ -26,7 +26,7 @@ export const forgedTicket: Attack = {
     thief.setTicketKey(key);
     listenEcho(thief);
     const { authoritiesDigest } = await loadTlsMaterial(await target.certificate('worker', 'thief'), systemClock);
-    // A ticket begins with the name of the key that has sealed it, which is the first part of that key.
+    // A ticket begins with the name of the key that encrypted it, which is the first part of that key.
     const keyName = createHmac('sha384', key).update(authoritiesDigest).digest().subarray(0, 16);
     const visitor = await target.endpoint('client', 'visitor');
     const opens = async (role: 'director' | 'worker', address: SocketAddress): Promise<boolean> => {

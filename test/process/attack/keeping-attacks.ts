@@ -1,4 +1,4 @@
-/** Attacks with long requests that a director keeps for as long as it serves them. */
+/** Attacks with large requests that a director retains while it serves them. */
 import { WatchRequest } from '../../../src/etcd/messages.js';
 import { encodeMessage } from '../../../src/etcd/protobuf/encode.js';
 import { prefixRange } from '../../../src/metadata/index.js';

@@ -1,4 +1,4 @@
-/** Attacks with short requests about leases and locks, and with writes, that make all directors read much. */
+/** Attacks with small lease and lock requests, and with writes, that cause expensive reads on all directors. */
 import { formatAddress } from '../../../src/base/index.js';
 import { LeaseLeasesRequest, LeaseTimeToLiveRequest, LockRequest } from '../../../src/etcd/messages.js';
 import { EtcdClient } from '../../integration/etcd/etcd-client.js';

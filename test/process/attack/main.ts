@@ -41,7 +41,7 @@ const rows = await runAttacks({ attacks, runsElsewhere: true, checksLatency: isI
 process.stdout.write(values.json ? `${JSON.stringify(rows, null, 2)}\n` : `${formatTable(columns, rows)}\n`);
 process.exit(rows.every(({ faults }) => faults.length === 0) ? 0 : 1);
 
-/** The share of a second in which the processors had nothing to do. */
+/** The fraction of one second in which the CPUs were idle. */
 async function idleShare(): Promise<number> {
   const times = () => {
     const all = cpus().map((cpu) => cpu.times);

@@ -1,4 +1,4 @@
-/** Attacks by the holder of one client certificate, with short requests for the metadata that cost much. */
+/** Attacks by the holder of one client certificate, with small but expensive metadata requests. */
 import { ClusterClient, type Metadata } from '../../../src/index.js';
 import { FRAME } from '../../../src/rpc/wire/frame.js';
 import { frame, message, open } from '../../integration/rpc/raw-peer.js';

@@ -66,7 +66,7 @@ export const watchedDelete: Attack = {
   },
 };
 
-/** Sends the transaction on three connections, without the checks of a client. */
+/** Sends the transaction on three connections, bypassing client-side validation. */
 async function sendTransactions(target: Target, thenOps: readonly TxnStep[]): Promise<string> {
   const command = { type: 'txn', compare: [], thenOps, elseOps: [] } as const;
   const request = frame(FRAME.MESSAGE, 0, 1, message(encodeRequest({ command, origin: 'user', session: undefined })));

@@ -3,11 +3,11 @@ import type { SocketAddress } from '../../../src/base/index.js';
 import { FLAG, FRAME, FRAME_BYTES, frameOf, PREFACE, settingsFrame, uint32 } from '../../../src/etcd/http2/frame.js';
 import { encodeHeaders } from '../../../src/etcd/http2/header-encoder.js';
 
-/** A hostile client of etcd: it writes requests as fast as it can, and does what it wants with the answers. */
+/** A hostile etcd client that writes requests as fast as it can and may ignore the responses. */
 export class RawEtcd {
   /** Bytes that the server has sent. */
   receivedBytes = 0;
-  /** What the server has sent lately. */
+  /** The data that the server has sent recently. */
   recent = '';
   isClosed = false;
   readonly socket: Socket;

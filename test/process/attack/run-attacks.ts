@@ -33,7 +33,7 @@ import { longReads, longTransactions, oldWatches, repeatedReads, unreadEvents } 
 import { deletedKeys, endlessSteps, oddRanges, watchedDelete } from './range-attacks.js';
 import { BUDGET_BYTES, Target } from './target.js';
 
-/** All attacks. Those that leave the most behind come last. */
+/** All attacks. Those that leave the most state behind run last. */
 export const ATTACKS: readonly Attack[] = [
   openedCalls,
   compressedRequests,
@@ -78,7 +78,7 @@ export const ATTACKS: readonly Attack[] = [
   inventedMembers,
 ];
 
-/** What one attack did to the cluster and to an honest client beside it. */
+/** The effect of one attack on the cluster and on a concurrent honest client. */
 export interface AttackRow {
   readonly attack: string;
   readonly expected: string;
@@ -87,17 +87,17 @@ export interface AttackRow {
   readonly failures: number;
   readonly p99Ms: number;
   /**
-   * The same while the attack runs against another cluster on this machine. So much is due to the processor time that the
-   * attacker and its victim take from everybody. Missing when that was not done.
+   * The same measurement while the attack runs against another cluster on this machine. It shows the effect of the CPU
+   * time that the attacker and its victim consume. Missing if it was not measured.
    */
   readonly elsewhereMs: number | undefined;
   /** The 99th percentile in the second after the attacker has left. */
   readonly afterMs: number;
-  /** The most by which the memory of a node has grown. */
+  /** The largest memory growth of any node. */
   readonly memoryMiB: number;
   /** Error of the last honest call that failed. */
   readonly error: string | undefined;
-  /** What is not as expected; empty if everything is. */
+  /** Violated expectations. Empty if there are none. */
   readonly faults: readonly string[];
 }
 
@@ -105,7 +105,7 @@ export interface AttackOptions {
   readonly attacks: readonly Attack[];
   /** Whether to run each attack against another cluster too, which takes twice as long. */
   readonly runsElsewhere: boolean;
-  /** Whether the latency of honest calls counts. It says little on a machine that does other work too. */
+  /** Whether the latency of honest calls is checked. It is unreliable on a machine with other load. */
   readonly checksLatency: boolean;
   readonly onRow?: (row: AttackRow) => void;
 }
@@ -121,7 +121,7 @@ export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
   });
   try {
     await once(honest, 'message');
-    // New processes compile their code while they run, which would make the usual latency three times as long.
+    // JIT compilation in new processes would triple the baseline latency.
     if (checksLatency) await pause(WARM_UP_MS);
     let usualMs = 0;
     for (const attack of [NO_ATTACK, ...attacks]) {
@@ -149,14 +149,14 @@ export async function runAttacks(options: AttackOptions): Promise<AttackRow[]> {
   return rows;
 }
 
-/** Runs an attack, and returns what it has done to the attacked nodes and to the honest client. */
+/** Runs an attack, and returns its effect on the attacked nodes and on the honest client. */
 async function measure(honest: ChildProcess, attack: Attack, target: Target) {
   await report(honest);
   const growth = target.watchMemory();
   const seen = await attack.run(target).catch((error: unknown) => String(error));
   const outcome = { seen, memoryMiB: growth(), ...(await report(honest)) };
   await target.endAttack();
-  // What it costs to clean up after an attacker counts for this attack, and not for the next one.
+  // The cost of cleaning up after an attacker is attributed to this attack, not the next.
   await pause(1_000);
   const after = await report(honest);
   const [calls, failures] = [outcome.calls + after.calls, outcome.failures + after.failures];
@@ -182,7 +182,7 @@ const NO_ATTACK: Attack = {
 const WARM_UP_MS = 8_000;
 const FAILURE_SHARE_MAX = 0.01;
 const P99_FACTOR_MAX = 3;
-/** Below this, one pause of the scheduler or the garbage collector decides. */
+/** Below this, a single scheduler or GC pause dominates the result. */
 const P99_MS_MIN = 4;
 /** Whoever has a certificate can give a node much real work, for which others wait. */
 const P99_MS_MAX = 250;

@@ -83,7 +83,7 @@ describe('nodes with the TCP fallback', () => {
     ]);
   });
 
-  it('warn and go on when their TCP port is taken, unless they have no QUIC', async () => {
+  it('warn and continue when their TCP port is in use, unless they have no QUIC', async () => {
     const [port] = await freePorts('127.0.0.1', 1);
     await once(kept(createServer()).listen(port, '127.0.0.1'), 'listening');
     const listen = `127.0.0.1:${port}`;
@@ -94,7 +94,7 @@ describe('nodes with the TCP fallback', () => {
     expect((await admin.status(listen, PATIENT)).transport?.whyNoTcp).to.contain(listen);
   });
 
-  it('warn and go on when node:tls fails, unless they have no QUIC', async () => {
+  it('warn and continue when node:tls fails, unless they have no QUIC', async () => {
     const curves = tls.DEFAULT_ECDH_CURVE;
     kept({ close: () => Object.assign(tls, { DEFAULT_ECDH_CURVE: curves }) });
     // An unknown name would leave an error in OpenSSL's queue, which fails later calls.
@@ -106,7 +106,7 @@ describe('nodes with the TCP fallback', () => {
     expect((await admin.status(directors, PATIENT)).transport?.whyNoTcp).to.match(/curve/i);
   });
 
-  it('leave the TCP port to the HTTP endpoint when both have one number', async () => {
+  it('leave the TCP port to the HTTP endpoint when both use the same port number', async () => {
     const [port] = await freePorts('127.0.0.1', 1);
     await startDirector('auto', { listen: `127.0.0.1:${port}`, http: `127.0.0.1:${port}` });
     expect((await fetch(`http://127.0.0.1:${port}/livez`)).status).to.equal(200);

@@ -94,7 +94,7 @@ describe('memory transport: faults and time', () => {
     expect(await visit()).to.equal(10);
   });
 
-  it('holds what is sent during a short cut and delivers it when the cut heals', async () => {
+  it('buffers data during a short partition and delivers it when the partition heals', async () => {
     const { connection, handler, server } = await scene.open();
     scene.network.cut(scene.client.address, scene.server.address);
     write(openRecorded(connection, 'data')?.stream, 'held');
@@ -106,7 +106,7 @@ describe('memory transport: faults and time', () => {
     expect([...handler.closes, ...server.closes]).to.have.length(0);
   });
 
-  it('ends both sides of a connection with timeout when a cut outlasts the idle timeout', async () => {
+  it('ends both sides of a connection with timeout when a partition outlasts the idle timeout', async () => {
     const { handler, server } = await scene.open();
     scene.network.cut(scene.server.address, scene.client.address);
     await scene.clock.advance(1_001);
@@ -116,7 +116,7 @@ describe('memory transport: faults and time', () => {
     }
   });
 
-  it('gives a handshake up at a cut, and forgets the other side’s half', async () => {
+  it('abandons a handshake during a partition, and discards the half-open side', async () => {
     scene.network.cut(scene.client.address, scene.server.address);
     const { handler } = scene.dial();
     await scene.clock.advance(501);
@@ -127,7 +127,7 @@ describe('memory transport: faults and time', () => {
     expect(scene.clock.timersPending).to.equal(0);
   });
 
-  it('tells nobody when an endpoint vanishes; its peers find out by the idle timeout', async () => {
+  it('notifies nobody when an endpoint vanishes, so its peers detect it by the idle timeout', async () => {
     const { connection, handler, server } = await scene.open();
     scene.server.vanish();
     write(openRecorded(connection, 'control')?.stream, 'anybody?');
@@ -139,7 +139,7 @@ describe('memory transport: faults and time', () => {
     expect(scene.clock.timersPending).to.equal(0);
   });
 
-  it('gives up on a vanished peer also when a cut to its address heals meanwhile', async () => {
+  it('times out a vanished peer even if a partition from its address heals meanwhile', async () => {
     const { handler } = await scene.open();
     scene.server.vanish();
     await scene.clock.advance(500);
@@ -164,7 +164,7 @@ describe('memory transport: faults and time', () => {
     expect(arrived).to.deep.equal([10_000, 20_000, 30_000, 35_000]);
   });
 
-  it('keeps a stream in order when data arrives between resume and the delivery of what was unread', async () => {
+  it('keeps a stream in order when data arrives between resume and the delivery of unread data', async () => {
     const { connection, server } = await scene.open();
     server.serve = (stream) => stream.stream?.pause();
     const near = openRecorded(connection, 'data');
@@ -177,18 +177,18 @@ describe('memory transport: faults and time', () => {
     expect(server.streams[0]?.text).to.equal('unread, new');
   });
 
-  it('reaches a node that came back at the address of one that vanished', async () => {
+  it('reaches a node that restarted at the address of one that vanished', async () => {
     await scene.open();
     scene.server.vanish();
     scene.server = scene.startServer();
     const again = scene.dial();
     await scene.clock.advance(20);
     expect(again.connection.state).to.equal('open');
-    // The new process has another ticket key: it cannot resume what the old one began.
+    // The new process has a different ticket key, so it cannot resume the old sessions.
     expect(again.connection.resumed).to.equal(false);
   });
 
-  it('tells a client that has something to say to a node that was restarted', async () => {
+  it('notifies a client that sends to a node that has restarted', async () => {
     const { connection, handler } = await scene.open();
     scene.server.vanish();
     scene.server = scene.startServer();
@@ -199,7 +199,7 @@ describe('memory transport: faults and time', () => {
     expect(handler.closes[0]).to.include({ by: 'transport', reason: 'CONNECTION_LOST', wasOpen: true });
   });
 
-  it('refuses at once where nobody is', async () => {
+  it('refuses a connection immediately when nothing listens', async () => {
     scene.server.vanish();
     const { handler } = scene.dial();
     await scene.clock.advance(10);
@@ -207,7 +207,7 @@ describe('memory transport: faults and time', () => {
     expect(handler.closes[0]?.message).to.equal('nothing is listening at 127.0.0.1:7401');
   });
 
-  it('refuses certificates that have expired, on either side', async () => {
+  it('rejects expired certificates on either side', async () => {
     const expired = scene.network.createEndpoint({ identity: testIdentity('client', 'old', scene.clock.wallMs() - 1) });
     const asClient = scene.dial(expired);
     await scene.clock.advance(20);
@@ -242,7 +242,7 @@ describe('memory transport: faults and time', () => {
     expect([connection.state, connection.resumed]).to.deep.equal(['open', false]);
   });
 
-  it('overwrites data after onData, so that a handler that keeps it is found out', async () => {
+  it('overwrites data after onData, so that a handler that retains it is detected', async () => {
     const { connection, server } = await scene.open();
     const kept: Buffer[] = [];
     server.serve = (stream) => {
@@ -254,7 +254,7 @@ describe('memory transport: faults and time', () => {
     expect(kept[0]?.equals(Buffer.from([0xdd, 0xdd, 0xdd]))).to.equal(true);
   });
 
-  it('closes a connection on which more waits than a connection may buffer', async () => {
+  it('closes a connection that exceeds its buffer limit', async () => {
     const { connection, handler, server } = await scene.open();
     server.serve = (stream) => stream.stream?.pause();
     const near = openRecorded(connection, 'bulk');
@@ -264,7 +264,7 @@ describe('memory transport: faults and time', () => {
     expect(server.closes[0]).to.include({ by: 'peer', code: CLOSE_CODES.EXCESSIVE_LOAD, reason: 'OVERLOADED' });
   });
 
-  it('refuses an address that is taken and a ticket key of another length', () => {
+  it('rejects an address that is in use and a ticket key of the wrong length', () => {
     expect(() => scene.startServer())
       .to.throw(/127.0.0.1:7401/)
       .with.property('code', 'ADDRESS_IN_USE');

@@ -5,7 +5,7 @@ import { closeEndpoints, connect, endpoint, listen, openStream, pause, until, wr
 describe('acknowledgements', () => {
   afterEach(closeEndpoints);
 
-  it('travel in an answer that is ready a turn later', async () => {
+  it('are piggybacked on a reply that is ready one event-loop iteration later', async () => {
     const server = await endpoint('worker', 'w1');
     const client = await endpoint('client', 'c1');
     listen(server, (watched) => {
@@ -28,15 +28,15 @@ describe('acknowledgements', () => {
       await until('an answer', () => asked.size === size + 5);
       await pause(20);
     }
-    // One each, and some where this machine was too busy; twice as many when acknowledgements go by themselves.
+    // One each, plus a few if the machine was busy. Standalone acknowledgements would double the count.
     expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, 1.5 * ROUNDS);
   });
 
-  it('of a long message travel in its answer, too', async function () {
+  it('of a large message are also piggybacked on its reply', async function () {
     const options = { transport: { datagramBytesMax: 1_350 } };
     const server = await endpoint('worker', 'w1', options);
     const client = await endpoint('client', 'c1', options);
-    // Without it, each datagram arrives by itself and may be acknowledged before the message is whole.
+    // Without it, each datagram arrives separately and may be acknowledged before the message is complete.
     if (server.segmentation !== 'on') skip(this, `segmentation offload is off: ${server.segmentation}`);
     const message = Buffer.alloc(5_000);
     listen(server, (watched) => {
@@ -57,7 +57,7 @@ describe('acknowledgements', () => {
     expect(server.counters.datagramsSent - before).to.be.within(ROUNDS, 1.5 * ROUNDS);
   });
 
-  it('are sent by themselves when no answer comes', async () => {
+  it('are sent separately when no reply follows', async () => {
     const server = await endpoint('worker', 'w1');
     const client = await endpoint('client', 'c1');
     const accepted = listen(server);

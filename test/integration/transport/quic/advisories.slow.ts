@@ -14,19 +14,19 @@ const CONNECTION_ID_LIMIT_ERROR = 9;
 const CRYPTO_BUFFER_EXCEEDED = 13;
 
 /**
- * The published denial-of-service advisories of quiche 0.18, each with the test of what Flotilla does about it. The quiche of the addon
- * rejects these frames itself, with an error of QUIC.
+ * The published denial-of-service advisories of quiche 0.18, each with a test of Flotilla's mitigation. The addon's
+ * quiche rejects these frames itself, with a QUIC error.
  *
- * - CVE-2024-1410 (retired connection ids are kept in a list without limit, and searched): below.
+ * - CVE-2024-1410 (retired connection ids are kept in an unbounded list, which is searched): below.
  * - CVE-2023-6193 (path challenges are queued without limit): below.
  * - CVE-2024-1765 (CRYPTO frames are kept without limit): below.
- * - CVE-2025-7054 (endless loop after the retirement of connection ids): in version 0.18 it needs a connection with several
- *   paths, and Flotilla's connections have one. `test/process/attack/datagram-attacks.ts` tries it against a process of its own,
- *   which it would end. The watchdog of a node is for what has no such reason; see `test/unit/system/stall-detector.test.ts`.
- * - CVE-2025-4820 and CVE-2025-4821 (a peer enlarges the congestion window by false acknowledgements): the node then sends
- *   faster than the path allows. That harms the path and not the node, and cannot be seen over loopback.
+ * - CVE-2025-7054 (infinite loop after connection ids are retired): version 0.18 needs a connection with several
+ *   paths for it, and Flotilla's have one. `test/process/attack/datagram-attacks.ts` tries it against a separate
+ *   process, which it would hang. The watchdog covers other hangs; see `test/unit/system/stall-detector.test.ts`.
+ * - CVE-2025-4820 and CVE-2025-4821 (false acknowledgements inflate the congestion window): the node then sends
+ *   faster than the path allows. That harms the path, not the node, and is not observable over loopback.
  */
-describe('a peer that uses a fault of the QUIC library', () => {
+describe('a peer that exploits a bug in the QUIC library', () => {
   let directory: string;
   let attacker: RawClient;
   let forger: FrameForger;
@@ -36,7 +36,7 @@ describe('a peer that uses a fault of the QUIC library', () => {
   let tls: TlsPem;
 
   beforeEach(async function () {
-    // The forged packets need AES, which BoringSSL chooses on processors that have instructions for it.
+    // The forged packets need AES, which BoringSSL chooses on CPUs with AES instructions.
     if (process.platform !== 'linux' || !/\baes\b/i.test(readFileSync('/proc/cpuinfo', 'utf8'))) {
       skip(this, '/proc/cpuinfo does not list AES instructions');
     }
@@ -54,7 +54,7 @@ describe('a peer that uses a fault of the QUIC library', () => {
     await attacker.run('the handshake', () => attacker.native.isEstablished());
     await until('the server to know', () => accepted[0]?.connection !== undefined);
     forger = new FrameForger(keyLogFile, attacker.native.destinationId());
-    // Without acknowledgements the server can answer nothing, and keeps what it wants to answer.
+    // Without acknowledgements the server cannot send its responses, and keeps them queued.
     attacker.peer.socket.removeAllListeners('message');
   });
 
@@ -69,7 +69,7 @@ describe('a peer that uses a fault of the QUIC library', () => {
     return { by: 'local', code: CLOSE_CODES.EXCESSIVE_LOAD };
   }
 
-  /** Sends datagrams with forged frames, each when the last one has been handled. */
+  /** Sends datagrams with forged frames, each after the previous one was handled. */
   async function flood(count: number, frames: (index: number) => Buffer): Promise<void> {
     for (let i = 0; i < count && accepted[0]?.closed === undefined; i += 1) {
       const before = server.counters.datagramsReceived;
@@ -88,12 +88,12 @@ describe('a peer that uses a fault of the QUIC library', () => {
     expect(accepted[0]?.closed).to.include(closeFor(CONNECTION_ID_LIMIT_ERROR));
     expect(await echo(honest, 'still serving')).to.equal('still serving');
     const again = connect(await endpoint('client', 'attacker', { tls }), server);
-    // Only a certificate that has cost that time is refused for a minute.
+    // Only a certificate that has used that much time is rejected for a minute.
     if (server.engine === 'addon') expect(await echo(await again.open(), 'again')).to.equal('again');
     else expect((await again.end()).code).to.equal(CLOSE_CODES.EXCESSIVE_LOAD);
   });
 
-  it('cannot take more than the memory for all peers by CRYPTO frames (CVE-2024-1765)', async () => {
+  it('cannot exceed the memory budget for all peers with CRYPTO frames (CVE-2024-1765)', async () => {
     // Every frame leaves a gap of one byte, so that TLS can read none of them.
     const offset = (i: number, at: number): number => 100_000 + (40 * i + at) * 1_001;
     await flood(2_000, (i) => Buffer.concat(Array.from({ length: 40 }, (_, at) => cryptoFrame(offset(i, at), 1_000))));
@@ -102,7 +102,7 @@ describe('a peer that uses a fault of the QUIC library', () => {
     expect(buffers.usedBytes).to.equal(0);
   });
 
-  it('cannot stop others from being served by path challenges (CVE-2023-6193)', async () => {
+  it('cannot deny service to others with path challenges (CVE-2023-6193)', async () => {
     const honest = await connect(await endpoint('client', 'honest'), server).open();
     await flood(200, (i) => Buffer.concat(Array.from({ length: 4_800 }, (_, at) => pathChallenge(i * 4_800 + at))));
     expect(await echo(honest, 'still serving')).to.equal('still serving');

@@ -6,16 +6,16 @@ import { closeEndpoints, connect, echo, listen, openStream, until, type Watched,
 
 const MiB = 1024 * 1024;
 
-describeTransports('a node whose peers do not read what they asked for', (endpoint) => {
+describeTransports('a node whose peers do not read the replies they requested', (endpoint) => {
   afterEach(closeEndpoints);
 
-  it('holds no more than its budget, over all connections, and keeps serving others', async () => {
+  it('buffers at most its budget across all connections, and keeps serving others', async () => {
     const buffers = new BufferBudget(20 * MiB);
     const server = await endpoint('worker', 'w1', { buffers });
     let highestBytes = 0;
     listen(server, (watched) => {
       watched.react = (own, data, fin) => {
-        // An `x` asks for 4 MiB. Everything else is sent back.
+        // An `x` requests 4 MiB. Everything else is echoed.
         own.stream?.out.append(data.toString() === 'x' ? Buffer.alloc(4 * MiB) : data);
         if (fin) own.stream?.end();
         else own.stream?.flush();
@@ -42,7 +42,7 @@ describeTransports('a node whose peers do not read what they asked for', (endpoi
     await until('all memory to be free', () => buffers.usedBytes === 0);
   });
 
-  it('counts streams that are open, too, so that nobody fills the memory with empty ones', async () => {
+  it('also counts open streams, so that empty ones cannot exhaust memory', async () => {
     const buffers = new BufferBudget(4 * MiB);
     const server = await endpoint('worker', 'w1', { buffers });
     listen(server);

@@ -15,7 +15,7 @@ import { closeEndpoints, connect, echo, listenEcho } from './support.js';
 
 type Contents = Readonly<Record<'ca' | 'cert' | 'key', string | Buffer>>;
 
-describeTransports('certificates of other authorities than the development one', (endpoint) => {
+describeTransports('certificates from CAs other than the development CA', (endpoint) => {
   let root: Authority;
   let upper: Authority;
   let lower: Authority;
@@ -101,7 +101,7 @@ describeTransports('certificates of other authorities than the development one',
     await expectReachable(await serve(await contents()), { usages: ['clientAuth'], dnsName: 'laptop.example' });
   });
 
-  it('are proved in a renewal of a client too', async () => {
+  it('are also verified when a client renews them', async () => {
     const own = { role: 'client', usages: ['clientAuth'], dnsName: 'laptop.example' } as const;
     const client = await endpoint('client', 'n1', { tls: { ...write(await contents(own)), reloadIntervalMs: 0 } });
     write(await contents({ ...own, criticalOid: '1.2.3.4' }));
@@ -156,7 +156,7 @@ describeTransports('certificates of other authorities than the development one',
     ],
   };
   for (const [name, [make, cause]] of Object.entries(FAULTS)) {
-    it(`are rejected with file and cause for ${name}, at the start and in a renewal`, async () => {
+    it(`are rejected with file and cause for ${name}, at startup and on renewal`, async () => {
       const errors: string[] = [];
       const logger = { ...silentLogger, error: (fields: object) => void errors.push(Object.values(fields).join()) };
       const server = await serve(await contents(), 'director', logger);
@@ -188,7 +188,7 @@ describeTransports('certificates of other authorities than the development one',
     ],
   };
   for (const [name, [make, cause]] of Object.entries(FLAWS)) {
-    it(`are named in a warning at the start and rejected in a renewal for ${name}`, async () => {
+    it(`cause a warning at startup and are rejected on renewal for ${name}`, async () => {
       const lines: string[] = [];
       const log = (fields: object): void => void lines.push(Object.values(fields).join());
       const server = await serve(await contents(), 'director', { ...silentLogger, error: log });
@@ -218,7 +218,7 @@ describeTransports('certificates of other authorities than the development one',
     await rejects(Worker.start(worker), /clientAuth/, 'CERT_INVALID');
   });
 
-  it('let a director serve with separate authorities for servers and clients', async () => {
+  it('let a director serve with separate CAs for servers and clients', async () => {
     const clients = await authority('Clients');
     const server = await endpoint('director', 'n1', {
       tls: { ...(await contents({ usages: ['serverAuth'] })), ca: clients.pem },
@@ -227,7 +227,7 @@ describeTransports('certificates of other authorities than the development one',
     await expectReachable(server, { by: clients });
   });
 
-  /** How the server treats a client of this authority, which sends its whole chain. */
+  /** How the server treats a client of this CA, which sends its whole chain. */
   async function accepts(server: QuicEndpoint, by: Authority, ...above: Authority[]): Promise<boolean> {
     const own = await contents({ role: 'client', id: 'c1', by });
     const cert = [own.cert, by.pem, ...above.map(({ pem }) => pem)].join('');
@@ -265,7 +265,7 @@ describeTransports('certificates of other authorities than the development one',
     await expectReachable(server);
   });
 
-  it('let a client start, with a warning, whose authority only its peers trust', async () => {
+  it('let a client start, with a warning, when only its peers trust its CA', async () => {
     const other = await authority('Clients');
     const server = await serve({ ...(await contents()), ca: root.pem + other.pem });
     const warnings: object[] = [];

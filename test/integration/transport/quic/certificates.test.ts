@@ -70,7 +70,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
     return files;
   }
 
-  it('of a server from another authority are refused by the client', async () => {
+  it('of a server from another CA are rejected by the client', async () => {
     const server = await endpoint('worker', 'w1', { tls: await pemFor('worker', 'w1', { authority: rogueCa }) });
     const accepted = listenEcho(server);
     const reason = await connect(await endpoint('client', 'c1'), server).end();
@@ -79,7 +79,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
     expect(accepted).to.deep.equal([]);
   });
 
-  it('of a client from another authority are refused by the server', async () => {
+  it('of a client from another CA are rejected by the server', async () => {
     const server = await endpoint('worker', 'w1');
     const accepted = listenEcho(server);
     const client = await endpoint('client', 'c1', { tls: await pemFor('client', 'c1', { authority: rogueCa }) });
@@ -91,8 +91,8 @@ describeTransports('certificates', (endpoint, isTcp) => {
     expect(server.counters).to.include({ connectionsAccepted: 0, handshakesFailed: 1 });
   });
 
-  it('that have expired are refused by the client and by the server', async () => {
-    // For a clock that is four minutes late both are good, and so is the authority, which is valid from five minutes ago.
+  it('that have expired are rejected by the client and by the server', async () => {
+    // For a clock that is four minutes behind, both are valid, and so is the CA, whose validity began five minutes ago.
     const past = clockAt(() => -4 * MINUTE);
     const validity = { notBefore: new Date(Date.now() - 4 * HOUR), notAfter: new Date(Date.now() - 2 * MINUTE) };
     const expiredServer = await endpoint('worker', 'w1', { tls: await pemFor('worker', 'w1', validity), clock: past });
@@ -109,7 +109,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
     }
   });
 
-  it('of another role or node than expected are refused', async () => {
+  it('with an unexpected role or node are rejected', async () => {
     const worker = await endpoint('worker', 'w1');
     listenEcho(worker);
     const client = await endpoint('client', 'c1');
@@ -158,7 +158,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
     expect(reason.message).to.contain('expired');
   });
 
-  it('of an authority that has been withdrawn are refused, also when the connection would be resumed', async () => {
+  it('from a CA that is no longer trusted are rejected, also on resumption', async () => {
     const both = ca.certPem + rogueCa.certPem;
     const own = await pemFor('worker', 'w1', { authority: rogueCa });
     const files = writeFiles({ ...own, ca: both });
@@ -182,7 +182,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
     expect(reason.message).to.contain('known authority');
   });
 
-  it('of a server whose authority the client has withdrawn are refused, whatever session it has', async () => {
+  it('of a server whose CA the client no longer trusts are rejected, regardless of stored sessions', async () => {
     const both = ca.certPem + rogueCa.certPem;
     const tls = { ...(await pemFor('worker', 'w1', { authority: rogueCa })), ca: both };
     const server = await endpoint('worker', 'w1', { tls });
@@ -274,7 +274,7 @@ describeTransports('certificates', (endpoint, isTcp) => {
 describe('certificates', () => {
   afterEach(closeEndpoints);
 
-  it('are demanded of clients', async () => {
+  it('are required from clients', async () => {
     const server = await quicEndpoint('worker', 'w1');
     const accepted = listenEcho(server);
     const client = await RawClient.open(server.address, { ca: ca.certPem });
@@ -287,7 +287,7 @@ describe('certificates', () => {
     }
   });
 
-  it('do not help a peer that speaks another protocol', async () => {
+  it('do not admit a peer that uses another protocol', async () => {
     const server = await quicEndpoint('worker', 'w1');
     listenEcho(server);
     const tls = await pemFor('client', 'c1');

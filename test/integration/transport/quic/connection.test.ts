@@ -18,7 +18,7 @@ describe('a QUIC connection', () => {
     expect(client.counters).to.include({ connectionsOpened: 1, handshakesFull: 1 });
   });
 
-  it('carries streams of both initiators at the same time', async () => {
+  it('carries streams initiated by both sides concurrently', async () => {
     const [server, client] = [await endpoint('worker', 'w1'), await endpoint('client', 'c1')];
     const accepted = listenEcho(server);
     const dialled = connect(client, server);
@@ -33,7 +33,7 @@ describe('a QUIC connection', () => {
     expect(dialled.streams[0]?.stream?.id).to.equal(1);
   });
 
-  it('tells both sides once who closed it, with code and reason', async () => {
+  it('notifies both sides once of who closed it, with code and reason', async () => {
     const [server, client] = [await endpoint('worker', 'w1'), await endpoint('client', 'c1')];
     const accepted = listenEcho(server);
     const dialled = connect(client, server);

@@ -2,8 +2,8 @@ import { createCipheriv, createHmac } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 
 /**
- * Makes packets with frames that quiche would never send, on a client's own connection: what a peer with a certificate and
- * a QUIC implementation of its own can do (RFC 9001, section 5). The keys come from the client's key log.
+ * Builds packets with frames that quiche would never send, on a client's own connection, as a peer with a certificate
+ * and a custom QUIC implementation could (RFC 9001, section 5). The keys come from the client's key log.
  */
 export class FrameForger {
   private readonly key: Buffer;
@@ -32,7 +32,7 @@ export class FrameForger {
     nonce.writeUInt32BE((nonce.readUInt32BE(8) ^ this.packetNumber) >>> 0, 8);
     const cipher = createCipheriv('aes-128-gcm', this.key, nonce).setAAD(header);
     const sealed = Buffer.concat([cipher.update(frames), cipher.final(), cipher.getAuthTag()]);
-    // The packet number has four bytes, so the sample begins right behind it.
+    // The packet number has four bytes, so the sample begins immediately after it.
     const mask = createCipheriv('aes-128-ecb', this.headerKey, null).update(sealed.subarray(0, 16));
     header[0] = (header[0] as number) ^ ((mask[0] as number) & 0x1f);
     for (let i = 0; i < 4; i += 1) {
@@ -50,7 +50,7 @@ function expand(secret: Buffer, label: string, length: number): Buffer {
   return createHmac('sha256', secret).update(info).digest().subarray(0, length);
 }
 
-/** NEW_CONNECTION_ID (RFC 9000, section 19.15). The id and its token follow from the number. */
+/** NEW_CONNECTION_ID (RFC 9000, section 19.15). The id and its token are derived from the number. */
 export function newConnectionId(sequence: number, retirePriorTo: number): Buffer {
   const frame = Buffer.alloc(46);
   frame.writeUInt8(0x18, 0);

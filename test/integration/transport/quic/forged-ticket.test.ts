@@ -6,10 +6,10 @@ import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { loadTlsMaterial } from '../../../../src/transport/tls/key-material.js';
 import { ca, closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, rogueCa, until } from './support.js';
 
-/** As a thief of the server's ticket key has it. */
+/** The server's ticket key, as held by an attacker who stole it. */
 const TICKET_KEY = new Uint8Array(48).fill(7);
 
-/** A session that the server gives to a client with an honest certificate, in its store. */
+/** A stored session that the server issued to a client with a legitimate certificate. */
 async function earnSession(server: QuicEndpoint, client: QuicEndpoint, sessions: SessionStore): Promise<Buffer> {
   const connection = await connect(client, server).open();
   await echo(connection, 'hello');
@@ -23,7 +23,7 @@ function keyOf({ address }: QuicEndpoint): string {
 }
 
 /**
- * Opens the ticket within a session, puts another certificate in the place of the client's, and seals it again, as
+ * Decrypts the ticket of a session, replaces the client's certificate, and encrypts it again, as
  * `SSL_CTX_set_tlsext_ticket_keys` describes: key name, IV, AES-128-CBC, HMAC-SHA-256.
  */
 function forge(session: Buffer, effectiveKey: Buffer, real: Buffer, forged: Buffer): Buffer {
@@ -54,7 +54,7 @@ function forge(session: Buffer, effectiveKey: Buffer, real: Buffer, forged: Buff
 
 const derOf = ({ cert }: TlsPem): Buffer => new X509Certificate(cert).raw;
 
-describe('a ticket made by somebody who has the ticket key', () => {
+describe('a ticket forged by someone who has the ticket key', () => {
   afterEach(closeEndpoints);
 
   /** Resumes with a ticket in which the certificate of client `c1` was replaced. */
@@ -75,7 +75,7 @@ describe('a ticket made by somebody who has the ticket key', () => {
     return { dialled, accepted };
   }
 
-  /** A certificate of exactly `length` bytes: the length of its name is chosen so, and its signature's varies. */
+  /** A certificate of exactly `length` bytes. The name length is chosen to fit, and the signature length varies. */
   async function certificateOf(length: number, authority: typeof ca): Promise<Buffer> {
     for (let attempt = 0; attempt < 2_000; attempt += 1) {
       const der = derOf(await pemFor('director', 'd'.repeat(1 + (attempt % 40)), { authority }));
@@ -84,7 +84,7 @@ describe('a ticket made by somebody who has the ticket key', () => {
     throw new Error(`no certificate of ${length} bytes`);
   }
 
-  it('does not make a director of a certificate that no authority has issued', async () => {
+  it('does not grant the director role to a certificate that no CA has issued', async () => {
     const { dialled, accepted } = await resumeAs((length) => certificateOf(length, rogueCa));
     const reason = await dialled.end();
     expect(reason).to.include({ by: 'peer', reason: 'UNAUTHENTICATED' });
@@ -92,7 +92,7 @@ describe('a ticket made by somebody who has the ticket key', () => {
     expect(accepted).to.have.lengthOf(1);
   });
 
-  it('is otherwise taken: the test does forge what the server reads', async () => {
+  it('is otherwise accepted, which proves that the test forges what the server reads', async () => {
     const { accepted } = await resumeAs((length) => certificateOf(length, ca));
     await until('the identity', () => accepted[1]?.connection?.peer !== undefined);
     expect(accepted[1]?.connection?.peer?.role).to.equal('director');

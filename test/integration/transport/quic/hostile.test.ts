@@ -58,7 +58,7 @@ describe('hostile datagrams', () => {
     expect(await echo(connection, 'to the end')).to.equal('to the end');
   });
 
-  it('that look like first packets cost nothing once their source has sent too many', async () => {
+  it('that look like Initial packets cost nothing once their source has sent too many', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const connection = await connect(await endpoint('client', 'c1'), server).open();
@@ -78,7 +78,7 @@ describe('hostile datagrams', () => {
     expect(await echo(connection, 'still serving')).to.equal('still serving');
   });
 
-  it('with a connection id of somebody else’s connection are dropped', async () => {
+  it('with the id of another peer’s connection are dropped', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const client = await RawClient.open(server.address, { ca: ca.certPem, tls: await pemFor('client', 'c1') });
@@ -104,7 +104,7 @@ describe('hostile datagrams', () => {
     expect(server.counters.handshakesFailed).to.equal(0);
   });
 
-  it('of an unknown version are answered with the versions we speak', async () => {
+  it('of an unknown version are answered with the supported versions', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const initial = await firstFlight(server);
@@ -133,7 +133,7 @@ describe('hostile datagrams', () => {
     expect(peer.received).to.deep.equal([]);
   });
 
-  it('bring back at most three times their bytes to a client that falls silent', async () => {
+  it('elicit at most three times their size for a client that goes silent', async () => {
     const server = await endpoint('worker', 'w1', { transport: { handshakeTimeoutMs: 3_500 } });
     listenEcho(server);
     const initial = await firstFlight(server);
@@ -156,12 +156,12 @@ describe('hostile datagrams', () => {
       for (let round = 0; round < 40; round += 1) {
         const client = await RawClient.open(server.address, { ca: ca.certPem, tls });
         try {
-          // Handshake datagrams go out mutated at first and then as they are, so that later ones get deeper.
+          // Handshake datagrams are first sent mutated and then unchanged, so that later ones reach deeper states.
           client.peer.socket.on('message', (datagram) => {
             try {
               client.native.recv(datagram, { from: server.address, to: client.peer.address });
             } catch {
-              // A broken handshake is what this test makes.
+              // This test breaks handshakes on purpose.
             }
           });
           for (let step = 0; step < 4; step += 1) {
@@ -190,7 +190,7 @@ describe('hostile datagrams', () => {
     }
   });
 
-  it('that flood with first packets are bounded by the half-open limit', async () => {
+  it('that flood with Initial packets are bounded by the half-open limit', async () => {
     const transport = { halfOpenMax: 4, retryAboveHalfOpen: 4 };
     const server = await endpoint('worker', 'w1', { transport });
     listenEcho(server);
@@ -228,12 +228,12 @@ describe('address validation by Retry', () => {
     }
   });
 
-  it('keeps nobody out when strangers answer it and then say nothing', async () => {
+  it('locks no client out when unknown peers answer it and then go silent', async () => {
     const server = await endpoint('worker', 'w1', { transport: { retryAboveHalfOpen: 0, halfOpenMax: 16 } });
     listenEcho(server);
     const tls = await pemFor('client', 'c1');
     const strangers: RawClient[] = [];
-    /** Sends a first packet and then one with the token, and nothing more. */
+    /** Sends an Initial packet and then one with the token, and nothing more. */
     const occupy = async (): Promise<void> => {
       const client = await RawClient.open(server.address, { ca: ca.certPem, tls });
       strangers.push(client);
@@ -256,7 +256,7 @@ describe('address validation by Retry', () => {
     }
   });
 
-  it('refuses a token that was given to another address', async () => {
+  it('rejects a token that was issued to another address', async () => {
     const server = await endpoint('worker', 'w1', { transport: { retryAboveHalfOpen: 0 } });
     listenEcho(server);
     const client = await RawClient.open(server.address, { ca: ca.certPem, tls: await pemFor('client', 'c1') });

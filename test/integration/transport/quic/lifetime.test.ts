@@ -45,7 +45,7 @@ describe('a connection’s lifetime', () => {
     expect(accepted[0]?.closed).to.include({ by: 'timeout', reason: 'CONNECTION_LOST' });
   });
 
-  it('goes on beyond the idle timeout when keep-alive is on', async () => {
+  it('continues beyond the idle timeout when keep-alive is on', async () => {
     const transport = { idleTimeoutMs: TIMEOUT_MS, keepAliveMs: 100 };
     const server = await endpoint('worker', 'w1', { transport });
     listenEcho(server);
@@ -56,7 +56,7 @@ describe('a connection’s lifetime', () => {
     expect(await echo(connection, 'still alive')).to.equal('still alive');
   });
 
-  it('ends at once when the server was restarted and does not know it', async () => {
+  it('ends immediately when the server has restarted and does not recognise it', async () => {
     const tls = await pemFor('worker', 'w1');
     const killed = await endpoint('worker', 'w1', { tls });
     listenEcho(killed);
@@ -75,7 +75,7 @@ describe('a connection’s lifetime', () => {
     expect(await echo(known.connection as Connection, 'and you?')).to.equal('and you?');
   });
 
-  it('does not end when somebody else claims that', async () => {
+  it('does not end when a third party claims such a restart', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const client = await endpoint('client', 'c1');
@@ -120,7 +120,7 @@ describe('a connection’s lifetime', () => {
     expect(await dialled.end()).to.include({ by: 'local', wasOpen: false });
   });
 
-  it('can be cut short before it has begun', async () => {
+  it('can be aborted before it is established', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const dialled = connect(await endpoint('client', 'c1'), server);
@@ -242,7 +242,7 @@ describe('addresses', () => {
     expect(unknown.code).to.equal('ADDRESS_UNREACHABLE');
   });
 
-  it('get the socket buffers that the kernel gives, which are reported', async () => {
+  it('get the socket buffer sizes that the kernel grants, which are reported', async () => {
     const small = await endpoint('worker', 'w1', { transport: { socketBufferBytes: 0 } });
     const large = await endpoint('worker', 'w2');
     expect(small.socket.buffers.receiveBytes).to.be.above(0);
@@ -250,7 +250,7 @@ describe('addresses', () => {
     expect(large.socket.buffers.sendBytes).to.be.at.least(small.socket.buffers.sendBytes);
   });
 
-  it('are given back when the endpoint closes', async () => {
+  it('are released when the endpoint closes', async () => {
     const first = await endpoint('worker', 'w1');
     const { address } = first;
     await first.close();

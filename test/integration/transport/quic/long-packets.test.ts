@@ -32,13 +32,13 @@ describe('Long packets', () => {
     await closeEndpoints();
   });
 
-  it('carry a transfer in both directions, and no datagram is longer than allowed', async () => {
+  it('carry a transfer in both directions, and no datagram exceeds the size limit', async () => {
     const { client, server, longest } = await exchange(LONG, LONG, () => (datagram) => [datagram]);
     expect(longest).to.equal(1_350);
     for (const { counters } of [client, server]) expect(counters.fragmentsReceived).to.be.above(0);
   });
 
-  it('arrive in messages that the kernel has joined, also over loopback and after a Retry', async () => {
+  it('arrive coalesced by UDP GRO, also over loopback and after a Retry', async () => {
     for (const options of [LONG, { longPackets: 'all' }, { ...LONG, retryAboveHalfOpen: 0 }] as const) {
       const { client, server } = await exchange(options, options);
       for (const { counters } of [client, server]) {
@@ -63,7 +63,7 @@ describe('Long packets', () => {
     });
   }
 
-  it('are by default for two directors whose path has short datagrams, unless they use the addon, and for no other pair', async () => {
+  it('are the default only between two directors whose path has small datagrams, unless they use the addon', async () => {
     const hasLong = async (from: NodeRole, to: NodeRole, datagramBytesMax: 1_350 | 'auto') => {
       const client = await endpoint(from, 'a', { transport: { datagramBytesMax } });
       const server = await endpoint(to, 'b', { transport: { datagramBytesMax } });
@@ -82,7 +82,7 @@ describe('Long packets', () => {
     expect(await hasLong('director', 'worker', 1_350)).to.equal(false);
   });
 
-  it('give way to ordinary ones behind a firewall that lets only QUIC through', async () => {
+  it('fall back to ordinary ones behind a firewall that lets only QUIC through', async () => {
     const { fragments, server } = await exchange(
       LONG,
       LONG,
@@ -92,7 +92,7 @@ describe('Long packets', () => {
     expect(server.counters.fragmentsReceived).to.equal(0);
   });
 
-  it('give way there also while the peer keeps talking, and never carry a part of the handshake', async () => {
+  it('also fall back there while the peer keeps sending, and never carry handshake data', async () => {
     const client = await endpoint('client', 'c1', { transport: { ...LONG, handshakeTimeoutMs: 60_000 } });
     const server = await endpoint('worker', 'w1', { transport: { ...LONG, handshakeTimeoutMs: 60_000 } });
     proxy = await RawProxy.open(server.address);
@@ -122,7 +122,7 @@ describe('Long packets', () => {
     expect(firstBytes.filter((first) => (first & 0x80) !== 0)).to.deep.equal([]);
   });
 
-  it('lose no data on a path that loses, repeats, overtakes and changes datagrams', async () => {
+  it('lose no data on a path that drops, duplicates, reorders and corrupts datagrams', async () => {
     const random = new Prng(process.env.SEED ?? 'fragments');
     const { server } = await exchange(LONG, LONG, () => {
       let held: Buffer[] = [];
@@ -140,13 +140,13 @@ describe('Long packets', () => {
     expect(server.counters.fragmentsReceived, `seed ${random.seed}`).to.be.above(0);
   });
 
-  it('get through the socket buffers that Linux has by default', async () => {
+  it('work with the default socket buffers of Linux', async () => {
     const small = { ...LONG, socketBufferBytes: 106_496 };
     const { server } = await exchange(small, small);
     expect(server.counters.fragmentsReceived).to.be.above(0);
   });
 
-  /** Sends `data` to a server, which sends it back. With `newPath`, each direction goes through such a path. */
+  /** Sends `data` to a server, which echoes it. With `newPath`, each direction goes through such a path. */
   async function exchange(from: TransportOptions, to: TransportOptions, newPath?: () => Path) {
     const client = await endpoint('client', 'c1', { transport: { ...from, handshakeTimeoutMs: 60_000 } });
     const server = await endpoint('worker', 'w1', { transport: { ...to, handshakeTimeoutMs: 60_000 } });

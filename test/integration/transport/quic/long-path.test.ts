@@ -3,11 +3,11 @@ import { UdpProxy } from '../../../../src/testing/index.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { closeEndpoints, connect, endpoint, listen, openStream, until, write } from './support.js';
 
-describe('a saturated connection over a long path', () => {
+describe('a saturated connection over a high-latency path', () => {
   afterEach(closeEndpoints);
 
   for (const trafficClass of ['data', 'bulk'] as const) {
-    it(`grows its congestion window with ${trafficClass} beside a control lane (RFC 9002, section 7.8)`, async () => {
+    it(`grows its congestion window with ${trafficClass} alongside a control lane (RFC 9002, section 7.8)`, async () => {
       const transport = { datagramBytesMax: 1_350 };
       const server = await endpoint('worker', 'w1', { transport });
       const accepted = listen(server, (stream) => (stream.keep = false));
@@ -20,7 +20,7 @@ describe('a saturated connection over a long path', () => {
         const first = windowBytes();
         write(openStream(connection, trafficClass), Buffer.alloc(1_000_000));
         const size = (): number => accepted[0]?.streams.reduce((sum, stream) => sum + stream.size, 0) ?? 0;
-        // The largest: a loss on a busy machine shrinks it again, rightly.
+        // Use the maximum, because a loss on a busy machine correctly shrinks the window again.
         let largest = first;
         await until('everything to arrive', () => {
           largest = Math.max(largest, windowBytes());

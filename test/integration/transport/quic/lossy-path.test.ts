@@ -5,7 +5,7 @@ import type { QuicEndpoint } from '../../../../src/transport/quic/index.js';
 import { RawProxy } from './raw-peer.js';
 import { closeEndpoints, echo, endpoint, listenEcho, openStream, pause, until, Watched, write } from './support.js';
 
-/** A generator that may lose, double, cut or change a datagram, with the good one after it or not. */
+/** A generator that may drop, duplicate, truncate or corrupt a datagram, optionally followed by the intact one. */
 function harm(random: Prng, rate: () => number): (datagram: Buffer) => readonly Buffer[] {
   return (datagram) => {
     if (!random.chance(rate())) return [datagram];
@@ -59,7 +59,7 @@ describe('a bad path', () => {
     expect((await echo(connection, sent)) === sent, `seed ${random.seed}`).to.equal(true);
   });
 
-  it('that changes, doubles and cuts datagrams fails connections only', async () => {
+  it('that corrupts, duplicates and truncates datagrams causes only connection failures', async () => {
     const random = new Prng(process.env.SEED ?? 2);
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
@@ -91,7 +91,7 @@ describe('a bad path', () => {
     expect(client.counters.datagramsSent + server.counters.datagramsSent).to.be.below(10_000);
   });
 
-  it('that swallows the end of the handshake does not make a closed connection send for ever', async () => {
+  it('that drops the end of the handshake does not make a closed connection send forever', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const client = await endpoint('client', 'c1');

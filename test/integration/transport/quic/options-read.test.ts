@@ -33,7 +33,7 @@ describe('the options of QUIC connections', () => {
     // The node reads it, to decide whether it opens this endpoint.
     for (const read of Object.values(reads)) read.add('transport.protocol');
     expect([...reads.worker].sort()).to.deep.equal(promised('worker').sort());
-    // The socket of a client makes the list of unfinished incoming handshakes, which stays empty.
+    // A client socket creates the list of incomplete incoming handshakes, which stays empty.
     reads.client.delete('transport.halfOpenMax');
     // Clients replace their connections themselves, before the worker ends them.
     reads.client.add('transport.connectionAgeMsMax');

@@ -146,7 +146,7 @@ describe('A connection whose client changes its address', () => {
     await until('the reply', () => request.text() === 'received, reply');
   });
 
-  it('sends little to an address that has only copied a packet, and stays with the client', async () => {
+  it('sends little to an address that has only replayed a packet, and stays with the client', async () => {
     const server = await endpoint('worker', 'w1', { transport: PATIENT });
     listenEcho(server);
     const proxy = closing(await RawProxy.open(server.address));
@@ -188,7 +188,7 @@ describe('A path that silently drops large datagrams', () => {
   }
 
   for (const bytes of [1_200, 1_232, 1_252]) {
-    it(`carries messages of all sizes with a limit of ${bytes} bytes, which the connection finds`, async () => {
+    it(`carries messages of all sizes with a limit of ${bytes} bytes, which the connection discovers`, async () => {
       const { connection } = await narrowPath(bytes);
       for (const size of [10, 1_240, 3_000, 100_000]) await echoBytes(connection, size);
       await echoUntilSize(connection, bytes);
@@ -201,7 +201,7 @@ describe('A path that silently drops large datagrams', () => {
     await echoUntilSize(connection, 1_452);
   });
 
-  it('is followed when it shrinks and when it grows', async () => {
+  it('is tracked when it shrinks and when it grows', async () => {
     const { connection, limit } = await narrowPath(1_472);
     await echoUntilSize(connection, 1_350);
     limit.bytes = 1_252;

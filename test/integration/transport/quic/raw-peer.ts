@@ -8,7 +8,7 @@ import { until } from './support.js';
 type Quiche = Awaited<ReturnType<typeof loadMatrixaiBindings>>;
 type NativeConnection = ReturnType<Quiche['Connection']['connect']>;
 
-/** A UDP socket that records what it gets: what an attacker or a foreign implementation works with. */
+/** A UDP socket that records what it receives, as used by an attacker or another QUIC implementation. */
 export class RawPeer {
   readonly received: Buffer[] = [];
   readonly socket: dgram.Socket;
@@ -45,7 +45,7 @@ export class RawPeer {
 
 export interface RawClientOptions {
   readonly tls?: TlsPem | undefined;
-  /** Authority to verify the server with. */
+  /** The CA that verifies the server. */
   readonly ca: string;
   readonly alpn?: string;
   /** The client's connection id. Default: a random one. */
@@ -54,7 +54,7 @@ export interface RawClientOptions {
   readonly keyLogFile?: string;
 }
 
-/** A QUIC client made of the bare binding of `@matrixai/quic`, to do what the endpoint would not. */
+/** A QUIC client built on the raw binding of `@matrixai/quic`, to do what the endpoint would not. */
 export class RawClient {
   readonly peer: RawPeer;
   readonly native: NativeConnection;
@@ -77,7 +77,7 @@ export class RawClient {
     return new RawClient(peer, native, to);
   }
 
-  /** What quiche wants to send now. */
+  /** The datagrams that quiche has ready to send. */
   datagrams(): Buffer[] {
     const made: Buffer[] = [];
     for (;;) {
@@ -97,7 +97,7 @@ export class RawClient {
       try {
         this.native.recv(datagram, { from: this.to, to: this.peer.address });
       } catch {
-        // What went wrong is in localError.
+        // The cause is in localError.
       }
       void this.flush();
     });
@@ -127,7 +127,7 @@ function configOf(quiche: Quiche, options: RawClientOptions) {
   return config;
 }
 
-/** Carries datagrams between one client and a server; `toServer` and `toClient` say what becomes of each. */
+/** Relays datagrams between one client and a server. `toServer` and `toClient` decide what happens to each. */
 export class RawProxy {
   toServer: (datagram: Buffer) => readonly Buffer[] = (datagram) => [datagram];
   toClient: (datagram: Buffer) => readonly Buffer[] = (datagram) => [datagram];

@@ -134,7 +134,7 @@ describe('session resumption', () => {
     expect(answer.text()).to.equal('sent too early');
   });
 
-  it('refuses an impostor at the old address, whatever was sent early', async () => {
+  it('rejects an impostor at the old address, regardless of early data', async () => {
     const sessions = createMemorySessionStore();
     const first = await endpoint('worker', 'w1');
     const client = await endpoint('client', 'c1', { sessions });
@@ -155,7 +155,7 @@ describe('session resumption', () => {
     expect(sessions.get(`worker@${address.host}:${address.port}`)).to.equal(undefined);
   });
 
-  it('is not tried with a session of an older certificate of ours', async () => {
+  it('is not attempted with a session from our previous certificate', async () => {
     const sessions = createMemorySessionStore();
     const server = await endpoint('worker', 'w1');
     listenEcho(server);

@@ -17,11 +17,11 @@ import {
   write,
 } from './support.js';
 
-describe('Datagrams that the kernel cuts and joins', () => {
+describe('UDP GSO and GRO', () => {
   const data = randomBytes(3_000_000);
   afterEach(closeEndpoints);
 
-  it('carry a transfer, and need few calls', async function () {
+  it('carry a transfer, and need few system calls', async function () {
     const [client, server] = await transfer({ datagramBytesMax: 1_350 });
     if (client.segmentation !== 'on') skip(this, `segmentation offload is off: ${client.segmentation}`);
     expect(client.counters.datagramsCut).to.be.above(client.counters.datagramsSent / 2);
@@ -34,12 +34,12 @@ describe('Datagrams that the kernel cuts and joins', () => {
     expect([client.counters.datagramsCut, server.counters.datagramsJoined]).to.deep.equal([0, 0]);
   });
 
-  it('reach a peer that receives them one by one, which can also send to one that joins them', async () => {
+  it('interoperate in both directions with a peer that receives datagrams individually', async () => {
     await transfer({ datagramBytesMax: 1_350 }, { segmentation: false });
     await transfer({ datagramBytesMax: 1_350, segmentation: false }, {});
   });
 
-  it('are counted if they were cut wrongly, and the sender repeats them', async () => {
+  it('count wrongly segmented datagrams, which the sender retransmits', async () => {
     const server = await endpoint('worker', 'w1');
     listenEcho(server);
     const client = await endpoint('client', 'c1');
@@ -50,7 +50,7 @@ describe('Datagrams that the kernel cuts and joins', () => {
       const connection = await dialled.open();
       await echo(connection, 'the handshake is over');
       let count = 0;
-      // This is how a datagram looks to which the kernel has joined one of another connection.
+      // This simulates a datagram that the kernel has coalesced with one from another connection.
       proxy.toServer = (datagram) => {
         count += 1;
         return [count % 4 === 0 ? Buffer.concat([datagram, randomBytes(60)]) : datagram];
@@ -62,7 +62,7 @@ describe('Datagrams that the kernel cuts and joins', () => {
     }
   });
 
-  it('leave long datagrams to other peers whole', async () => {
+  it('leave large datagrams to other peers intact', async () => {
     const client = await endpoint('client', 'c1', { transport: { datagramBytesMax: 1_350 } });
     const channel = client.datagrams(() => {}, { bytesMax: 9_000 });
     const other = await endpoint('worker', 'w2');

@@ -25,7 +25,7 @@ const TRANSPORT = {
   streamsMax: 8,
   handshakeTimeoutMs: 60_000,
 };
-/** For tests that need a fault of quiche 0.18. */
+/** For tests that need a bug in quiche 0.18. */
 const MATRIXAI = { engine: 'matrixai' } as const;
 const proxies: UdpProxy[] = [];
 
@@ -92,7 +92,7 @@ describe('flow control of a QUIC connection', () => {
     await Promise.all(proxies.splice(0).map((proxy) => proxy.close()));
   });
 
-  it('returns the window and the stream when a writer resets what was not read', async () => {
+  it('returns the window and the stream when a writer resets unread data', async () => {
     const { connection, far } = await pair();
     for (let round = 0; round < 12; round += 1) {
       const [writer, reader] = await fillUnread(connection, far);
@@ -176,11 +176,11 @@ describe('flow control of a QUIC connection', () => {
     expect(fallbacks).to.deep.equal([]);
   });
 
-  it('continues after the update of a window that was used up is lost', async () => {
+  it('continues when the update for an exhausted window is lost', async () => {
     const { connection, far, proxy } = await pair();
     const [writer, reader] = await fillUnread(connection, far);
     await until('a full window', () => connection.unsentBytes < 258 * KiB);
-    // Any unacknowledged byte would be read later, and so repeat the update.
+    // Any unacknowledged byte would be read later, and so trigger another update.
     await until('all acknowledgements', () => (nativeOf(connection).timeout() ?? 0) > 10_000);
     const sentBytes = 512 * KiB + 1 - connection.unsentBytes;
     proxy.cut('toClient');
@@ -259,7 +259,7 @@ describe('flow control of a QUIC connection', () => {
     });
   }
 
-  it('allows a key the packets that RFC 9001 names', () => {
+  it('limits the packets per key as RFC 9001 specifies', () => {
     expect([1_200, 2_048, 65_507].map(packetsPerKeyMax)).to.deep.equal([2 ** 28, 2 ** 28, 2 ** 23]);
   });
 

@@ -73,7 +73,7 @@ describe('a QUIC stream', () => {
     });
   }
 
-  it('sends one burst in a turn, however many messages are to leave at once', async () => {
+  it('sends one burst per event-loop iteration, however many messages are queued', async () => {
     const [connection, , own] = await pair(undefined, { socketBufferBytes: 65_536 });
     const watched = openStream(connection);
     const echoed = () => watched.chunks.reduce((sum, { length }) => sum + length, 0);
@@ -103,7 +103,7 @@ describe('a QUIC stream', () => {
     expect(stream?.id).to.equal(2);
   });
 
-  it('tells the peer its reset code and delivers no end', async () => {
+  it('sends the peer its reset code and delivers no end', async () => {
     const [connection, accepted] = await pair(() => {});
     const watched = openStream(connection);
     write(watched, 'half a mess');
@@ -113,7 +113,7 @@ describe('a QUIC stream', () => {
     expect(accepted[0]?.streams[0]).to.include({ resetCode: 77, fin: false });
   });
 
-  it('tells the peer its stop code, also when the peer has nothing to send', async () => {
+  it('sends the peer its stop code, also when the peer has nothing to send', async () => {
     const [connection, accepted] = await pair(() => {});
     const watched = openStream(connection);
     write(watched, 'question');
@@ -139,7 +139,7 @@ describe('a QUIC stream', () => {
   });
 
   for (const how of ['stop', 'reset'] as const) {
-    it(`tells the peer of a ${how} among many streams, also right after another one and with no packet after it`, async () => {
+    it(`notifies the peer of a ${how} among many streams, also right after another one and with no packet after it`, async () => {
       const [connection, accepted] = await pair(() => {}, { keepAliveMs: 0 });
       const streams = Array.from({ length: 40 }, () => openStream(connection));
       for (const watched of streams) write(watched, 'question');
@@ -152,7 +152,7 @@ describe('a QUIC stream', () => {
     });
   }
 
-  it('tells the peer its stop code while the peer is sending', async () => {
+  it('sends the peer its stop code while the peer is sending', async () => {
     const [connection, accepted] = await pair((own) => {
       own.react = () => write(own, Buffer.alloc(8_000_000));
     });
@@ -166,7 +166,7 @@ describe('a QUIC stream', () => {
     expect(watched.fin).to.equal(false);
   });
 
-  it('is not opened beyond the peer’s limit, and again once others have ended', async () => {
+  it('cannot be opened beyond the peer’s limit until others have ended', async () => {
     const [connection] = await pair(undefined, { streamsMax: 8 });
     const first = Array.from({ length: 8 }, () => openStream(connection));
     expect(connection.openStream('data', first[0] as WatchedStream)).to.equal(undefined);
@@ -183,7 +183,7 @@ describe('a QUIC stream', () => {
     });
   });
 
-  it('gives its place back when the server stops it after its answer was acknowledged', async () => {
+  it('releases its slot when the server stops it after its reply was acknowledged', async () => {
     const [connection] = await pair(
       (own) => {
         own.react = () => {
@@ -210,7 +210,7 @@ describe('a QUIC stream', () => {
     }
   });
 
-  it('gives its place back when the server resets and stops it', async () => {
+  it('releases its slot when the server resets and stops it', async () => {
     const [connection] = await pair(
       (own) => {
         own.react = () => {
@@ -235,7 +235,7 @@ describe('a QUIC stream', () => {
     }
   });
 
-  it('holds the peer back while it is paused, and delivers everything after resume', async () => {
+  it('applies backpressure while it is paused, and delivers everything after resume', async () => {
     const [connection, accepted] = await pair(
       (own) => {
         own.keep = false;
@@ -259,7 +259,7 @@ describe('a QUIC stream', () => {
     expect(paused?.size).to.equal(1_000_000);
   });
 
-  it('delivers what came before a pause in the middle of a message and the rest after', async () => {
+  it('delivers the start of a message before a pause and the rest after it', async () => {
     const [connection, accepted] = await pair((own) => {
       own.react = () => {
         own.stream?.pause();
@@ -274,7 +274,7 @@ describe('a QUIC stream', () => {
     expect(Buffer.concat(accepted[0]?.streams[0]?.chunks ?? []).equals(sent)).to.equal(true);
   });
 
-  it('says once that its buffer has drained after passing the high water mark', async () => {
+  it('signals once that its buffer has drained after passing the high water mark', async () => {
     const [connection] = await pair((own) => {
       own.keep = false;
     });
@@ -330,7 +330,7 @@ describe('a QUIC stream', () => {
     expect(watched.stream?.out.length).to.equal(0);
   });
 
-  it('hands over a backlog in several turns of the event loop, with other streams in between', async () => {
+  it('delivers a backlog over several event-loop iterations, interleaved with other streams', async () => {
     let turn = 0;
     let counting = true;
     const count = (): void => {
@@ -343,7 +343,7 @@ describe('a QUIC stream', () => {
       watched.react = (own, data) => {
         reads.push([turn, data.toString('latin1', 0, 5)]);
         if (reads.length === 1) own.stream?.pause();
-        // Longer than a connection may read at a stretch.
+        // Longer than a connection may read without yielding.
         const endMs = performance.now() + 15;
         while (reads.length > 1 && performance.now() < endMs);
       };

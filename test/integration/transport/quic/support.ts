@@ -31,7 +31,7 @@ export async function pemFor(
 
 const opened: QuicEndpoint[] = [];
 
-/** An endpoint on loopback that `closeEndpoints` ends. */
+/** An endpoint on loopback that `closeEndpoints` closes. */
 export async function endpoint(
   role: NodeRole,
   id: string,
@@ -54,7 +54,7 @@ export async function closeEndpoints(): Promise<void> {
   await Promise.all(opened.splice(0).map((made) => made.close()));
 }
 
-/** Ends an endpoint as when its process is killed: nobody is told. */
+/** Ends an endpoint as if its process were killed, without notifying peers. */
 export async function vanish(endpoint: QuicEndpoint): Promise<void> {
   opened.splice(opened.indexOf(endpoint), 1);
   for (const connection of endpoint.connections()) (connection as QuicConnection).abandon();
@@ -158,7 +158,7 @@ export class WatchedStream implements StreamHandler {
   }
 }
 
-/** Makes a node listen and answer every stream with what it sends. */
+/** Makes a node listen and echo every stream. */
 export function listenEcho(node: QuicEndpoint): Watched[] {
   return listen(node, (watched) => {
     watched.keep = false;
@@ -207,7 +207,7 @@ export function write(watched: WatchedStream, data: string | Uint8Array, now = f
   watched.stream?.flush(now);
 }
 
-/** One message there and back. */
+/** One message round trip. */
 export async function echo(connection: Connection, text: string): Promise<string> {
   const watched = openStream(connection);
   write(watched, text);
@@ -216,7 +216,7 @@ export async function echo(connection: Connection, text: string): Promise<string
   return watched.text();
 }
 
-/** A `before` hook for tests that need a kernel which cuts and joins datagrams. */
+/** A `before` hook for tests that need UDP GSO and GRO. */
 export async function skipWithoutSegmentation(this: Mocha.Context): Promise<void> {
   const { segmentation } = await endpoint('client', 'c1');
   await closeEndpoints();

@@ -9,8 +9,8 @@ import { until } from './support.js';
 const COUNT = 10;
 const BYTES = 30_000;
 
-describe('datagrams that wait in the inbox of a socket', () => {
-  it('arrive whole, although the memory of long messages is freed early', async () => {
+describe('datagrams queued in the inbox of a socket', () => {
+  it('arrive intact, although the memory of large messages is freed early', async () => {
     const [sender, receiver] = await Promise.all(
       [1, 2].map(() =>
         DatagramSocket.bind({ host: '127.0.0.1', port: 0 }, { socketBufferBytes: 1_000_000, segmentation: false }),

@@ -13,7 +13,7 @@ const MiB = 1024 * 1024;
 /** Timeouts are checked four times in this interval. */
 const keepAliveMs = 40;
 
-/** A clock that a test can advance, so that timeouts need no waiting and never pass by themselves. */
+/** A clock that a test can advance, so that timeouts need no waiting and never expire in real time. */
 function skippingClock(): Clock & { skippedMs: number } {
   const clock = {
     ...systemClock,
@@ -42,7 +42,7 @@ describe('a connection over TCP', () => {
     expect(streams.map(({ size }) => size)).to.deep.equal([1, 1, MiB + 1]);
   });
 
-  it('carries a class on its first TCP connection when a load balancer leads the next one to another node', async () => {
+  it('carries a class on its first TCP connection when a load balancer routes the next one to another node', async () => {
     const tls = await pemFor('worker', 'w1');
     const [server, other] = [await tcpEndpoint('worker', 'w1', { tls }), await tcpEndpoint('worker', 'w1', { tls })];
     listenEcho(server);
@@ -96,7 +96,7 @@ describe('a connection over TCP', () => {
     await until('all memory to be free', () => buffers.usedBytes === 0);
   });
 
-  it('frees streams that are given up before they have a TCP connection', async () => {
+  it('frees streams that are abandoned before they have a TCP connection', async () => {
     const server = await tcpEndpoint('worker', 'w1', { transport: { streamsMax: 8 } });
     const accepted = listenEcho(server);
     const connection = await connect(await tcpEndpoint('client', 'c1'), server).open();
@@ -146,7 +146,7 @@ describe('a connection over TCP', () => {
     expect(accepted[0]?.streams[0]?.fin).to.equal(false);
   });
 
-  it('reports a sign of life for data that gets no answer, also on a paused stream', async () => {
+  it('reports liveness for data that gets no reply, also on a paused stream', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     listen(server, ({ stream }) => stream?.pause());
     const connection = await connect(
@@ -225,7 +225,7 @@ describe('a connection over TCP', () => {
     expect(server.counters).to.include({ connectionsRefused: 1, droppedOverLimit: 1, connectionsAccepted: 1 });
   });
 
-  it('ends, and nothing else, when a handler throws', async () => {
+  it('is the only one to close when a handler throws', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     listenEcho(server);
     const client = await tcpEndpoint('client', 'c1');
@@ -267,7 +267,7 @@ describe('session resumption over TCP', () => {
     return key;
   }
 
-  it('works after both sides have restarted, with intermediate authorities, and checks the deny list again', async () => {
+  it('works after both sides have restarted, with intermediate CAs, and checks the deny list again', async () => {
     const root = await authority('Root');
     const by = await authority('Intermediate', root);
     const pem = async (role: 'worker' | 'client', id: string) => {

@@ -18,7 +18,7 @@ function secure(address: SocketAddress, options: tls.ConnectionOptions = {}): tl
   return closedLater(tls.connect({ ...address, ca: ca.certPem, servername, ALPNProtocols: [ALPN], ...options }));
 }
 
-/** An HTTP/2 client that may break the rules of the mapping. */
+/** An HTTP/2 client that may violate the mapping. */
 function rawClient(address: SocketAddress, options: tls.ConnectionOptions) {
   const socket = secure(address, options);
   const session = http2.connect('https://flotilla', { createConnection: () => socket }).on('error', () => {});
@@ -42,7 +42,7 @@ function frame(type: number, flags: number, stream: number, payload: Uint8Array 
   return Buffer.concat([head, payload]);
 }
 
-/** The frames with which a client greets and opens stream 0, as HTTP/2 stream 3. */
+/** The frames with which a client sends its preface and opens stream 0, as HTTP/2 stream 3. */
 function opening(): Buffer {
   const request = (stream: number, path: string, more = {}): Buffer => {
     const fields = Object.entries({ ':method': 'POST', ':scheme': 'https', ':authority': 'x', ':path': path, ...more });
@@ -62,7 +62,7 @@ describe('a TCP endpoint', () => {
     expect(await echo(await connect(await tcpEndpoint('client', 'c9'), server).open(), 'fine')).to.equal('fine');
   }
 
-  it('tells a client without a certificate so, also when it resumes', async () => {
+  it('reports a missing certificate to the client, also on resumption', async () => {
     const server = await tcpEndpoint('worker', 'w1');
     const accepted = listen(server);
     const [session] = await once(secure(server.address).resume(), 'session');
@@ -89,7 +89,7 @@ describe('a TCP endpoint', () => {
     await expectServing(server);
   });
 
-  it('names the cause when the server is no node', async () => {
+  it('names the cause when the server is not a node', async () => {
     const client = await tcpEndpoint('client', 'c1');
     const { cert, key } = await pemFor('worker', 'w1');
     const secured = (options: tls.TlsOptions, answer: (socket: tls.TLSSocket) => void) => (socket: net.Socket) =>
@@ -115,7 +115,7 @@ describe('a TCP endpoint', () => {
     expect(server.counters.handshakesFailed).to.equal(2);
   });
 
-  it('keeps at most halfOpenMax handshakes, and lets a client in when silent ones fill them', async () => {
+  it('keeps at most halfOpenMax handshakes, and admits a client when silent ones fill them', async () => {
     const server = await tcpEndpoint('worker', 'w1', { transport: { halfOpenMax: 4 } });
     listenEcho(server);
     const sockets = Array.from({ length: 10 }, () => closedLater(net.connect(server.address)).resume());
@@ -173,7 +173,7 @@ describe('a TCP endpoint', () => {
     expect(accepted.map(({ closed }) => closed)).to.deep.equal([undefined]);
   });
 
-  it('counts what paused streams hold, and closes the connection that fills the budget', async () => {
+  it('counts the data buffered by paused streams, and closes the connection that fills the budget', async () => {
     const buffers = new BufferBudget(4 * MiB);
     const server = await tcpEndpoint('worker', 'w1', { buffers });
     listen(server, ({ stream }) => stream?.pause());

@@ -11,8 +11,8 @@ import { endpoint, pemFor } from '../quic/support.js';
 const opened: { close(): unknown }[] = [];
 
 /**
- * An endpoint on loopback that `closeTcpEndpoints` ends. It has the type of a QUIC endpoint, so that the helpers and tests of QUIC take
- * it. They may use only the members that both have.
+ * An endpoint on loopback that `closeTcpEndpoints` closes. It is typed as a QUIC endpoint, so that the QUIC helpers and
+ * tests accept it. They may use only the members that both have.
  */
 export async function tcpEndpoint(
   role: NodeRole,
@@ -46,7 +46,7 @@ export function describeTransports(title: string, tests: (open: typeof endpoint,
   });
 }
 
-/** A TCP server on loopback that `closeTcpEndpoints` ends, with its sockets. */
+/** A TCP server on loopback that `closeTcpEndpoints` closes, with its sockets. */
 export async function tcpServer(onSocket: (socket: net.Socket, index: number) => void): Promise<SocketAddress> {
   let count = 0;
   const server = net.createServer((socket) => onSocket(closedLater(socket), count++));
