@@ -6,36 +6,66 @@ use napi::bindgen_prelude::BufferSlice;
 use napi::{Env, Result};
 use napi_derive::napi;
 
-use crate::arguments::{DONE, Writable, failed, integer, require_bytes, unless_done};
+use crate::arguments::{DONE, Writable, failed, integer, invalid, require_bytes, unless_done};
 use crate::config::{LOCAL, PEER};
 use crate::table::{with, with_entry};
 
 /// The result of `send` while the pacer holds the next packet back.
 const PACED: f64 = -1.0;
 const PACING_LEAD_MIN: Duration = Duration::from_millis(5);
+const BATCH_TIME_MAX: Duration = Duration::from_micros(200);
 
-/// Decrypts the datagram in place.
+/// Decrypts datagrams of `segment_bytes` in place, of which the last may be shorter.
+///
+/// Returns 4 times the bytes that it has handled, plus 2 if the peer has ever stopped a stream, plus 1 if DATAGRAM frames wait.
 #[napi(catch_unwind)]
-pub fn recv(handle: f64, datagram: Writable) -> Result<()> {
-    require_bytes(datagram)?;
+pub fn recv(handle: f64, datagrams: Writable, segment_bytes: f64) -> Result<f64> {
+    let segments = segments(datagrams, segment_bytes)?;
     with_entry(handle, |entry| {
         entry.has_started = true;
-        unless_done(entry.quic.recv(datagram, quiche::RecvInfo { from: PEER, to: LOCAL })).map(drop)
+        let mut bytes = 0;
+        for datagram in segments {
+            unless_done(entry.quic.recv(datagram, quiche::RecvInfo { from: PEER, to: LOCAL }))?;
+            bytes += datagram.len();
+        }
+        let has_stops = entry.quic.stats().stopped_stream_count_remote > 0;
+        Ok((4 * bytes + 2 * usize::from(has_stops) + usize::from(entry.quic.dgram_recv_queue_len() > 0)) as f64)
     })?
 }
 
-/// Returns the size of the datagram, 0 if there is nothing to send, or `PACED`.
+/// Writes datagrams of `segment_bytes`, and stops after a shorter one. Returns their total size, 0 if there is nothing to send, or `PACED`.
 #[napi(catch_unwind)]
-pub fn send(handle: f64, out: Writable) -> Result<f64> {
-    require_bytes(out)?;
+pub fn send(handle: f64, out: Writable, segment_bytes: f64) -> Result<f64> {
+    let segments = segments(out, segment_bytes)?;
     with_entry(handle, |entry| {
         entry.has_started = true;
-        entry.paced_until = paced_until(&entry.quic);
-        if entry.paced_until.is_some() {
-            return Ok(PACED);
+        let mut bytes = 0;
+        for segment in segments {
+            entry.paced_until = paced_until(&entry.quic);
+            if entry.paced_until.is_some() {
+                break;
+            }
+            let size = unless_done(entry.quic.send(segment))?.map_or(0, |(size, _)| size);
+            bytes += size;
+            if size < segment.len() {
+                break;
+            }
         }
-        Ok(unless_done(entry.quic.send(out))?.map_or(0.0, |(size, _)| size as f64))
+        Ok(if bytes == 0 && entry.paced_until.is_some() { PACED } else { bytes as f64 })
     })?
+}
+
+/// Splits a buffer into datagrams. After the first, it ends with `BATCH_TIME_MAX`, so that the driver can account for costly packets.
+fn segments(buffer: &mut [u8], segment_bytes: f64) -> Result<impl Iterator<Item = &mut [u8]>> {
+    require_bytes(buffer)?;
+    let segment_bytes: usize = integer("the segment size", segment_bytes)?;
+    if segment_bytes == 0 {
+        return Err(invalid("the segment size is 0".into()));
+    }
+    let start = (buffer.len() > segment_bytes).then(Instant::now);
+    let mut chunks = buffer.chunks_mut(segment_bytes);
+    let first = chunks.next();
+    Ok(first.into_iter().chain(chunks.take_while(move |_| start.is_some_and(|start| start.elapsed() < BATCH_TIME_MAX))))
 }
 
 /// Only BBR has a pacer. A handshake and a close never wait for it.

@@ -8,6 +8,8 @@ use quiche::Shutdown;
 use crate::arguments::{DONE, Writable, failed, integer, require_bytes, unless_done};
 use crate::table::with;
 
+const SEVERAL: f64 = -2.0;
+
 fn with_stream<T>(handle: f64, id: f64, run: impl FnOnce(&mut quiche::Connection, u64) -> T) -> Result<T> {
     let id = integer("the stream id", id)?;
     with(handle, |quic| run(quic, id))
@@ -67,6 +69,15 @@ pub fn stream_shutdown(handle: f64, id: f64, is_write: bool, code: f64) -> Resul
 #[napi(catch_unwind)]
 pub fn readable(handle: f64) -> Result<Vec<f64>> {
     with(handle, |quic| quic.readable().map(|id| id as f64).collect())
+}
+
+/// The id of the only readable stream, `DONE` if there is none, or `SEVERAL`.
+#[napi(catch_unwind)]
+pub fn sole_readable(handle: f64) -> Result<f64> {
+    with(handle, |quic| {
+        let mut ids = quic.readable();
+        if ids.len() > 1 { SEVERAL } else { ids.next().map_or(DONE, |id| id as f64) }
+    })
 }
 
 /// Drops the frame if the queue is full.

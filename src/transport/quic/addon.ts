@@ -23,7 +23,8 @@ export function loadAddon(): Engine | undefined {
   const file = addonFile();
   if (file === undefined) return undefined;
   try {
-    addon = createRequire(file)(file);
+    // V8 keeps the exports in a dictionary, and a copy in fields that calls find faster.
+    addon = { ...createRequire(file)(file) };
   } catch (cause) {
     throw new Error(`the addon ${file} does not load (${messageOf(cause).split('\n')[0]})`, { cause });
   }
@@ -72,9 +73,12 @@ function configure(settings: NativeSettings): NativeConfig {
 }
 
 class AddonConnection implements NativeConnection {
+  readonly batches = true;
   readonly probedBytesMax: number;
   isPaced = false;
   wasFin = false;
+  mayHaveStops = false;
+  private hasDgrams = false;
   private readonly handle: number;
 
   constructor(handle: number, probedBytesMax: number) {
@@ -83,12 +87,15 @@ class AddonConnection implements NativeConnection {
     unfreed.register(this, handle);
   }
 
-  recv(datagram: Buffer): void {
-    addon.recv(this.handle, datagram);
+  recv(datagrams: Buffer, segmentBytes: number = datagrams.length): number {
+    const result = addon.recv(this.handle, datagrams, segmentBytes);
+    this.mayHaveStops = (result & 2) !== 0;
+    this.hasDgrams = (result & 1) !== 0;
+    return result >>> 2;
   }
 
-  send(out: Buffer): number {
-    const size = addon.send(this.handle, out);
+  send(out: Buffer, segmentBytes: number = out.length): number {
+    const size = addon.send(this.handle, out, segmentBytes);
     this.isPaced = size < 0;
     return Math.max(0, size);
   }
@@ -152,6 +159,10 @@ class AddonConnection implements NativeConnection {
     return addon.readable(this.handle);
   }
 
+  soleReadable(): number {
+    return addon.soleReadable(this.handle);
+  }
+
   peerStreamsLeftBidi(): number {
     return addon.peerStreamsLeftBidi(this.handle);
   }
@@ -165,7 +176,7 @@ class AddonConnection implements NativeConnection {
   }
 
   dgramRecv(): Buffer | null {
-    return addon.dgramRecv(this.handle);
+    return this.hasDgrams ? addon.dgramRecv(this.handle) : null;
   }
 
   dgramPurgeOutgoing(): void {
@@ -255,11 +266,13 @@ class AddonConnection implements NativeConnection {
 
 /** The exports of the binary. Most are the methods of a connection, with its handle as the first argument. */
 export type Addon = {
-  readonly [Name in Exclude<keyof NativeConnection, keyof OwnExports | 'probedBytesMax' | 'isPaced' | 'wasFin'>]: (
+  readonly [Name in Exclude<keyof NativeConnection, keyof OwnExports | Fields>]: (
     handle: number,
     ...rest: Parameters<NativeConnection[Name]>
   ) => ReturnType<NativeConnection[Name]>;
 } & OwnExports;
+
+type Fields = 'batches' | 'probedBytesMax' | 'isPaced' | 'wasFin' | 'mayHaveStops';
 
 interface OwnExports {
   readonly INTERFACE: number;
@@ -272,6 +285,8 @@ interface OwnExports {
   };
   retry(scid: Uint8Array, dcid: Uint8Array, newId: Uint8Array, token: Uint8Array): Buffer;
   connectionCount(): number;
+  recv(handle: number, datagrams: Buffer, segmentBytes: number): number;
+  send(handle: number, out: Buffer, segmentBytes: number): number;
   timeout(handle: number): number;
   streamShutdown(handle: number, id: number, isWrite: boolean, code: number): void;
 }
@@ -280,4 +295,4 @@ let addon: Addon;
 /** Frees the connections whose owner has not. */
 const unfreed = new FinalizationRegistry<number>((handle) => addon.free(handle));
 /** As in `src/engine/src/lib.rs`. */
-const INTERFACE = 1;
+const INTERFACE = 2;

@@ -299,16 +299,27 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   private receiveAt(outlet: Outlet): void {
     outlet.socket.onDatagram(
       this.budget,
-      (datagram, host, port, isLast) => this.onDatagram(outlet, datagram, host, port, isLast),
+      (datagrams, host, port, isLast, segmentBytes) =>
+        this.onDatagrams(outlet, datagrams, host, port, isLast, segmentBytes),
       (error) => this.logger.warn({ error: error.message }, 'UDP socket error'),
     );
   }
 
-  private onDatagram(outlet: Outlet, datagram: Buffer, host: string, port: number, isLast: boolean): boolean {
+  /** The first of the datagrams decides where all of them go. */
+  private onDatagrams(
+    outlet: Outlet,
+    datagrams: Buffer,
+    host: string,
+    port: number,
+    isLast: boolean,
+    segmentBytes: number,
+  ): boolean {
     const { counters } = this;
-    counters.datagramsReceived += 1;
-    counters.bytesReceived += datagram.length;
-    if (!isLast) counters.datagramsJoined += 1;
+    const count = datagrams.length === segmentBytes ? 1 : Math.ceil(datagrams.length / segmentBytes);
+    const datagram = count === 1 ? datagrams : datagrams.subarray(0, segmentBytes);
+    counters.datagramsReceived += count;
+    counters.bytesReceived += datagrams.length;
+    counters.datagramsJoined += isLast ? count - 1 : count;
     if (datagram.length > 0 && !isQuicByte(datagram[0] as number)) {
       this.foreign.receive(datagram, { host, port, socket: outlet.socket });
       return true;
@@ -316,12 +327,12 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     try {
       const connection = this.find(outlet, datagram, host, port);
       if (connection === undefined) return false;
-      if (!connection.path.accepts(datagram.length, host, port, outlet, connection.confirmed)) {
+      if (!connection.path.accepts(datagrams.length, host, port, outlet, connection.confirmed)) {
         this.deliverFrom(connection, datagram, { host, port });
         return false;
       }
-      if (this.inbox.add(connection, datagram, isLast)) return true;
-      counters.droppedOverBudget += 1;
+      if (this.inbox.add(connection, datagrams, isLast, segmentBytes)) return true;
+      counters.droppedOverBudget += count;
     } catch (error) {
       this.closeAfterError(undefined, error);
     }
@@ -334,16 +345,21 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     try {
       const hasShortHeader = ((datagram[0] as number) & 0xc0) === 0x40;
       if (hasShortHeader && native !== undefined && confirmed && usable && path.mayMove(native))
-        connection.receive(datagram, true, from);
+        connection.receive(datagram, true, datagram.length, from);
       else this.counters.droppedAddressMismatch += 1;
     } catch (error) {
       this.closeAfterError(connection, error);
     }
   }
 
-  private readonly deliver = (connection: QuicConnection, datagram: Buffer, isLast: boolean): void => {
+  private readonly deliver = (
+    connection: QuicConnection,
+    datagram: Buffer,
+    isLast: boolean,
+    segmentBytes: number,
+  ): void => {
     try {
-      if (datagram[0] !== FRAGMENT) connection.receive(datagram, isLast);
+      if (datagram[0] !== FRAGMENT) connection.receive(datagram, isLast, segmentBytes);
       else connection.receiveFragments(datagram, isLast);
       if (connection.confirmed) this.acceptor.onHandshakeEnd(connection);
       else if (connection.state === 'closed') this.acceptor.onGarbage(connection.remote.host);

@@ -10,6 +10,7 @@ import type {
   NativeSettings,
   NativeStats,
 } from './native.js';
+import { READABLE_UNKNOWN } from './native.js';
 
 // The types do not come from the package's root. Its declarations have errors under TypeScript 5.9, which users would
 // get if they compile against Flotilla without `skipLibCheck`.
@@ -75,8 +76,10 @@ function configure(quiche: Quiche, settings: NativeSettings): NativeConfig {
 }
 
 class MatrixaiConnection implements NativeConnection {
+  readonly batches = false;
   readonly probedBytesMax = 0;
   readonly isPaced = false;
+  readonly mayHaveStops = true;
   wasFin = false;
   private readonly quic: Connection;
 
@@ -84,8 +87,9 @@ class MatrixaiConnection implements NativeConnection {
     this.quic = quic;
   }
 
-  recv(datagram: Buffer): void {
+  recv(datagram: Buffer): number {
     this.quic.recv(datagram, PATH);
+    return datagram.length;
   }
 
   send(out: Buffer): number {
@@ -149,6 +153,10 @@ class MatrixaiConnection implements NativeConnection {
 
   readable(): number[] {
     return [...this.quic.readable()];
+  }
+
+  soleReadable(): number {
+    return READABLE_UNKNOWN;
   }
 
   peerStreamsLeftBidi(): number {

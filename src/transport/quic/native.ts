@@ -48,16 +48,29 @@ export interface NativeConfig {
  * the names of quiche's as their message. Buffers must not be empty, and are not kept.
  */
 export interface NativeConnection {
+  /** Whether one call of `recv` or `send` can handle several datagrams. */
+  readonly batches: boolean;
   /** The size up to which the engine probes the path, or 0 if it does not. */
   readonly probedBytesMax: number;
   /** Whether the last `send` returned 0 because of the pacer. `timeout` covers the end of that wait. */
   readonly isPaced: boolean;
   /** Whether the last `streamRecv` reached the end of its stream. */
   readonly wasFin: boolean;
-  /** Overwrites the datagram. If it throws for a fault of the peer, `localError` has that fault. */
-  recv(datagram: Buffer): void;
-  /** Returns the size of the datagram, or 0 if there is none. */
-  send(out: Buffer): number;
+  /** False if the engine knows that the peer has not stopped any stream so far. */
+  readonly mayHaveStops: boolean;
+  /**
+   * Overwrites the datagrams, and returns how many bytes it has handled: at least one datagram, and fewer than all if they are slow.
+   * If it throws for a fault of the peer, `localError` has that fault.
+   *
+   * @param segmentBytes the size of each datagram but the last; without it, or without `batches`, the buffer is one datagram
+   */
+  recv(datagrams: Buffer, segmentBytes?: number): number;
+  /**
+   * Returns how many bytes it has written, or 0 if there is nothing to send.
+   *
+   * @param segmentBytes as for `recv`
+   */
+  send(out: Buffer, segmentBytes?: number): number;
   /** In milliseconds, rounded down; `null` without a timer. */
   timeout(): number | null;
   /** Returns false if no timer of quiche was due. */
@@ -79,6 +92,8 @@ export interface NativeConnection {
   streamPriority(id: number, urgency: number, incremental: boolean): void;
   streamShutdown(id: number, direction: typeof SHUTDOWN_READ | typeof SHUTDOWN_WRITE, code: number): void;
   readable(): number[];
+  /** The id of the only readable stream, {@link READABLE_NONE} or {@link READABLE_UNKNOWN}. */
+  soleReadable(): number;
   peerStreamsLeftBidi(): number;
   peerStreamsLeftUni(): number;
   dgramSend(data: Buffer): void;
@@ -130,6 +145,10 @@ export interface NativeStats {
   readonly peerInitialMaxStreamsBidi: number;
   readonly peerInitialMaxStreamsUni: number;
 }
+
+export const READABLE_NONE = -1;
+/** Several streams are readable, or the engine has no cheap way to tell. */
+export const READABLE_UNKNOWN = -2;
 
 /** The directions of `streamShutdown`. */
 export const SHUTDOWN_READ = 0;

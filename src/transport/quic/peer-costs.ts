@@ -18,7 +18,7 @@ export class PeerCosts {
   /** @param measure other numbers in tests */
   constructor(clock: Clock, measure?: () => ProcessorUse) {
     this.clock = clock;
-    this.processor = new ProcessorTime(measure);
+    this.processor = measure === undefined ? processorTimeOf(clock) : new ProcessorTime(measure);
   }
 
   /** The account of a certificate. All of its connections share it, so that new ones do not start from zero. */
@@ -73,13 +73,14 @@ export class CostAccount {
     return nowMs;
   }
 
-  /** The native call for a datagram of `bytes` is over. Returns whether the peer has to go. */
-  end(startMs: number, bytes: number): boolean {
+  /** The native call for `bytes`, in datagrams of `segmentBytes`, is over. Returns whether the peer has to go. */
+  end(startMs: number, bytes: number, segmentBytes: number = bytes): boolean {
+    const datagrams = bytes > segmentBytes ? Math.ceil(bytes / segmentBytes) : 1;
     const nowMs = this.clock.nowMs();
     const tookMs = nowMs - startMs;
     const costMs = tookMs < LONG_MS ? tookMs : this.processor.workOf(tookMs, nowMs);
     const endedMs = Math.max(this.endedMs, this.processor.ownMs(nowMs));
-    const allowedMs = USUAL_MS + bytes * USUAL_MS_PER_BYTE + (endedMs - this.endedMs) * EXCESS_SHARE;
+    const allowedMs = datagrams * USUAL_MS + bytes * USUAL_MS_PER_BYTE + (endedMs - this.endedMs) * EXCESS_SHARE;
     this.excessMs = Math.max(0, this.excessMs + costMs - allowedMs);
     this.endedMs = endedMs;
     return this.excessMs > EXCESS_MS_MAX;
@@ -121,8 +122,7 @@ class ProcessorTime {
   private last: ProcessorUse = { cpuMs: 0, waitedMs: 0 };
   private lastMs = Number.NEGATIVE_INFINITY;
 
-  /** @param measure other numbers in tests */
-  constructor(measure: () => ProcessorUse = processorUse) {
+  constructor(measure: () => ProcessorUse) {
     this.measure = measure;
   }
 
@@ -153,6 +153,15 @@ class ProcessorTime {
     return this.last;
   }
 }
+
+/** All nodes of a thread share the measurements, because they would get the same numbers. */
+function processorTimeOf(clock: Clock): ProcessorTime {
+  const time = processorTimes.get(clock) ?? new ProcessorTime(processorUse);
+  processorTimes.set(clock, time);
+  return time;
+}
+
+const processorTimes = new WeakMap<Clock, ProcessorTime>();
 
 /**
  * The order matters. When Linux is asked for the processor time it notices that a thread's time slice is over, and lets the

@@ -234,36 +234,56 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   /**
-   * Handles a datagram. If it is not the last of several that have arrived together, its data is read with that of the last one.
+   * Handles datagrams, each of `segmentBytes` but the last. Unless `isLast`, more have arrived with them, and the data is read after those.
    *
-   * @param from its source, if that is not the peer's known address
+   * @param from the source of a single datagram, if that is not the peer's known address
    */
-  receive(datagram: Buffer, isLast: boolean, from?: SocketAddress): void {
-    const { native } = this;
-    if (native === undefined) return;
+  receive(datagrams: Buffer, isLast: boolean, segmentBytes: number = datagrams.length, from?: SocketAddress): void {
+    const { length } = datagrams;
+    let at = 0;
     transportMark[0] = 1;
     try {
-      this.process(native, datagram, isLast, from);
+      while (at < length && this.native !== undefined) {
+        const end = this.confirmed && this.native.batches ? length : Math.min(length, at + segmentBytes);
+        const part = at === 0 && end === length ? datagrams : datagrams.subarray(at, end);
+        const bytes = this.decrypt(this.native, part, segmentBytes, from);
+        if (bytes === 0) return;
+        at += bytes;
+        this.process(isLast && at === length);
+      }
     } finally {
       transportMark[0] = 0;
     }
   }
 
-  private process(native: NativeConnection, datagram: Buffer, isLast: boolean, from?: SocketAddress): void {
-    if (!this.confirmed) this.sender.onReceived(datagram.length);
+  /** Passes datagrams to quiche. Returns how many bytes it has handled, or 0 if it has rejected them. */
+  private decrypt(native: NativeConnection, datagrams: Buffer, segmentBytes: number, from?: SocketAddress): number {
+    if (!this.confirmed) this.sender.onReceived(datagrams.length);
     const startMs = this.costs?.begin() ?? 0;
+    let bytes = datagrams.length;
     try {
-      if (from === undefined) native.recv(datagram);
-      else if (!this.path.receiveFrom(native, datagram, from)) return;
+      if (from === undefined) bytes = native.recv(datagrams, segmentBytes);
+      else if (!this.path.receiveFrom(native, datagrams, from)) return 0;
     } catch (error) {
       // quiche records every fault of the peer, so any other error is one of the engine.
       if (this.state !== 'closed' && native.localError() === null && !native.isDraining()) throw error;
       this.onNativeError(native);
-      return;
+      return 0;
     }
-    if (this.costs?.end(startMs, datagram.length) === true) this.endpoint.refusePeer(this);
-    this.upkeep.onReceived(this.endpoint.clock.nowMs(), datagram.length);
-    this.ackDelay.onDatagram(datagram.length, this.confirmed && this.usable);
+    if (this.costs?.end(startMs, bytes, segmentBytes) === true) this.endpoint.refusePeer(this);
+    const nowMs = this.endpoint.clock.nowMs();
+    for (let left = bytes; left > 0; left -= segmentBytes) {
+      const size = Math.min(left, segmentBytes);
+      this.upkeep.onReceived(nowMs, size);
+      this.ackDelay.onDatagram(size, this.confirmed && this.usable);
+    }
+    return bytes;
+  }
+
+  /** Acts on what quiche has received. */
+  private process(isLast: boolean): void {
+    const { native } = this;
+    if (native === undefined) return;
     if (!this.confirmed) this.advanceHandshake(native);
     if (this.usable) {
       if (!isLast) this.streams.reader.isPending = true;
@@ -353,12 +373,12 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.streams.fill(native, hasBacklog, this.upkeep.receivedBytes) ? 'more' : 'done';
   }
 
-  writePacket(native: NativeConnection, buffer: Buffer): number {
+  writePacket(native: NativeConnection, buffer: Buffer, segmentBytes: number = buffer.length): number {
     const { costs } = this;
     const startMs = costs?.begin() ?? 0;
     try {
-      const size = native.send(buffer);
-      if (costs?.end(startMs, size) === true) this.endpoint.refusePeer(this);
+      const size = native.send(buffer, segmentBytes);
+      if (costs?.end(startMs, size, segmentBytes) === true) this.endpoint.refusePeer(this);
       return size;
     } catch (error) {
       this.sendFailed(native, error);

@@ -31,6 +31,8 @@ export class DatagramSender {
   /** About what the datagrams of this turn occupy in the socket buffer of the receiver. */
   private burst = 0;
   private readonly slice: TransferSlice;
+  /** Packets sent since the clock was read for the slice. */
+  private unclockedPackets = 0;
   /** The size of datagrams to the peer. It is known, and datagrams leave in batches, when the handshake is complete. */
   size: PathSize | undefined;
   /** The IP address to which `size` applies. */
@@ -96,11 +98,12 @@ export class DatagramSender {
     const isLong = this.long?.packets.areAllowed(startMs, source.heardMs) === true;
     this.slice.begin(startMs, isLong);
     let outcome: SendOutcome = source.fill(native, this.hasBacklog);
-    for (let packets = 0; ; packets += 1) {
+    this.unclockedPackets = 0;
+    for (;;) {
       // quiche 0.18 itself sends more than three times what it has received. To stay below the limit, nothing is sent
       // unless a whole datagram is allowed.
       if (this.allowance < LIMITS.initialDatagramBytesMin) return 'done';
-      if (this.isBurstOver(packets, isLong)) {
+      if (this.isBurstOver(isLong)) {
         this.hasBacklog = true;
         return 'more';
       }
@@ -116,10 +119,12 @@ export class DatagramSender {
     }
   }
 
-  private isBurstOver(packets: number, isLong: boolean): boolean {
+  private isBurstOver(isLong: boolean): boolean {
     const { burstBytes, clock } = this.context;
-    const isTime = packets > 0 && packets % (isLong ? CLOCK_PACKETS.long : CLOCK_PACKETS.short) === 0;
-    return this.burst >= burstBytes || (isTime && this.slice.isOver(clock.nowMs()));
+    if (this.burst >= burstBytes) return true;
+    if (this.unclockedPackets < (isLong ? CLOCK_PACKETS.long : CLOCK_PACKETS.short)) return false;
+    this.unclockedPackets = 0;
+    return this.slice.isOver(clock.nowMs());
   }
 
   private sendChallenge(native: NativeConnection, newAddress: NewAddress, nowMs: number): void {
@@ -181,12 +186,31 @@ export class DatagramSender {
     // quiche keeps to the maximum by itself, unless it is configured for long packets.
     const fits =
       bytesMax >= place.length || (bytesMax === pathSize?.bytesMax && this.pathBytes === Number.POSITIVE_INFINITY);
+    const run = bytesMax === segmentBytes ? this.runBuffer(native, segmentBytes) : undefined;
+    if (run !== undefined) return this.sendRun(native, run, segmentBytes, nowMs);
     const size = this.source.writePacket(native, fits ? place : place.subarray(0, bytesMax));
     if (size === 0) return native.isPaced ? 'paced' : 'done';
     this.isHandshakeOut ||= pathSize !== undefined && ((place[0] as number) & LONG_HEADER) === 0;
     pathSize?.onPacket(size, nowMs);
     this.count(size, 1);
     return outlet.batch.add(size) ? 'more' : 'blocked';
+  }
+
+  /** The buffer for the rest of the batch and of the burst, if the engine may fill it with one call. */
+  private runBuffer(native: NativeConnection, segmentBytes: number): Buffer | undefined {
+    const { source } = this;
+    if (!native.batches || !this.isHandshakeOut || this.size?.isSettled !== true || !source.usable) return undefined;
+    const count = Math.ceil((this.context.burstBytes - this.burst) / (segmentBytes + DATAGRAM_OVERHEAD_BYTES));
+    return source.path.outlet.batch.rest(count);
+  }
+
+  /** Like {@link sendShort}, for as many packets as fit into `buffer`. */
+  private sendRun(native: NativeConnection, buffer: Buffer, segmentBytes: number, nowMs: number): BurstOutcome {
+    const bytes = this.source.writePacket(native, buffer, segmentBytes);
+    if (bytes === 0) return native.isPaced ? 'paced' : 'done';
+    for (let left = bytes; left > 0; left -= segmentBytes) this.size?.onPacket(Math.min(left, segmentBytes), nowMs);
+    this.count(bytes, Math.ceil(bytes / segmentBytes));
+    return this.source.path.outlet.batch.add(bytes) ? 'more' : 'blocked';
   }
 
   /** Sends a packet in as many datagrams as it needs. Returns `done` if there was none. */
@@ -202,12 +226,13 @@ export class DatagramSender {
       this.context.counters.bytesSent += datagrams * HEADER_BYTES;
     }
     this.size?.onFragments(size);
-    this.count(size, datagrams);
+    this.count(size, datagrams, 1);
     return fragmenter.send(size, outlet.batch, remote.host, remote.port) ? 'more' : 'blocked';
   }
 
-  private count(size: number, datagrams: number): void {
+  private count(size: number, datagrams: number, packets: number = datagrams): void {
     const { counters } = this.context;
+    this.unclockedPackets += packets;
     this.allowance -= size;
     this.sentBytes += size;
     this.burst += size + datagrams * DATAGRAM_OVERHEAD_BYTES;
@@ -234,8 +259,8 @@ export interface PacketSource {
   readonly heardMs: number;
   /** Passes the unsent bytes of the streams to quiche; see `StreamWriter.fill`. */
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
-  /** Writes one packet into `buffer` and returns its size, or 0 if there is nothing to send. */
-  writePacket(native: NativeConnection, buffer: Buffer): number;
+  /** Writes one packet into `buffer`, or several of `segmentBytes`. Returns their size, or 0 if there is nothing to send. */
+  writePacket(native: NativeConnection, buffer: Buffer, segmentBytes?: number): number;
 }
 
 /** What the senders of an endpoint share. */

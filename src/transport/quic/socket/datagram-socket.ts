@@ -24,10 +24,17 @@ export interface SocketBuffers {
 }
 
 /**
- * Handles a datagram. `isLast` is false if more datagrams of the same sender follow at once. They are dropped if the listener
+ * Handles a datagram, or several for one QUIC connection, each of `segmentBytes` but the last.
+ * `isLast` is false if more datagrams of the same sender follow at once. They are dropped if the listener
  * returns false, because the sender is unknown.
  */
-export type DatagramListener = (datagram: Buffer, host: string, port: number, isLast: boolean) => boolean;
+export type DatagramListener = (
+  datagrams: Buffer,
+  host: string,
+  port: number,
+  isLast: boolean,
+  segmentBytes: number,
+) => boolean;
 
 /** A socket with the batch that its connections share. */
 export interface Outlet {
@@ -108,10 +115,11 @@ export class DatagramSocket {
       let start = 0;
       let isWanted = true;
       do {
-        const end = kernel === undefined ? message.length : joined.end(message, start);
+        const firstEnd = kernel === undefined ? message.length : joined.end(message, start);
+        const end = firstEnd === message.length ? firstEnd : joined.runEnd(message, start, firstEnd);
         const isLast = end === message.length;
-        const datagram = start === 0 && isLast ? message : message.subarray(start, end);
-        isWanted = listener(datagram, address, port, isLast);
+        const datagrams = start === 0 && isLast ? message : message.subarray(start, end);
+        isWanted = listener(datagrams, address, port, isLast, firstEnd - start);
         start = end;
       } while (isWanted && start < message.length);
       slice.check();
@@ -204,7 +212,7 @@ export class DatagramSocket {
   }
 
   private mapped(host: string): string {
-    const isIpv6 = net.isIPv6(host);
+    const isIpv6 = net.isIP(host) === 6;
     if (this.family === 4 ? !isIpv6 : isIpv6) return host;
     if (this.family === 6 && !this.onlyIpv6()) return `::ffff:${host}`;
     throw new FlotillaError(
@@ -218,7 +226,7 @@ type SocketSettings = Pick<TransportOptions, 'socketBufferBytes' | 'segmentation
 
 /** @param host the IP address of `listen` */
 async function bindSocket(host: string, listen: SocketAddress, reuseAddr: boolean): Promise<dgram.Socket> {
-  const family = net.isIPv6(host) ? 6 : 4;
+  const family = net.isIP(host) === 6 ? 6 : 4;
   const socket = dgram.createSocket({
     type: family === 6 ? 'udp6' : 'udp4',
     ipv6Only: false,
@@ -259,7 +267,7 @@ async function resolveHost(host: string, family: 0 | 4 | 6): Promise<string> {
 
 /** Returns the address in the form in which the kernel reports it. */
 function canonical(host: string): string {
-  if (!net.isIPv6(host)) return host;
+  if (net.isIP(host) !== 6) return host;
   const [literal = host, zone] = host.split('%');
   const { address } = new net.SocketAddress({ address: literal, family: 'ipv6' });
   return zone === undefined ? address : `${address}%${zone}`;
@@ -304,6 +312,8 @@ export class DatagramBatch {
   private segmentBytes = 0;
   /** One view of the send buffer for each datagram of a batch. */
   private places: Buffer[] = [];
+  /** The view of all of them. */
+  private whole: Buffer = Buffer.alloc(0);
   private placesIn: Buffer | undefined;
   private placeBytes = 0;
   private host = '';
@@ -332,11 +342,19 @@ export class DatagramBatch {
     return this.places[this.bytes / segmentBytes] as Buffer;
   }
 
-  /** Adds the datagram that was written into the buffer. Returns false if the kernel's buffer is full. */
+  /** Returns the buffer for up to `countMax` datagrams, of which `next` has returned the first; `undefined` if they leave one by one. */
+  rest(countMax: number): Buffer | undefined {
+    const { bytes, segmentBytes, whole } = this;
+    if (segmentBytes === 0) return undefined;
+    const end = bytes + countMax * segmentBytes;
+    return bytes === 0 && end >= whole.length ? whole : whole.subarray(bytes, end);
+  }
+
+  /** Adds the datagrams that were written into the buffer. Returns false if the kernel's buffer is full. */
   add(size: number): boolean {
     this.bytes += size;
     const { segmentBytes, places } = this;
-    if (segmentBytes > 0 && size === segmentBytes && this.bytes < segmentBytes * places.length) return true;
+    if (segmentBytes > 0 && size % segmentBytes === 0 && this.bytes < segmentBytes * places.length) return true;
     return this.flush();
   }
 
@@ -356,6 +374,7 @@ export class DatagramBatch {
     this.places = Array.from({ length: count }, (_, i) =>
       sendBuffer.subarray(i * segmentBytes, (i + 1) * segmentBytes),
     );
+    this.whole = sendBuffer.subarray(0, count * segmentBytes);
     this.placesIn = sendBuffer;
     this.placeBytes = segmentBytes;
   }

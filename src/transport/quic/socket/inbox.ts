@@ -60,8 +60,9 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
    * Handles a datagram now or later. Returns false if it is dropped, because too many of this peer wait.
    *
    * @param isLast false if others have arrived together with it, which follow
+   * @param segmentBytes the size of each but the last, if the buffer holds several datagrams
    */
-  add(connection: Connection, datagram: Buffer, isLast: boolean): boolean {
+  add(connection: Connection, datagram: Buffer, isLast: boolean, segmentBytes: number = datagram.length): boolean {
     const { inboxPlace: place } = connection;
     this.arrivedInTurn += 1;
     if (!this.isScheduled) this.schedule();
@@ -71,13 +72,13 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
       place.spentMs = 0;
     }
     if (place.datagrams.length === 0 && place.spentMs < this.budget.sliceMs('peerDatagrams')) {
-      this.run(place, { connection, datagram, isLast, isWhole });
+      this.run(place, { connection, datagram, segmentBytes, isLast, isWhole });
       return true;
     }
     const bytes = datagram.length + OVERHEAD_BYTES;
     if (place.bytes + bytes > PEER_BYTES_MAX) return false;
     if (place.datagrams.length === 0) this.waiting.push(place);
-    place.datagrams.push({ connection, datagram, isLast, isWhole });
+    place.datagrams.push({ connection, datagram, segmentBytes, isLast, isWhole });
     place.bytes += bytes;
     return true;
   }
@@ -126,9 +127,9 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
     this.run(place, next);
   }
 
-  private run(place: InboxPlace, { connection, datagram, isLast, isWhole }: Arrived): void {
+  private run(place: InboxPlace, { connection, datagram, segmentBytes, isLast, isWhole }: Arrived): void {
     const startMs = this.clock.nowMs();
-    this.handle(connection as Connection, datagram, isLast);
+    this.handle(connection as Connection, datagram, isLast, segmentBytes);
     if (isWhole) freeMemory(datagram);
     const tookMs = this.clock.nowMs() - startMs;
     place.spentMs += tookMs;
@@ -153,12 +154,18 @@ interface Arrived {
   /** The connection that was given to `add`. */
   readonly connection: unknown;
   readonly datagram: Buffer;
+  readonly segmentBytes: number;
   readonly isLast: boolean;
   /** Whether the memory of its message can be freed after it. */
   readonly isWhole: boolean;
 }
 
-type DatagramHandler<Connection> = (connection: Connection, datagram: Buffer, isLast: boolean) => void;
+type DatagramHandler<Connection> = (
+  connection: Connection,
+  datagram: Buffer,
+  isLast: boolean,
+  segmentBytes: number,
+) => void;
 
 /** How long the waiting datagrams of one peer are handled before those of the next. */
 const WAITING_PEER_MS = 0.5;

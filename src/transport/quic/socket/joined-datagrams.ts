@@ -36,11 +36,28 @@ export class JoinedDatagrams {
     return firstShortHeader(message, start);
   }
 
+  /**
+   * Returns the offset behind the datagrams that follow the one from `start` to `end` and have a short header with the same
+   * connection id. They can be routed together.
+   */
+  runEnd(message: Buffer, start: number, end: number): number {
+    if (!this.isKnown || !isShortHeader(message[start] as number) || end - start < DATAGRAM_BYTES_MIN) return end;
+    let at = end;
+    while (
+      at + DATAGRAM_BYTES_MIN <= message.length &&
+      isShortHeader(message[at] as number) &&
+      this.isRepeated(message, start + 1, at + 1, CONNECTION_ID_BYTES)
+    ) {
+      at += end - start;
+    }
+    return Math.min(at, message.length);
+  }
+
   /** Finds the next datagram by the `size` bytes at offset `at` that it shares with the one at `start`. */
   private next(message: Buffer, start: number, at: number, size: number): number {
     if (size === 0) return message.length;
     const from = start + at;
-    if (!this.isRepeated(message, from, from + this.lastBytes)) {
+    if (!this.isRepeated(message, from, from + this.lastBytes, COMPARED_BYTES)) {
       const found = indexOf(message, message.subarray(from, from + size), from + DATAGRAM_BYTES_MIN);
       if (found < 0) return message.length;
       this.lastBytes = found - from;
@@ -49,12 +66,16 @@ export class JoinedDatagrams {
     return start + this.lastBytes;
   }
 
-  /** Whether the eight bytes at `a` are also found at `b`. */
-  private isRepeated(message: Buffer, a: number, b: number): boolean {
-    if (b === a || b + COMPARED_BYTES > message.length) return false;
-    for (let i = 0; i < COMPARED_BYTES; i += 1) if (message[a + i] !== message[b + i]) return false;
+  /** Whether the `size` bytes at `a` are also found at `b`. */
+  private isRepeated(message: Buffer, a: number, b: number, size: number): boolean {
+    if (b === a || b + size > message.length) return false;
+    for (let i = 0; i < size; i += 1) if (message[a + i] !== message[b + i]) return false;
     return true;
   }
+}
+
+function isShortHeader(first: number): boolean {
+  return (first & (LONG_HEADER | FIXED_BIT)) === FIXED_BIT;
 }
 
 /** Returns the offset of the first packet with a short header behind the packets with long headers at `start`. */
@@ -83,6 +104,7 @@ function indexOf(message: Buffer, bytes: Buffer, from: number): number {
 /** Longer datagrams are not joined. It is the payload of a jumbo frame. */
 export const JOINED_BYTES_MAX = 9_000;
 const LONG_HEADER = 0x80;
+const FIXED_BIT = 0x40;
 /** In a long header, flags, version and the length of the connection id come before the id. */
 const LONG_ID_AT = 6;
 /** One byte of flags, the connection id, and 20 bytes that an encrypted packet has at least. */

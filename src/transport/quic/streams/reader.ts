@@ -1,7 +1,7 @@
 import { CLOSE_CODES, type Clock, type LoopBudget } from '../../../base/index.js';
 import type { StreamHandler, TrafficClass } from '../../connection.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
-import { type NativeConnection, resetCodeIn } from '../native.js';
+import { type NativeConnection, READABLE_NONE, resetCodeIn } from '../native.js';
 import type { YoungGarbage } from '../young-garbage.js';
 
 /**
@@ -86,6 +86,7 @@ export class StreamReader<S extends ReceivingStream> {
   /** Returns false if other streams may be readable, but the list was already made in this turn. */
   private readAll(native: NativeConnection): boolean {
     const { streams, slice } = this;
+    if (this.held.length === 0 && this.readSole(native)) return true;
     this.readLanes(native);
     this.readHeld(native);
     while (streams.usable && !slice.isOver && native.streamReadable(this.nextPeerStream)) {
@@ -98,6 +99,18 @@ export class StreamReader<S extends ReceivingStream> {
     this.scannedThisTurn = this.pausedCount > 0;
     this.scan(native);
     return true;
+  }
+
+  /** Most datagrams bring data for one open stream, or for none. Returns false if the streams have to be searched. */
+  private readSole(native: NativeConnection): boolean {
+    if (this.pausedCount > 0 || this.isBehind) return false;
+    const id = native.soleReadable();
+    if (id < 0) return id === READABLE_NONE;
+    const stream = this.streams.byId.get(id);
+    if (stream === undefined || stream.remoteDone) return false;
+    this.read(native, stream);
+    // What a stopped stream still holds is discarded by the scan.
+    return !stream.remoteDone;
   }
 
   setPaused(stream: S, paused: boolean): void {
@@ -197,7 +210,7 @@ export class StreamReader<S extends ReceivingStream> {
           fin = native.wasFin;
           this.readBytes += size;
           context.garbage?.count(size);
-          context.counters[RECEIVED[stream.trafficClass]] += size;
+          countReceived(context.counters, stream.trafficClass, size);
         } catch (error) {
           this.onError(stream, error);
           return;
@@ -325,11 +338,15 @@ class ReadSlice {
   }
 }
 
+function countReceived(counters: EndpointCounters, trafficClass: TrafficClass, bytes: number): void {
+  if (trafficClass === 'data') counters.dataBytesReceived += bytes;
+  else if (trafficClass === 'bulk') counters.bulkBytesReceived += bytes;
+  else counters.controlBytesReceived += bytes;
+}
+
 const LANES_MAX = 12;
 const OPENED_BYTES = 1_024;
 const DISCARD = Buffer.allocUnsafeSlow(65_536);
-/** The counters of the endpoint. */
-const RECEIVED = { control: 'controlBytesReceived', data: 'dataBytesReceived', bulk: 'bulkBytesReceived' } as const;
 
 /** The clock is read after this many bytes. */
 const CLOCK_BYTES = 4_096;

@@ -159,7 +159,7 @@ export class StreamWriter<S extends SendingStream> {
       return -1;
     }
     if (accepted > 0) {
-      this.context.counters[SENT[stream.trafficClass]] += accepted;
+      countSent(this.context.counters, stream.trafficClass, accepted);
       this.sentBytes += accepted;
       stream.isKnown = true;
       out.consume(accepted);
@@ -212,6 +212,7 @@ export class StreamWriter<S extends SendingStream> {
 
   /** Finds the streams that the peer has stopped, also those on which nothing waits. */
   checkAllStopped(native: NativeConnection): void {
+    if (!native.mayHaveStops) return;
     for (const stream of this.streams.byId.values()) {
       if (!stream.localDone) this.checkStopped(native, stream);
       if (!this.streams.usable) return;
@@ -220,6 +221,7 @@ export class StreamWriter<S extends SendingStream> {
 
   /** Finds out whether the peer has stopped the stream. */
   checkStopped(native: NativeConnection, stream: S): void {
+    if (!native.mayHaveStops) return;
     try {
       native.streamCapacity(stream.id);
     } catch (error) {
@@ -282,8 +284,12 @@ export interface WriterContext {
   readonly scheduler: SendSchedulerFactory;
 }
 
-/** The counters of the endpoint. */
-const SENT = { control: 'controlBytesSent', data: 'dataBytesSent', bulk: 'bulkBytesSent' } as const;
+function countSent(counters: EndpointCounters, trafficClass: TrafficClass, bytes: number): void {
+  if (trafficClass === 'data') counters.dataBytesSent += bytes;
+  else if (trafficClass === 'bulk') counters.bulkBytesSent += bytes;
+  else counters.controlBytesSent += bytes;
+}
+
 const URGENCY: Readonly<Record<TrafficClass, number>> = { control: 0, data: 3, bulk: 7 };
 /** The capacity while quiche has a backlog. It is about the reserve for control, so data and bulk get hardly any. */
 const BACKLOG_CAPACITY_BYTES = 8_192;

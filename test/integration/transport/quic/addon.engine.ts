@@ -34,8 +34,8 @@ const SETTINGS: NativeSettings = {
 
 function pass(from: number, to: number): void {
   const datagram = Buffer.alloc(1_350);
-  for (let size = addon.send(from, datagram); size > 0; size = addon.send(from, datagram)) {
-    addon.recv(to, datagram.subarray(0, size));
+  for (let size = addon.send(from, datagram, 1_350); size > 0; size = addon.send(from, datagram, 1_350)) {
+    addon.recv(to, datagram.subarray(0, size), size);
   }
 }
 
@@ -59,8 +59,8 @@ function detached(): Buffer {
 
 /** The functions of a connection that take more than its handle, with valid arguments. */
 const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
-  recv: [Buffer.alloc(100)],
-  send: [Buffer.alloc(1_350)],
+  recv: [Buffer.alloc(100), 100],
+  send: [Buffer.alloc(1_350), 1_350],
   close: [0, Buffer.from('reason')],
   setSession: [Buffer.alloc(100)],
   streamSend: [0, Buffer.alloc(1), false],
@@ -138,7 +138,7 @@ describe('the addon, when it is misused,', () => {
     const session = addon.session(client) ?? expect.fail('no session');
     const next = config.connect(serverNameOf('worker'), randomBytes(20));
     addon.setSession(next, session);
-    addon.send(next, Buffer.alloc(1_350));
+    addon.send(next, Buffer.alloc(1_350), 1_350);
     for (const handle of [client, next]) expect(() => addon.setSession(handle, session)).to.throw('InvalidState');
   });
 
@@ -235,8 +235,8 @@ describe('a connection on the addon', () => {
       const native = (connection as QuicConnection).native as NativeConnection;
       const send = native.send.bind(native);
       let pauses = 0;
-      native.send = (out) => {
-        const size = send(out);
+      native.send = (out, segmentBytes) => {
+        const size = send(out, segmentBytes);
         if (native.isPaced) pauses += 1;
         return size;
       };
