@@ -7,7 +7,12 @@ import { serverNameOf } from '../../../../src/base/index.js';
 import { UdpProxy } from '../../../../src/testing/index.js';
 import { type Addon, addonFile } from '../../../../src/transport/quic/addon.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
-import type { NativeConnection, NativeSettings } from '../../../../src/transport/quic/native.js';
+import {
+  type NativeConnection,
+  type NativeSettings,
+  READABLE_NONE,
+  READABLE_UNKNOWN,
+} from '../../../../src/transport/quic/native.js';
 import { skip } from '../../../support/skip.js';
 import { RawProxy } from './raw-peer.js';
 import { closeEndpoints, connect, echo, endpoint, listenEcho, pemFor, until } from './support.js';
@@ -99,6 +104,11 @@ describe('the addon, when it is misused,', () => {
     expect(addon.streamRecv(server, 0, Buffer.alloc(100))).to.equal(2 * 5 + 1);
   });
 
+  it('rejects a segment size of 0', () => {
+    const { client } = connected();
+    for (const name of ['recv', 'send']) expect(() => call(name, client, Buffer.alloc(9), 0), name).to.throw('is 0');
+  });
+
   it('rejects detached buffers', () => {
     const { client } = connected();
     for (const name of ['recv', 'send', 'streamSend', 'streamRecv', 'dgramSend']) {
@@ -156,6 +166,30 @@ describe('the addon, when it is misused,', () => {
     expect(() => config.accept(id, undefined, randomBytes(15))).to.throw('16 bytes');
     expect(() => config.accept.call({}, id)).to.throw(Error);
     expect(() => addon.retry(id, id, id, randomBytes(2_000))).to.throw('BufferTooShort');
+  });
+});
+
+describe('the addon', () => {
+  it('cuts a buffer into datagrams, for sending and for receiving', () => {
+    const { client, server } = connected();
+    const [data, out, read] = [randomBytes(5_000), Buffer.alloc(12_000), Buffer.alloc(6_000)];
+    addon.streamSend(client, 0, data, true);
+    for (let size = addon.send(client, out, 1_200); size > 0; size = addon.send(client, out, 1_200)) {
+      for (let at = 0; at < size; ) at += addon.recv(server, out.subarray(at, size), 1_200) >>> 2;
+    }
+    expect(addon.streamRecv(server, 0, read)).to.equal(2 * data.length + 1);
+    expect(read.subarray(0, data.length).equals(data)).to.equal(true);
+  });
+
+  it('names a readable stream only if it is the only one', () => {
+    const { client, server } = connected();
+    const found = [addon.soleReadable(server)];
+    for (const id of [4, 0]) {
+      addon.streamSend(client, id, Buffer.alloc(1), false);
+      pass(client, server);
+      found.push(addon.soleReadable(server));
+    }
+    expect(found).to.deep.equal([READABLE_NONE, 4, READABLE_UNKNOWN]);
   });
 });
 

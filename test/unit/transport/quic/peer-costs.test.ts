@@ -79,6 +79,17 @@ describe('the cost of a peer’s datagrams', () => {
     expect(account.end(startMs, 0)).to.equal(false);
   });
 
+  it('allows a call the usual time for each of its datagrams', () => {
+    const isRefused = (peer: string, segmentBytes: number): boolean =>
+      Array.from({ length: 1_000 }).some(() => {
+        const account = costs.accountOf(peer);
+        const startMs = account.begin();
+        nowMs += 0.9;
+        return account.end(startMs, 13_500, segmentBytes);
+      });
+    expect([isRefused('a', 1_350), isRefused('b', 13_500)]).to.deep.equal([false, true]);
+  });
+
   it('refuses a certificate for a minute', () => {
     costs.refuse('a');
     nowMs = 59_999;

@@ -27,6 +27,23 @@ describe('JoinedDatagrams', () => {
     expect(lengths(new JoinedDatagrams(), last)).to.deep.equal([500, 500, 100]);
   });
 
+  it('ends a run at a datagram of another connection, protocol or header form', () => {
+    const similar = Buffer.concat([id.subarray(0, 19), Buffer.of((id[19] as number) ^ 1)]);
+    const foreign = short(id, 500).fill(1, 0, 1);
+    for (const [next, runBytes] of [
+      [short(id, 500), 1_500],
+      [short(id, 45), 1_045],
+      [short(id, 10), 1_000],
+      [short(similar, 500), 1_000],
+      [short(id, 500).fill(0xe1, 0, 1), 1_000],
+      [foreign, 1_000],
+    ] as const) {
+      const joined = new JoinedDatagrams();
+      const message = Buffer.concat([short(id, 500), short(id, 500), next]);
+      expect(joined.runEnd(message, 0, joined.end(message, 0))).to.equal(runBytes);
+    }
+  });
+
   it('keeps the packets of a handshake together, and cuts off those that follow', () => {
     const flight = Buffer.concat([long(id, 700), long(id, 500)]);
     const joined = new JoinedDatagrams();
