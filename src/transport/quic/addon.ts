@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { messageOf } from '../../base/index.js';
+import { thisPlatform } from './matrixai.js';
 import {
   type Engine,
   type NativeConfig,
@@ -58,7 +59,7 @@ function usesMusl(): boolean {
   try {
     return readFileSync('/proc/self/maps', 'latin1').includes('/ld-musl-');
   } catch {
-    return existsSync('/etc/alpine-release');
+    return thisPlatform().glibc === undefined; // Slower, but the permission model allows it.
   }
 }
 

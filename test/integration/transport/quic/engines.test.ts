@@ -2,10 +2,11 @@ import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { expect } from 'chai';
-import { addonFile } from '../../../../src/transport/quic/addon.js';
+import { addonFile, addonPlatform } from '../../../../src/transport/quic/addon.js';
 import type { QuicConnection } from '../../../../src/transport/quic/connection/connection.js';
 import { closeEndpoints, connect, echo, endpoint, listenEcho, openStream, pemFor, rogueCa, write } from './support.js';
 
@@ -40,6 +41,17 @@ describe('the choice of a QUIC engine', () => {
     const code = `import(${ENGINES}).then((m) => m.loadEngine()).catch((e) => console.log(e.code, e.message))`;
     const { stdout } = await promisify(execFile)(process.execPath, ['--no-addons', '--eval', code]);
     expect(stdout).to.match(/^NATIVE_UNAVAILABLE no QUIC engine loads: .*without --no-addons.*\n$/);
+  });
+
+  it('finds its platform under the permission model, whose error lets a node fall back to TCP', async () => {
+    const flag = process.allowedNodeEnvironmentFlags.has('--permission') ? '--permission' : '--experimental-permission';
+    const root = fileURLToPath(new URL('../../../../..', import.meta.url));
+    const code = `
+      import(${ENGINES}).then((m) => m.loadEngine()).catch(async ({ code }) => {
+        console.log(code, (await import(new URL('addon.js', ${ENGINES}))).addonPlatform());
+      })`;
+    const { stdout } = await promisify(execFile)(process.execPath, [flag, `--allow-fs-read=${root}`, '--eval', code]);
+    expect(stdout).to.equal(`NATIVE_UNAVAILABLE ${addonPlatform()}\n`);
   });
 });
 
