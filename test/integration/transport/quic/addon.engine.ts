@@ -208,10 +208,14 @@ describe('the binary of the addon', () => {
         const transport = ${JSON.stringify(ADDON)};
         const server = await support.endpoint('worker', 'w1', { transport });
         support.listenEcho(server);
-        const connection = await support.connect(await support.endpoint('client', 'c1', { transport }), server).open();
-        parentPort.postMessage(await support.echo(connection, server.engine));
+        const client = await support.endpoint('client', 'c1', { transport });
+        const connection = await support.connect(client, server).open();
+        const answer = await support.echo(connection, server.engine);
+        // Node.js 20 aborts if a thread is terminated while node:dgram receives. The connections stay open.
+        if (workerData !== 'ends') await Promise.all([server.socket.close(), client.socket.close()]);
+        parentPort.postMessage(answer);
         if (workerData === 'ends') return support.closeEndpoints();
-        for (;;) await support.echo(connection, 'busy');
+        for (;;) connection.native.timeout();
       });`;
     const inProcess = `
       const { Worker } = require('node:worker_threads');
