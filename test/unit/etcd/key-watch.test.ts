@@ -27,7 +27,7 @@ describe('etcd: a watch of a delete that removes 40 MB', () => {
     expect(responseTo(false)?.events).to.have.length(40);
   });
 
-  it('is told to begin again after it if it wants the previous values', () => {
+  it('is told to restart after the delete if it requests the previous values', () => {
     expect(responseTo(true)).to.include({ canceled: true, compact_revision: 42 });
   });
 });
@@ -41,7 +41,7 @@ describe('etcd: a watch', () => {
     return new KeyWatch({ store, encoder: new EventEncoder(new LeaseIds()) }, 1, request, () => undefined);
   }
 
-  it('has more to send when a key changes while earlier events wait for their turn', () => {
+  it('has more to send when a key changes while earlier events are queued', () => {
     const kv = new KvHarness();
     const watch = watchOf(kv);
     kv.apply(put('a', '1'));

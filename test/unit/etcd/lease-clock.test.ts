@@ -3,7 +3,7 @@ import { LeaseClock } from '../../../src/etcd/lease/lease-clock.js';
 import { MetadataCluster } from '../../support/metadata-cluster.js';
 
 describe('etcd: the time by which leases expire', () => {
-  it('passes at the leader and at a follower while nothing is written, with one log entry for many questions', async () => {
+  it('advances at the leader and at a follower while nothing is written, with one log entry for many queries', async () => {
     const cluster = new MetadataCluster();
     const [leader, follower] = [cluster.leader.store, cluster.follower.store];
     await cluster.run(leader.execute({ type: 'grantLease', ttlMs: 60_000, nowMs: 0 }));

@@ -14,7 +14,7 @@ import { SimulatedClock } from '../../../src/testing/index.js';
 import { settle } from '../../support/settle.js';
 import { del, KvHarness, put } from '../metadata/machine/kv-harness.js';
 
-describe('etcd: ranges that take several turns to read', () => {
+describe('etcd: ranges that take several event-loop iterations to read', () => {
   const clock = new SimulatedClock();
   const kv = new KvHarness();
   const memory = new ClientMemory(() => 0);
@@ -48,7 +48,7 @@ describe('etcd: ranges that take several turns to read', () => {
     [kept, most] = [0, 0];
   });
 
-  it('are read one after the other for each client, so that many need no more memory than one', async () => {
+  it('are read sequentially for each client, so that many need no more memory than one', async () => {
     const call = callOf('a');
     await settle(clock, range(context, request, call));
     const once = most;
@@ -68,7 +68,7 @@ describe('etcd: ranges that take several turns to read', () => {
     expect(order.indexOf('b')).to.be.lessThan(2);
   });
 
-  it('continue after more deleted keys than one turn may skip', async () => {
+  it('continue after more deleted keys than one iteration may skip', async () => {
     for (let at = 0; at < 36_000; at += 1_000) {
       kv.apply(...Array.from({ length: 1_000 }, (_, more) => put(`m${at + more}`, '')), del(prefixRange('m')));
     }
@@ -81,7 +81,7 @@ describe('etcd: ranges that take several turns to read', () => {
     }
   });
 
-  it('are given up when the client has cancelled them while they waited', async () => {
+  it('are abandoned when the client cancels them while they wait', async () => {
     const cancelling = new AbortController();
     const first = range(context, request, callOf('a'));
     const second = range(context, request, callOf('a', cancelling.signal)).catch((error: Error) => error.message);

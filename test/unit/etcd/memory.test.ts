@@ -6,7 +6,7 @@ describe('etcd: the memory of clients', () => {
   const part = Buffer.alloc(1024 * 1024);
   part.writeUInt32BE(2 * 1024 * 1024 - 5, 1);
 
-  it('has a limit for requests whose rest does not come', () => {
+  it('has a limit for incomplete requests', () => {
     const limits = { messageBytesMax: 2 * 1024 * 1024, memory: new ClientMemory(() => 0) };
     const messages: Buffer[] = [];
     const assembler = () => new MessageAssembler(limits, (message) => messages.push(message));
@@ -17,13 +17,13 @@ describe('etcd: the memory of clients', () => {
     const later = assembler();
     later.add(part);
     expect(() => assembler().add(part)).to.throw('too many requests');
-    // A whole message takes no more room here.
+    // A complete message no longer counts against this limit.
     later.add(Buffer.alloc(part.length));
     expect(messages.map(({ length }) => length)).to.deep.equal([2 * 1024 * 1024 - 5]);
     assembler().add(part);
   });
 
-  it('refuses long and compressed messages at their first bytes', () => {
+  it('rejects large and compressed messages at their first bytes', () => {
     const limits = { messageBytesMax: 10, memory: new ClientMemory(() => 0) };
     const assembler = new MessageAssembler(limits, () => undefined);
     expect(() => assembler.add(Buffer.from([0, 0, 0, 0, 11]))).to.throw('larger than max (11 vs. 10)');
@@ -31,7 +31,7 @@ describe('etcd: the memory of clients', () => {
     expect(() => other.add(Buffer.from([1, 0, 0, 0, 1]))).to.throw('compressed');
   });
 
-  it('is full when clients do not take their replies', () => {
+  it('is full when clients do not read their replies', () => {
     let waiting = 0;
     const memory = new ClientMemory(() => waiting);
     expect(memory.isFull).to.equal(false);
@@ -48,7 +48,7 @@ describe('etcd: the memory of clients', () => {
   });
 });
 
-describe('etcd: clients that take no replies', () => {
+describe('etcd: clients that do not read their replies', () => {
   let closed: string[];
 
   beforeEach(() => {
@@ -60,7 +60,7 @@ describe('etcd: clients that take no replies', () => {
     return { socket: socket as never, waitingBytes, written: socket };
   }
 
-  it('lose their connection when there is no room for others, and those that hold most first', () => {
+  it('are disconnected when others need the memory, starting with those that hold the most', () => {
     const clients = [client('little', 1_000), client('most', 3_000), client('much', 2_000)];
     const stalled = new StalledClients();
     stalled.look(clients, 4_000);
@@ -69,7 +69,7 @@ describe('etcd: clients that take no replies', () => {
     expect(closed).to.deep.equal(['most', 'much']);
   });
 
-  it('keep it while there is room, and as long as they take something', () => {
+  it('stay connected while there is capacity, and as long as they read something', () => {
     const slow = client('slow', 3_000);
     const silent = client('silent', 1_000);
     const stalled = new StalledClients();

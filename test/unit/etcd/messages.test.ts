@@ -45,7 +45,7 @@ describe('etcd: messages', () => {
     expect(compared).to.be.greaterThan(80);
   });
 
-  it('keep numbers of up to 64 bits, also below 0', () => {
+  it('keep numbers of up to 64 bits, including negative ones', () => {
     for (const revision of [0, 1, 127, 128, 2 ** 28, 2 ** 31, 2 ** 32 + 5, 2 ** 53 - 1, -1, -(2 ** 40)]) {
       const bytes = encodeMessage(messages.CompactionRequest, { revision });
       expect(decodeMessage(messages.CompactionRequest, bytes).revision).to.equal(revision);
@@ -60,7 +60,7 @@ describe('etcd: messages', () => {
     }
   });
 
-  it('skip fields that they do not know', () => {
+  it('skip unknown fields', () => {
     const bytes = Buffer.concat([
       Buffer.from([0x7a, 2, 1, 2, 0x80, 1, 5]),
       encodeMessage(messages.PutRequest, { key: 'a' }),

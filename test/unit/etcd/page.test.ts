@@ -15,13 +15,13 @@ describe('etcd: the calls of the official definitions', () => {
     .flatMap((service) => Object.values(service as ServiceDefinition).map(({ path }) => path));
   const methods = etcdMethods({} as EtcdContext, {} as Callers);
 
-  it('are served, but for one that no release of etcd has', () => {
+  it('are served, except for one that no etcd release has', () => {
     expect(paths).to.have.length.greaterThan(40);
     expect(paths.filter((path) => !(path in methods))).to.deep.equal(['/etcdserverpb.KV/RangeStream']);
     expect(Object.keys(methods).filter((path) => !paths.includes(path))).to.deep.equal([]);
   });
 
-  it('are all on the page about clients of etcd, and have their JSON form', () => {
+  it('are all on the page about etcd clients, and have a JSON form', () => {
     const page = readProjectFile('book/src/guide/etcd.md');
     const missing = paths.filter((path) => !page.includes(`\`${path.split('/').at(-1)}\``));
     expect(missing).to.deep.equal([]);

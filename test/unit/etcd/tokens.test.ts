@@ -44,7 +44,7 @@ describe('etcd: a token', () => {
     expect(director(clock, 'other').tokens.use(token)).to.equal(undefined);
   });
 
-  it('ends with the password, with the user, and when authentication is disabled, also if that is undone', async () => {
+  it('is revoked with the password, with the user, and when authentication is disabled, even if that is undone', async () => {
     const changed = new Map([['anna', { password: 'other', roles: [] }]]);
     for (const change of [{ users: changed }, { users: new Map() }, { isEnabled: false }, { enabledAt: 4 }]) {
       const { state, host, tokens } = director(new SimulatedClock());
@@ -81,7 +81,7 @@ describe('etcd: a token', () => {
 });
 
 describe('etcd: password checks', () => {
-  it('wait in limited numbers for each requester, and are dropped when it has left', async () => {
+  it('have a bounded queue for each requester, and are dropped when it disconnects', async () => {
     const passwords = new Passwords();
     const flood = Array.from({ length: 200 }, () =>
       passwords.matches('a', '', { name: 'flood', signal: AbortSignal.abort() }).catch(({ message }) => message),

@@ -85,7 +85,7 @@ describe('a gossip node', () => {
     expect(host.node.liveCount).to.equal(1);
   });
 
-  it('says why a join failed, and joins all the same once somebody is there', async () => {
+  it('reports why a join failed, and still joins once a member is there', async () => {
     const address = { host: '127.0.0.1', port: 7_000 };
     const host = world.host('worker', 'w1');
     const failure = await failureOf(world.run(host.node.join([address], { timeoutMs: 3_000 })));
@@ -96,7 +96,7 @@ describe('a gossip node', () => {
     await world.until('they have met', () => host.node.liveCount === 2);
   });
 
-  it('gives up waiting for a join when it is told to, and when it is closed', async () => {
+  it('stops waiting for a join on request, and when it is closed', async () => {
     const address = { host: '127.0.0.1', port: 7_000 };
     const [one, two] = [world.host('worker', 'w1'), world.host('worker', 'w2')];
     const abort = new AbortController();
@@ -109,7 +109,7 @@ describe('a gossip node', () => {
     expect(await world.run(closed)).to.have.property('reason', 'CLOSED');
   });
 
-  it('tells listeners of joins, crashes, returns, new tags and leaves, with wall-clock times', async () => {
+  it('notifies listeners of joins, crashes, returns, new tags and leaves, with wall-clock times', async () => {
     const [director, worker, other] = (await world.cluster(2)) as [GossipHost, GossipHost, GossipHost];
     const all: MembershipEvent[] = [];
     const failed: string[] = [];
@@ -134,7 +134,7 @@ describe('a gossip node', () => {
     for (const { atMs } of all) expect(atMs).to.be.within(Date.UTC(2026, 0, 1), world.clock.wallMs());
   });
 
-  it('goes on when a listener throws, and when one closes the node', async () => {
+  it('continues when a listener throws, and when one closes the node', async () => {
     const [director] = (await world.cluster(1)) as [GossipHost];
     const seen: string[] = [];
     director.node.onEvent(() => {
@@ -150,7 +150,7 @@ describe('a gossip node', () => {
     expect(seen).to.deep.equal(['late']);
   });
 
-  it('gives events as an async iterable, from its call on and until the node ends', async () => {
+  it('yields events as an async iterable, from the call until the node closes', async () => {
     const [director] = (await world.cluster(0)) as [GossipHost];
     const events = director.node.events();
     const worker = world.host('worker', 'w1');
@@ -168,7 +168,7 @@ describe('a gossip node', () => {
     expect(read).to.deep.equal(['joined', 'left']);
   });
 
-  it('tells an iteration that is too slow that it missed events, then ends it', async () => {
+  it('notifies a slow iterator that it missed events, then ends it', async () => {
     const director = world.host('director', 'd1');
     const slow = director.node.events({ queueMax: 2 });
     const abort = new AbortController();
@@ -199,7 +199,7 @@ describe('a gossip node', () => {
     await world.until('the dead one is found all the same', () => failed.filter((id) => id === 'w1').length === 3);
   });
 
-  it('seals under another key from one moment to the next while the cluster rotates its keys', async () => {
+  it('switches its sealing key without interruption while the cluster rotates its keys', async () => {
     const hosts = await world.cluster(3);
     const next = new Uint8Array(32).fill(9);
     const opened = () => hosts.map(({ node }) => node.counters.datagrams.opened);
@@ -248,7 +248,7 @@ describe('a gossip node', () => {
     await sender.close();
   });
 
-  it('spends a bounded time on a flood of forged datagrams, and still hears its members', async () => {
+  it('spends a bounded time on a flood of forged datagrams, and still receives from its members', async () => {
     const [director, worker] = (await world.cluster(1)) as [GossipHost, GossipHost];
     await world.clock.advance(5_000);
     const stranger = { host: '10.9.9.9', port: 9 };
@@ -276,7 +276,7 @@ describe('a gossip node', () => {
     expect(director.node.member(nodeId('x1'))).to.equal(undefined);
   });
 
-  it('tells a director or worker the id and keys of the cluster, so that one address is enough to join, and no client', async () => {
+  it('gives the cluster id and keys to directors and workers, so that one address is enough to join, but not to clients', async () => {
     const [, seed] = (await world.cluster(1)) as [GossipHost, GossipHost];
     const fetchAs = async (role: 'client' | 'worker', id: string, port = seed.address.port) => {
       const identity = testIdentity(role, id);
@@ -303,7 +303,7 @@ describe('a gossip node', () => {
     expect((await failureOf(fetchAs('worker', 'w4', 10))).message).to.contain('127.0.0.1:10');
   });
 
-  it('refuses clients, speakers for others, undecodable messages and calls after its end', async () => {
+  it('rejects clients, impersonators, undecodable messages and calls after it has closed', async () => {
     const [director] = (await world.cluster(1)) as [GossipHost];
     const request = director.node;
     const call = async (role: 'client' | 'worker', id: string, body: Uint8Array): Promise<RpcError> => {
@@ -329,7 +329,7 @@ describe('a gossip node', () => {
     expect((await call('worker', 'w9', body)).code).to.equal('UNAVAILABLE');
   });
 
-  it('lets members join a large cluster at once, beside a certificate that pushes more than its share', async () => {
+  it('lets members join a large cluster concurrently, while one certificate pushes more than its share', async () => {
     const director = world.host('director', 'd1');
     const identity = testIdentity('worker', 'w9');
     const endpoint = world.network.createEndpoint({ identity });
@@ -360,7 +360,7 @@ describe('a gossip node', () => {
     await endpoint.close();
   });
 
-  it('has one timer armed, whatever is under way', async () => {
+  it('has one timer armed, whatever is in progress', async () => {
     const alone = world.host('director', 'd1');
     await world.clock.advance(10_000);
     expect(world.clock.timersPending).to.be.at.most(1);
@@ -368,7 +368,7 @@ describe('a gossip node', () => {
     expect(world.clock.timersPending).to.equal(0);
   });
 
-  it('refuses reserved tags', async () => {
+  it('rejects reserved tags', async () => {
     expect(() => world.host('worker', 'w1', { tags: { '~role': 'director' } })).to.throw('reserved');
     const host = world.host('worker', 'w3');
     expect(() => host.node.setTags({ '~x': '1' })).to.throw('reserved');

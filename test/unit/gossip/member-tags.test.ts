@@ -10,7 +10,7 @@ async function refusal(tags: Readonly<Record<string, string>>): Promise<string> 
 }
 
 describe('the tags of a worker', () => {
-  it('are refused at its start when gossip could not carry them', async () => {
+  it('are rejected at its start when gossip could not carry them', async () => {
     const many = Object.fromEntries(Array.from({ length: 40 }, (_, at) => [`tag${at}`, 'x']));
     expect(await refusal(many)).to.match(/^OPTION_INVALID: there are 40 tags; at most 31 are allowed/);
     expect(await refusal({ '~mine': 'x' })).to.match(/^OPTION_INVALID: tag "~mine": names that begin with ~/);

@@ -38,7 +38,7 @@ for (const [where, isBlocked] of [
   ['at one member', (_a: number, b: number) => b === NODES - 1],
 ] as const) {
   describe(`gossip without UDP ${where}`, () => {
-    it('spreads news within half a second, suspects nobody, and detects a crash', async () => {
+    it('spreads updates within half a second, suspects nobody, and detects a crash', async () => {
       const { clock, hosts, failed } = await startCluster(isBlocked);
       const [last, others] = [hosts.at(-1)!, hosts.slice(0, -1)];
       let suspicions = 0;

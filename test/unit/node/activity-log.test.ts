@@ -46,7 +46,7 @@ function logWith(latencies: readonly MethodLatency[]) {
   return { clock, counters, server, log, work, report: () => decodeNodeActivity({ stats: STATS, ...log.report() }) };
 }
 
-describe('what a node remembers of its last hour', () => {
+describe('a node’s record of its last hour', () => {
   it('has the calls, latencies and load of each step', async () => {
     const { clock, counters, server, work, report } = logWith([]);
     expect(report().history.data).to.deep.equal([]);

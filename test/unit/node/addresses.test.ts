@@ -44,7 +44,7 @@ describe('the addresses of a node', () => {
     });
   }
 
-  it('warns when the name to listen on has led to loopback, except for localhost', () => {
+  it('warns when the listen name resolves to loopback, except for localhost', () => {
     const node = nodeAt('127.0.1.1:1');
     for (const listen of ['localhost:1', 'debian:1']) warnOfListen(node, parseAddress(listen));
     expect(node.warnings).to.have.lengthOf(1);
@@ -73,7 +73,7 @@ describe('the addresses of a node', () => {
     expect(node.warnings.join()).to.include('set advertise there');
   });
 
-  it('rejects an advertised bulk port that is no port, or has no fixed port behind it', () => {
+  it('rejects an advertised bulk port that is invalid, or has no fixed port behind it', () => {
     expect(() => checkBulkPorts(7402, 17_402)).to.not.throw();
     expect(() => checkBulkPorts(7402, 70_000)).to.throw('advertiseBulkPort is 70000');
     expect(() => checkBulkPorts(0, 17_402)).to.throw('needs bulkPort');

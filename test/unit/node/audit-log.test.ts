@@ -19,7 +19,7 @@ function start() {
 }
 
 describe('node: the audit log', () => {
-  it('has a line for a denied call: who, from where, what, and the missing right', () => {
+  it('logs a denied call: who, from where, what, and the missing permission', () => {
     const { entries, deny } = start();
     deny('web');
     const [{ time, fingerprint, ...rest } = {} as AuditEntry] = entries;
@@ -57,7 +57,7 @@ describe('node: the audit log', () => {
     expect(entries.at(-1)).to.include({ who: 'client:loud', what: 'other calls', times: 4_989 });
   });
 
-  it('has a line for each act with its result, but not again for those that a director passes on', async () => {
+  it('logs each action with its result, but not again when a director forwards it', async () => {
     const { entries, log } = start();
     const Keys = defineService('keys', {
       rotate: unary<{ fails: boolean; isForwarded?: boolean }, string>(),

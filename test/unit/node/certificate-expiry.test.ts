@@ -5,8 +5,8 @@ import { SimulatedClock } from '../../../src/testing/index.js';
 
 const DAY_MS = 86_400_000;
 
-describe('warnings of certificates that end', () => {
-  it('come 30, 7 and 1 days before and at the end, and again for the next certificate', async () => {
+describe('certificate expiry warnings', () => {
+  it('come 30, 7 and 1 days before and at expiry, and again for the next certificate', async () => {
     const clock = new SimulatedClock();
     let notAfterMs = clock.wallMs() + 31 * DAY_MS;
     const lines: string[] = [];

@@ -16,7 +16,7 @@ describe('the status of long packets', () => {
     );
   });
 
-  it('says why there are none', () => {
+  it('reports why there are none', () => {
     const causes = [
       [{ longPackets: 'off' }, 'transport.longPackets'],
       [{ endpoint: socket('no koffi') }, 'GSO'],

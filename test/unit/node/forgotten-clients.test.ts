@@ -4,7 +4,7 @@ import { ForgottenClients } from '../../../src/node/forgotten-clients.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
 describe('a process whose clients were not closed', () => {
-  /** How many warnings come within a minute, with these resources and this many calls in progress. */
+  /** How many warnings come within a minute, with these resources and this many in-flight calls. */
   async function warnings(active: readonly string[], inFlight = 2, count = 0): Promise<number> {
     const clock = new SimulatedClock();
     const warned: object[] = [];
@@ -15,12 +15,12 @@ describe('a process whose clients were not closed', () => {
     return warned.length;
   }
 
-  it('hears once what keeps it running when it has nothing else to do', async () => {
+  it('is warned once about what keeps it running when it has nothing else to do', async () => {
     expect(await warnings(['UDPWrap', 'UDPWrap'])).to.equal(1);
     expect(await warnings(['TTYWrap', 'UDPWrap', 'TTYWrap', 'UDPWrap'])).to.equal(1);
   });
 
-  it('hears nothing while it serves, waits or has calls in progress', async () => {
+  it('is not warned while it serves, waits or has in-flight calls', async () => {
     expect(await warnings(['UDPWrap', 'UDPWrap', 'UDPWrap']), 'another node').to.equal(0);
     expect(await warnings(['UDPWrap', 'UDPWrap', 'Timeout'])).to.equal(0);
     expect(await warnings(['UDPWrap', 'UDPWrap', 'TCPServerWrap'])).to.equal(0);
@@ -28,7 +28,7 @@ describe('a process whose clients were not closed', () => {
     expect(await warnings(['UDPWrap', 'UDPWrap'], 2, 1), 'a watch of workers').to.equal(0);
   });
 
-  it('hears nothing after it has closed them', async () => {
+  it('is not warned after it has closed them', async () => {
     const clock = new SimulatedClock();
     const warned: string[] = [];
     const logger = { ...silentLogger, warn: (_: object, message: string) => void warned.push(message) };

@@ -52,7 +52,7 @@ function reporterWith(loop?: ConstructorParameters<typeof NodeReporter>[0]['loop
 }
 
 describe('a node’s report about its calls', () => {
-  it('has the counts of each class and survives the way to the asker', async () => {
+  it('has the counts of each class and survives encoding', async () => {
     const { clock, handlerLatency, reporter } = reporterWith({ delayMs: () => ({ p50Ms: 1, p99Ms: 2, maxMs: 3 }) });
     handlerLatency.data.record(10);
     await clock.advance(1_500);
@@ -64,12 +64,12 @@ describe('a node’s report about its calls', () => {
     expect(stats.loopDelayMs).to.deep.equal({ p50Ms: 1, p99Ms: 2, maxMs: 3 });
   });
 
-  it('leaves the event loop out where nothing is known of it', () => {
+  it('omits the event loop when there is no data about it', () => {
     expect(reporterWith().reporter.report()).not.to.have.property('loopDelayMs');
     expect(reporterWith({ delayMs: () => undefined }).reporter.report()).not.to.have.property('loopDelayMs');
   });
 
-  it('tells recent handler times of the last 10 to 20 seconds to whoever asks all the time', async () => {
+  it('reports handler times of the last 10 to 20 seconds to a caller that polls continuously', async () => {
     const { clock, handlerLatency, reporter } = reporterWith();
     const recentCounts: number[] = [];
     for (let second = 0; second < 60; second += 1) {
@@ -83,7 +83,7 @@ describe('a node’s report about its calls', () => {
     expect(reporter.report().calls.data.handlerMs.count).to.equal(30);
   });
 
-  it('is refused by the asker when it is malformed', () => {
+  it('is rejected by the caller when it is malformed', () => {
     const stats = reporterWith().reporter.report();
     for (const wrong of [undefined, {}, { ...stats, inFlight: -1 }, { ...stats, calls: {} }, { ...stats, role: 'x' }]) {
       expect(() => decodeNodeStats(wrong))

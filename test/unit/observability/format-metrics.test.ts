@@ -18,7 +18,7 @@ describe('metrics', () => {
     );
   });
 
-  it('name counters in snake case with _total, and skip what is no number', () => {
+  it('name counters in snake case with _total, and skip non-numeric values', () => {
     const labels = undefined;
     expect(countersOf({ callsStarted: 3, name: 'x' })).to.deep.equal([
       { ...single('counter', 'calls_started_total', 'Count of calls started.', 3), samples: [{ labels, value: 3 }] },

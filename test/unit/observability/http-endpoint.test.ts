@@ -35,7 +35,7 @@ describe('the HTTP endpoint', () => {
     return { status: response.status, type: response.headers.get('content-type'), body: await response.text() };
   }
 
-  it('says whether the node is well, and why not', async () => {
+  it('reports whether the node is healthy, and why not', async () => {
     expect(await get('/readyz')).to.include({ status: 200, body: 'ok\n' });
     problem = 'no leader';
     expect(await get('/readyz')).to.include({ status: 503, body: 'no leader\n' });
@@ -72,7 +72,7 @@ describe('the HTTP endpoint', () => {
     expect(body.match(/^# HELP flotilla_process_\w+ Deprecated: use /gm)).to.have.length(3);
   });
 
-  it('answers beside any number of connections that say nothing, or only half a request', async () => {
+  it('responds despite any number of idle connections or partial requests', async () => {
     const [host, port] = endpoint.address.split(':');
     const open = async (text: string): Promise<Socket> => {
       const socket = connect(Number(port), host).on('error', () => undefined);
@@ -88,7 +88,7 @@ describe('the HTTP endpoint', () => {
     for (const socket of [...slow, asking]) socket.destroy();
   });
 
-  it('is read-only and knows no other path', async () => {
+  it('is read-only and serves no other path', async () => {
     expect(await get('/status', 'POST')).to.include({ status: 405 });
     expect(await get('/status', 'HEAD')).to.include({ status: 200, body: '' });
     expect(await get('/')).to.include({ status: 404 });
@@ -108,13 +108,13 @@ describe('the HTTP endpoint', () => {
       sent.end();
     });
 
-  it('answers no web page that lets a name of its own point to this machine', async () => {
+  it('rejects DNS rebinding', async () => {
     const hosts = ['127.0.0.1', 'localhost:80', '[::1]:1', 'evil.example', 'localhost.evil.example:80'];
     const statuses = await Promise.all(hosts.map((host) => statusOf(endpoint.address, '/status', { host })));
     expect(statuses).to.deep.equal([200, 200, 200, 421, 421]);
   });
 
-  it('with a token wants it for everything but its health', async () => {
+  it('with a token requires it for everything except the health check', async () => {
     const token = 'a'.repeat(20);
     const node = { status: () => 0, metrics: () => [], notReady: () => undefined };
     const common = { node, logger: silentLogger };
@@ -129,7 +129,7 @@ describe('the HTTP endpoint', () => {
     await open.close();
   });
 
-  it('beyond this machine, without a token, wants a client certificate that is not denied', async () => {
+  it('on a non-loopback address, without a token, requires a client certificate that is not denied', async () => {
     const dir = temporaryDirectory();
     await initCertificates({ dir, directors: 1, workers: 0 });
     const files = await ensureNodeCertificate({ dir, role: 'director', id: 'd1' });
@@ -149,7 +149,7 @@ describe('the HTTP endpoint', () => {
     await open.close();
   });
 
-  it('says when its port is taken', async () => {
+  it('reports that its port is in use', async () => {
     const other = createServer();
     await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve));
     const listen = `127.0.0.1:${(other.address() as AddressInfo).port}`;

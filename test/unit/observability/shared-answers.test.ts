@@ -3,7 +3,7 @@ import { SharedAnswers } from '../../../src/observability/http-endpoint.js';
 import { rejects } from '../../support/rejects.js';
 
 describe('shared answers', () => {
-  it('are made once for all who wait, and again for those who come later', async () => {
+  it('are computed once for all waiting callers, and again for later ones', async () => {
     const answers = new SharedAnswers<number>();
     let made = 0;
     const ask = (): Promise<number> => answers.get('count', () => ++made);
@@ -12,7 +12,7 @@ describe('shared answers', () => {
     expect(await ask()).to.equal(2);
   });
 
-  it('are made one after the other, also after one that could not be made', async () => {
+  it('are computed sequentially, also after a failure', async () => {
     const answers = new SharedAnswers<string>();
     let isMaking = false;
     const make = async (text: string): Promise<string> => {

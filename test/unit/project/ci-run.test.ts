@@ -174,7 +174,7 @@ describe('.ci/tool', () => {
     });
   }
 
-  it('fails when a build fails, and does not keep its remains', () => {
+  it('fails when a build fails, and removes its partial output', () => {
     expect(tool('h2spec', 'yes')).to.include({ status: 1, stdout: '' });
     expect(tool('h2spec').stderr).to.include('go build');
   });

@@ -27,7 +27,7 @@ describe('the examples of deployments', () => {
     });
   }
 
-  it('have alerts that the runbook knows', () => {
+  it('have alerts that the runbook covers', () => {
     const alerts = [...readProjectFile('examples/monitoring/alerts.yml').matchAll(/- alert: (\w+)/g)].map(
       ([, name]) => name,
     );

@@ -3,7 +3,7 @@ import { LIMITS } from '../../../src/base/index.js';
 import { decodeMessage } from '../../../src/rpc/wire/message.js';
 import { readProjectFile } from './project-root.js';
 
-/** The bytes of one value of each row of the page, and what the row's words leave to its parts. */
+/** The bytes of one value for each row of the page, and the weight that the row attributes to its parts. */
 const ROWS: Readonly<Record<string, { readonly hex: string; readonly parts: number }>> = {
   'nil, boolean, number, string, map key': { hex: 'c0', parts: 0 },
   'array, besides its values': { hex: '91c0', parts: 1 },
@@ -63,7 +63,7 @@ describe('the weights of values on the wire protocol page', () => {
     expect(isTaken(map(1_024, rest(3 + 2 * 1_024) + 1))).to.equal(false);
   });
 
-  it('has no row that is not held here', () => {
+  it('has no row that is not tested here', () => {
     expect(weights.size).to.equal(Object.keys(ROWS).length + 1);
   });
 });

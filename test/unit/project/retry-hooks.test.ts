@@ -35,7 +35,7 @@ describe('.ci/retry-hooks.cjs', () => {
   }
 
   for (const flags of [[], ['--parallel', '--jobs', '2']]) {
-    it(`tries a test with real sockets twice, and says why (${['mocha', ...flags].join(' ')})`, () => {
+    it(`tries a test with real sockets twice, and reports why (${['mocha', ...flags].join(' ')})`, () => {
       const { exitCode, stdout } = run('integration', ...flags);
       expect(exitCode).to.equal(0);
       expect(stdout).to.include('tried twice: a server answers: passed');

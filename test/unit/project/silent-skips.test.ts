@@ -6,7 +6,7 @@ import { filesBelow } from './tracked-files.js';
 
 /** A test that is left out without `skip` appears in no report, so `.ci/run` would be green although it did not run. */
 describe('a test that cannot run', () => {
-  it('says so with skip(this, reason) in every test file', () => {
+  it('uses skip(this, reason) in every test file', () => {
     const files = filesBelow(join(PROJECT_ROOT, 'test')).filter((path) => /\.(?:test|slow)\.ts$/.test(path));
     expect(files).to.include('test/unit/project/silent-skips.test.ts');
     const found = files.flatMap((path) => silentSkips(readProjectFile(path)).map((finding) => `${path}:${finding}`));

@@ -37,7 +37,7 @@ describe('the tests', () => {
     expect(marked).to.deep.equal([]);
   });
 
-  it('stand under a kind and an area: test/KIND/AREA/NAME.test.ts, or NAME.slow.ts', () => {
+  it('are filed under a kind and an area: test/KIND/AREA/NAME.test.ts, or NAME.slow.ts', () => {
     const place =
       /^test\/(?:unit|sim|fuzz|integration|process)\/[a-z0-9-]+\/(?:[a-z0-9-]+\/)*[a-z0-9.-]+\.(?:test|slow)\.ts$/;
     expect(tests.filter((path) => /\.(?:test|slow)\.ts$/.test(path) && !place.test(path))).to.deep.equal([]);

@@ -35,7 +35,7 @@ describe('etcd: the header decoder', () => {
     expect([...new HeaderDecoder().decode(encodeHeaders(headers)).fields]).to.deep.equal(headers);
   });
 
-  it('refuses malformed blocks', () => {
+  it('rejects malformed blocks', () => {
     for (const hex of ['80', 'ff', 'ffffffffffff7f', '4001', '0085ffffffffff', '3fffffff07', 'c0']) {
       expect(() => decode(new HeaderDecoder(), hex), hex).to.throw(ConnectionError);
     }

@@ -5,14 +5,14 @@ import { FLAG, FRAME, FRAME_HEAD_BYTES, frameOf, PREFACE, settingsFrame } from '
 import { encodeHeaders } from '../../../../src/etcd/http2/header-encoder.js';
 import { LongChunks, systemClock } from '../../../../src/system/index.js';
 
-/** A frame from the server: of errors the code, and the payload. */
+/** A frame from the server, with its payload and, for an error, its code. */
 export interface Answer {
   readonly type: number;
   readonly stream: number;
   readonly payload: Buffer;
 }
 
-/** A client that writes whatever frames a test wants, without a socket. */
+/** A client that writes arbitrary frames, without a socket. */
 export class RawClient {
   nowMs = 0;
   private readonly socket = new MemorySocket();
@@ -32,7 +32,7 @@ export class RawClient {
     return answersIn(Buffer.concat(this.socket.written));
   }
 
-  /** What the server finds wrong: `connection 1` or `stream 1` with the code of the error, or nothing. */
+  /** The error that the server reports: `connection 1` or `stream 1` with the error code, or nothing. */
   async errorOf(...frames: readonly Buffer[]): Promise<string | undefined> {
     for (const { type, payload } of await this.send(...frames)) {
       if (type === FRAME.goAway) return `connection ${payload.readUInt32BE(4)}`;

@@ -129,7 +129,7 @@ describe('etcd: importing a snapshot', () => {
     expect((await restore(bytes)).checksum).to.equal(checksum);
   });
 
-  it('takes a copied database with its preallocated space, and says that it has no checksum', async () => {
+  it('accepts a copied database with its preallocated space, and reports that it has no checksum', async () => {
     const { machine, etcd } = await restore(Buffer.concat([await database({ key: HISTORY }), Buffer.alloc(8_192)]));
     expect(machine.revision).to.equal(5);
     expect(etcd.notes.join()).to.contain('no checksum');
@@ -160,14 +160,14 @@ describe('etcd: importing a snapshot', () => {
     expect(await rejection(bytes)).to.contain('do not form a tree');
   });
 
-  it('says what a foreign file is', async () => {
+  it('identifies a file of another kind', async () => {
     expect(await rejection(Buffer.alloc(0))).to.contain('it is empty');
     expect(await rejection(gzipSync(await snapshot({})))).to.contain('it is compressed');
     expect(await rejection(Buffer.from('{"kvs":[]}'))).to.contain('does not begin like a backup or an etcd snapshot');
     expect(await rejection(await database({ logs: [] }, false))).to.contain('database of another program');
   });
 
-  it('names the data that is past a limit', async () => {
+  it('names the data that exceeds a limit', async () => {
     const leases = Array.from({ length: LIMITS.kvLeasesMax - LIMITS.kvClusterLeases + 1 }, (_, at) => lease(at + 1, 9));
     for (const [buckets, cause] of [
       [{ key: [put(2, '\u0000a', '')] }, 'the key "\\u0000a" begins with a zero byte'],

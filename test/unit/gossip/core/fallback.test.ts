@@ -22,7 +22,7 @@ function coreOf(self: number, others: readonly number[], options: Partial<Gossip
   });
 }
 
-/** Lets all datagrams be lost until a probe over a lane is wanted. */
+/** Drops all datagrams until a probe over a lane is requested. */
 function firstFallback(core: GossipCore): {
   readonly fallback: Fallback;
   readonly pingMs: number;
@@ -41,14 +41,14 @@ function firstFallback(core: GossipCore): {
 }
 
 describe('a probe over a lane', () => {
-  it('is wanted when those that were asked bring no ack within a quarter of the probe timeout', () => {
+  it('is requested when the indirect probes bring no ack within 25 % of the probe timeout', () => {
     const { fallback, pingMs, atMs } = firstFallback(coreOf(0, [1, 2, 3, 4, 5]));
     expect(atMs - pingMs).to.equal(625);
     expect(fallback.messages.map((each) => each.type)).to.deep.equal(['ping']);
     expect(fallback.accusedOf).to.equal(0);
   });
 
-  it('is wanted at once where there is nobody to ask, and never when it is turned off', () => {
+  it('is requested immediately when no member can probe indirectly, and never when it is disabled', () => {
     const { pingMs, atMs } = firstFallback(coreOf(0, [1]));
     expect(atMs - pingMs).to.equal(500);
     expect(() => firstFallback(coreOf(0, [1], { fallbackProbes: false }))).to.throw('no probe over a lane');
@@ -65,7 +65,7 @@ describe('a probe over a lane', () => {
     expect(core.counters.probesFailed).to.equal(0);
   });
 
-  it('tells the member what it is accused of when its answer comes late, so that it can refute', () => {
+  it('sends the member the accusation against it when its reply is late, so that it can refute it', () => {
     const core = coreOf(0, [1]);
     const { fallback, pingMs } = firstFallback(core);
     core.tick(pingMs + 1_001);
@@ -95,7 +95,7 @@ describe('a probe over a lane', () => {
     expect(core.drain().fallbacks).to.deep.equal([]);
   });
 
-  it('shows the member to one that has never met it: an exchange is wanted', () => {
+  it('introduces the member to a node that does not know it, which requests an exchange', () => {
     const core = coreOf(1, []);
     core.answerFallback({ sender: w(0), messages: [{ type: 'ping', seq: 1, target: w(1) }] }, at(0), 2_000);
     expect(core.drain().exchanges).to.deep.equal([{ to: at(0), peer: w(0), cause: 'stranger' }]);

@@ -75,7 +75,7 @@ function nextPing(core: GossipCore): { readonly out: OutgoingDatagram; readonly 
 }
 
 describe('a gossip core', () => {
-  it('answers a ping for itself with an ack to where it came from, and no ping for another (SWIM, section 3.1)', () => {
+  it('acks a ping for itself to the source address, and ignores a ping for another member (SWIM, section 3.1)', () => {
     const core = coreOf(2);
     core.step({ sender: w(1), messages: [{ type: 'ping', seq: 5, target: w(0) }] }, at(1), 1);
     expect(messagesTo(core.drain(), 1)).to.deep.equal([{ type: 'ack', seq: 5 }]);
@@ -93,7 +93,7 @@ describe('a gossip core', () => {
     expect(eventsOf(runTo(core, atMs + 1_001))).to.include(`suspected ${out.receiver}`);
   });
 
-  it('takes the ack that another one passed on, and suspects nobody', () => {
+  it('accepts an ack that another member relayed, and suspects nobody', () => {
     const core = coreOf(5);
     const { seq, atMs } = nextPing(core);
     runTo(core, atMs + 600);
@@ -101,7 +101,7 @@ describe('a gossip core', () => {
     expect(eventsOf(runTo(core, atMs + 1_001))).to.deep.equal([]);
   });
 
-  it('runs a probe for another one: ping, then its ack passed on, or a nack after 80% of the timeout (Lifeguard)', () => {
+  it('runs an indirect probe: a ping, then the relayed ack, or a nack after 80 % of the timeout (Lifeguard)', () => {
     const core = coreOf(3, { pushPullIntervalMs: Number.POSITIVE_INFINITY });
     const request = { type: 'pingRequest', seq: 77, target: w(2), address: at(2), wantsNack: true } as const;
     core.step({ sender: w(1), messages: [request] }, at(1), 10);
@@ -115,7 +115,7 @@ describe('a gossip core', () => {
     expect(messagesTo(runTo(core, 421), 1).some(isNack)).to.equal(true);
   });
 
-  it('doubts itself when nacks fail to come, and not when they all come (Lifeguard, section IV-A)', () => {
+  it('lowers its own health when nacks are missing, and not when all arrive (Lifeguard, section IV-A)', () => {
     const silent = coreOf(5);
     const first = nextPing(silent);
     runTo(silent, first.atMs + 1_001);
@@ -130,7 +130,7 @@ describe('a gossip core', () => {
     expect(core.awareness).to.equal(0);
   });
 
-  it('refutes an accusation with a higher incarnation, at once known to whom it writes (SWIM, section 4.2)', () => {
+  it('refutes an accusation with a higher incarnation, which its next messages carry (SWIM, section 4.2)', () => {
     const core = coreOf(3);
     core.step({ sender: w(1), messages: [{ type: 'suspect', id: w(0), incarnation: 4, by: w(2) }] }, at(1), 1);
     expect(core.member(w(0))).to.include({ state: 'alive', incarnation: 5 });
@@ -169,7 +169,7 @@ describe('a gossip core', () => {
     );
   });
 
-  it('never throws, never goes back in an incarnation and stays within the datagram size, whatever members say', () => {
+  it('never throws, never lowers an incarnation and stays within the datagram size, whatever members send', () => {
     const ids = fc.nat(4).map(w);
     const incarnation = fc.nat(5);
     const about = fc.oneof(
@@ -208,7 +208,7 @@ describe('a gossip core', () => {
     expect(out.messages[1]).to.deep.equal({ type: 'suspect', id: w(1), incarnation: 1, by: w(0) });
   });
 
-  it('tells a node that probes it what it holds against it', () => {
+  it('sends a node that probes it the accusation against that node', () => {
     const core = coreOf(3);
     core.step({ sender: w(2), messages: [{ type: 'dead', id: w(1), incarnation: 1, by: w(2) }] }, at(2), 1);
     runTo(core, 60_000);
@@ -216,13 +216,13 @@ describe('a gossip core', () => {
     expect(messagesTo(core.drain(), 1)).to.deep.include({ type: 'dead', id: w(1), incarnation: 1, by: w(0) });
   });
 
-  it('wants an exchange with a stranger that probes it', () => {
+  it('requests an exchange with an unknown node that probes it', () => {
     const core = coreOf(1);
     core.step({ sender: w(9), messages: [{ type: 'ping', seq: 9, target: w(0) }] }, at(9), 1);
     expect(core.drain().exchanges).to.deep.equal([{ to: at(9), peer: w(9), cause: 'stranger' }]);
   });
 
-  it('has not waited while it stood still: no probe fails and no suspicion runs out for a late tick', () => {
+  it('does not count time while it was paused: a late tick fails no probe and expires no suspicion', () => {
     const core = coreOf(3);
     core.step({ sender: w(2), messages: [{ type: 'suspect', id: w(1), incarnation: 1, by: w(2) }] }, at(2), 1);
     nextPing(core);
@@ -255,14 +255,14 @@ describe('a gossip core', () => {
     );
   });
 
-  it('exchanges nothing but digests with a node that holds the same', () => {
+  it('exchanges only digests with a node that has the same state', () => {
     const [a, b] = [coreOf(200), new GossipCore({ ...baseOf(1), known: allBut(1, 200) })];
     const reply = b.answerExchange(a.beginExchange(), 1);
     expect(reply).to.deep.include({ buckets: [], entries: [] });
     expect(a.finishExchange(reply, 2)).to.equal(undefined);
   });
 
-  it('merges both ways in one exchange, and suspects whom only the other holds for dead', () => {
+  it('merges both ways in one exchange, and suspects members that only the other node considers dead', () => {
     const [a, b] = [coreOf(3), new GossipCore({ ...baseOf(9), known: [factOf(3), factOf(4)] })];
     b.step({ sender: w(4), messages: [{ type: 'dead', id: w(3), incarnation: 1, by: w(4) }] }, at(4), 1);
     const push = a.finishExchange(b.answerExchange(a.beginExchange(), 2), 3);
@@ -280,7 +280,7 @@ describe('a gossip core', () => {
     expect(b.member(w(3))?.state, 'the same incarnation does not raise the dead').to.equal('dead');
   });
 
-  it('says that it is done with leaving once its word was sent as often as news is', () => {
+  it('finishes leaving once its leave message has been retransmitted as often as any update', () => {
     const core = coreOf(5);
     runTo(core, 100);
     core.leave(100);
@@ -291,7 +291,7 @@ describe('a gossip core', () => {
     expect(core.nextDeadlineMs(), 'there is nothing more to do').to.equal(Number.POSITIVE_INFINITY);
   });
 
-  it('is done with leaving at once when its word left with answers to probes', () => {
+  it('finishes leaving immediately when its leave message was piggybacked on replies to probes', () => {
     const core = coreOf(5);
     core.leave(1);
     for (let seq = 1; seq <= 4; seq += 1) {
@@ -300,7 +300,7 @@ describe('a gossip core', () => {
     expect(core.drain().leaveDone).to.equal(true);
   });
 
-  it('is done at once when there is nobody to tell', () => {
+  it('finishes immediately when there is nobody to notify', () => {
     const core = coreOf(0);
     core.leave(1);
     expect(core.drain().leaveDone).to.equal(true);
@@ -314,7 +314,7 @@ describe('a gossip core', () => {
     expect(core.member(w(1))).to.equal(undefined);
   });
 
-  it('keeps the address of a live member against another claim and reports it; reclaimAfterMs holds for a dead one', () => {
+  it('keeps the address of a live member against another claim and reports it; reclaimAfterMs applies to a dead one', () => {
     const core = coreOf(2, { reclaimAfterMs: 60_000 });
     const moved = { ...factOf(1, 7), address: at(50) };
     const claim = (nowMs: number) => core.step({ sender: w(2), messages: [moved] }, at(2), nowMs);
@@ -328,7 +328,7 @@ describe('a gossip core', () => {
     expect(core.member(w(1))).to.deep.include({ address: at(50), state: 'alive', incarnation: 7 });
   });
 
-  it('takes the tags of an incarnation of which a suspicion told it first', () => {
+  it('accepts the tags of an incarnation that it first learned of from a suspicion', () => {
     const core = coreOf(2);
     core.step({ sender: w(2), messages: [{ type: 'suspect', id: w(1), incarnation: 3, by: w(2) }] }, at(2), 1);
     const late = { ...factOf(1, 3), tags: { zone: 'b' } };
@@ -337,7 +337,7 @@ describe('a gossip core', () => {
     expect(eventsOf(core.drain())).to.deep.equal(['suspected w1', 'tagsUpdated w1']);
   });
 
-  it('starts the time of a suspicion anew when one of a higher incarnation shows that the first was refuted', () => {
+  it('restarts the suspicion timer when a suspicion of a higher incarnation shows that the first was refuted', () => {
     const core = coreOf(1, { probeIntervalMs: 60_000 });
     const options = testGossipOptions({ probeIntervalMs: 60_000 });
     const suspect = (incarnation: number, nowMs: number) =>
@@ -359,7 +359,7 @@ describe('a gossip core', () => {
     expect(core.counters.incarnationsRefused).to.equal(3);
   });
 
-  it('only suspects a member that is called dead at an incarnation which it has not announced', () => {
+  it('only suspects a member that is reported dead at an incarnation which it has not announced', () => {
     for (const type of ['dead', 'left'] as const) {
       const core = coreOf(3);
       const accusation = { type, id: w(1), incarnation: 9, by: w(2) };
@@ -370,7 +370,7 @@ describe('a gossip core', () => {
     }
   });
 
-  it('lets a member exceed whatever was forged in its name, a second later at most', () => {
+  it('lets a member override anything forged in its name within a second', () => {
     const highest = WALL_MS / 1_000;
     const [core, victim] = [coreOf(3), new GossipCore({ ...baseOf(1), known: allBut(1, 3) })];
     for (const incarnation of [highest, highest + 2, 0xffff_ffff]) {
@@ -383,7 +383,7 @@ describe('a gossip core', () => {
     expect(core.member(w(1))?.state).to.equal('alive');
   });
 
-  it('lets a member that restarts back in, whatever was said about it while it was away', () => {
+  it('readmits a restarted member, whatever was gossiped about it while it was down', () => {
     const core = coreOf(3);
     const forged = [factOf(1, 70_000), { type: 'dead', id: w(1), incarnation: 70_000, by: w(2) } as const];
     core.step({ sender: w(2), messages: forged }, at(2), 1);
@@ -425,7 +425,7 @@ describe('a gossip core', () => {
     expect(core.healthScore(w(5))).to.equal(undefined);
   });
 
-  it('refuses tags that are too many or too long', () => {
+  it('rejects tags that are too many or too long', () => {
     const core = coreOf(0);
     expect(() => core.setTags({ a: 'x'.repeat(600) }, 1)).to.throw(/at most 512/);
     const many = Object.fromEntries(Array.from({ length: 33 }, (_, i) => [`t${i}`, '']));

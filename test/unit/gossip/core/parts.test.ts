@@ -21,7 +21,7 @@ function factOf(index: number, incarnation = 1): Alive {
 }
 
 describe('formulas of memberlist and Lifeguard', () => {
-  it('send news mult * ceil(log10(N + 1)) times', () => {
+  it('retransmit an update mult * ceil(log10(N + 1)) times', () => {
     expect([1, 9, 10, 99, 100, 10_000].map((n) => retransmitLimit(4, n))).to.deep.equal([4, 4, 8, 8, 12, 20]);
   });
 
@@ -37,7 +37,7 @@ describe('formulas of memberlist and Lifeguard', () => {
     expect(suspicionTimeoutMs(5, 30, 0, 0)).to.equal(5);
   });
 
-  it('exchange state one interval more rarely per doubling above 32 members', () => {
+  it('add one interval between state exchanges per doubling above 32 members', () => {
     expect([2, 32, 33, 64, 65, 1_000, 10_000].map(pushPullScale)).to.deep.equal([1, 1, 2, 2, 3, 6, 10]);
   });
 });
@@ -69,7 +69,7 @@ describe('suspicions', () => {
     expect(suspicions.nextMs()).to.equal(20_000);
   });
 
-  it('last their minimum where no confirmation can come', () => {
+  it('last the minimum time when no confirmation is possible', () => {
     const suspicions = new Suspicions(options);
     suspicions.start(7, w(1), 3, 0);
     expect(suspicions.nextMs()).to.equal(4_000);
@@ -87,7 +87,7 @@ describe('the broadcast queue (SWIM, section 4.1)', () => {
     return out.map((news) => `${news.type} ${news.id}`);
   }
 
-  it('sends critical news first, and of each kind what was sent least', () => {
+  it('sends critical updates first, and within each kind the least transmitted', () => {
     const queue = new BroadcastQueue();
     queue.put(factOf(1), false);
     queue.put(suspect(2), true);
@@ -98,7 +98,7 @@ describe('the broadcast queue (SWIM, section 4.1)', () => {
     expect(take(queue, 1_000)).to.deep.equal(['suspect w2', 'suspect w3', 'alive w1']);
   });
 
-  it('sends each piece the given number of times', () => {
+  it('sends each update the given number of times', () => {
     const queue = new BroadcastQueue();
     queue.put(suspect(1), true);
     for (let i = 0; i < 3; i += 1) expect(take(queue, 1_000)).to.deep.equal(['suspect w1']);
@@ -106,7 +106,7 @@ describe('the broadcast queue (SWIM, section 4.1)', () => {
     expect(queue.size).to.equal(0);
   });
 
-  it('drops what newer news about the same member replaces, and starts over with the newer', () => {
+  it('replaces an update with a newer one about the same member, and resets the transmit count', () => {
     const queue = new BroadcastQueue();
     queue.put(suspect(1), true);
     take(queue, 1_000);
@@ -116,7 +116,7 @@ describe('the broadcast queue (SWIM, section 4.1)', () => {
     expect(queue.has(w(1))).to.equal(false);
   });
 
-  it('never puts more into a datagram than its room, or one piece twice', () => {
+  it('never exceeds the space in a datagram, or adds an update twice', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(30), fc.boolean())), fc.integer({ min: 0, max: 200 }), (puts, room) => {
         const queue = new BroadcastQueue();
@@ -131,7 +131,7 @@ describe('the broadcast queue (SWIM, section 4.1)', () => {
 });
 
 describe('the order of probes (SWIM, section 4.3)', () => {
-  it('visits every member once per round, in another order each time', () => {
+  it('visits every member once per round, in a different order each time', () => {
     const order = new ProbeOrder();
     for (let slot = 0; slot < 50; slot += 1) order.add(slot);
     const random = new Prng('rounds');
@@ -142,7 +142,7 @@ describe('the order of probes (SWIM, section 4.3)', () => {
     expect(first).to.not.deep.equal(second);
   });
 
-  it('passes over who is not eligible, and comes to an end when nobody is', () => {
+  it('skips ineligible members, and terminates when none is eligible', () => {
     const order = new ProbeOrder();
     for (let slot = 0; slot < 10; slot += 1) order.add(slot);
     const random = new Prng('eligible');
@@ -151,7 +151,7 @@ describe('the order of probes (SWIM, section 4.3)', () => {
     expect(new ProbeOrder().next(random, () => true)).to.equal(-1);
   });
 
-  it('keeps its promise while members come and go', () => {
+  it('keeps its guarantee while members join and leave', () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(20), fc.boolean())), fc.nat(), (changes, seed) => {
         const order = new ProbeOrder();
@@ -172,7 +172,7 @@ describe('the order of probes (SWIM, section 4.3)', () => {
     );
   });
 
-  it('picks different members, all alike, from few and from many', () => {
+  it('picks distinct members uniformly, from few and from many', () => {
     for (const size of [5, 100]) {
       const order = new ProbeOrder();
       for (let slot = 0; slot < size; slot += 1) order.add(slot);
@@ -213,7 +213,7 @@ describe('the member table', () => {
     expect(a.differingBuckets(b.digest)).to.deep.equal([]);
   });
 
-  it('counts the live ones, and gives slots back', () => {
+  it('counts live members, and frees slots', () => {
     const ids = new IdTable();
     const table = new MemberTable(ids);
     const slot = table.add(factOf(1));
@@ -248,7 +248,7 @@ describe('phi accrual (Hayashibara et al. 2004)', () => {
     expect(phiOf(0, 100, 10)).to.be.closeTo(0, 1e-9);
   });
 
-  it('rises for a member that answers later than it does, and only for that one', () => {
+  it('rises for a member that replies later than usual, and only for that one', () => {
     const phi = new PhiAccrual();
     for (let i = 0; i < 50; i += 1) for (const slot of [1, 2]) phi.observe(slot, 10 + (i % 3));
     expect(phi.lastPhi(1)).to.be.below(1);
@@ -261,7 +261,7 @@ describe('phi accrual (Hayashibara et al. 2004)', () => {
     expect(phi.lastPhi(1), 'what stays becomes usual').to.be.below(1);
   });
 
-  it('judges a member seen for the first time by all others', () => {
+  it('judges a new member by the statistics of all others', () => {
     const phi = new PhiAccrual();
     expect(phi.phiAfter(9, 1_000), 'nothing is known').to.equal(0);
     for (let i = 0; i < 20; i += 1) phi.observe(i, 5);
@@ -273,7 +273,7 @@ describe('phi accrual (Hayashibara et al. 2004)', () => {
 describe('the partition detector', () => {
   const limits = { partitionShare: 0.3, partitionMembersMin: 3, partitionWindowMs: 1_000 };
 
-  it('tells many losses within the window from as many over time', () => {
+  it('distinguishes many losses within the window from as many over a longer time', () => {
     const slow = new PartitionDetector(limits);
     for (let i = 0; i < 9; i += 1) expect(slow.memberLost(w(i), 9 - i, i * 2_000)).to.equal(undefined);
     const fast = new PartitionDetector(limits);
@@ -291,7 +291,7 @@ describe('the partition detector', () => {
     expect(detector.memberBack(w(3), 10)).to.equal('healed');
   });
 
-  it('is over when the rest is below half of the share', () => {
+  it('ends a partition when the remaining losses are below half of the threshold', () => {
     const detector = new PartitionDetector(limits);
     for (let i = 0; i < 4; i += 1) detector.memberLost(w(i), 10 - i, 0);
     expect(detector.isSuspected).to.equal(true);

@@ -16,7 +16,7 @@ describe('the envelopes of Connect', () => {
     expect(await read(...Array.from(bytes, (byte) => Uint8Array.of(byte)))).to.deep.equal(envelopes);
   });
 
-  it('are rejected when they are cut off', async () => {
+  it('are rejected when they are truncated', async () => {
     for (const end of [1, 5, 7]) await rejects(read(bytes.subarray(0, end)), /ends within an envelope/);
   });
 });

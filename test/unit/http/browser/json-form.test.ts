@@ -52,7 +52,7 @@ describe('the JSON form of messages', () => {
     expect(parseMessage(stringifyMessage({ $bigint: '1', b: undefined }))).to.deep.equal({ $bigint: '1' });
   });
 
-  it('keeps bytes that are more than a function takes as arguments', () => {
+  it('handles byte arrays that exceed the argument limit of a function', () => {
     const bytes = Buffer.alloc(300_001, 'abc\xff', 'latin1');
     expect(stringifyMessage(bytes)).to.equal(`{"$bytes":"${bytes.toString('base64')}"}`);
   });
@@ -75,7 +75,7 @@ describe('the JSON form of messages', () => {
     expect(() => parseMessage(`${'['.repeat(1_000)}${']'.repeat(1_000)}`)).to.throw('nested deeper than 64');
   });
 
-  it('rejects what would not arrive', () => {
+  it('rejects values that would be lost in transit', () => {
     const cycle: unknown[] = [];
     cycle.push(cycle);
     for (const value of [() => 1, Symbol('a'), new Error('a'), new Float32Array(1), new Blob([]), cycle]) {

@@ -53,7 +53,7 @@ function textOf(bytes: Uint8Array): string {
 
 const UNENCODABLE = 'unencodable';
 
-describe('metadata/client: commands of one turn', () => {
+describe('metadata/client: commands of one event-loop iteration', () => {
   it('share a call, and each gets its own reply', async () => {
     const { sent, heard } = await gathered((given) => ['a', 'b', 'c'].map((name) => given.add(name)));
     expect(sent.map(({ commands }) => commands)).to.deep.equal([['a', 'b', 'c']]);
@@ -68,7 +68,7 @@ describe('metadata/client: commands of one turn', () => {
     expect(heard).to.deep.equal(['a: 1']);
   });
 
-  it('never make a list that is too long for a lane', async () => {
+  it('never form a list that is too large for a lane', async () => {
     for (let size = 190; size < 400; size += 1) {
       const { sent } = await gathered((given) => {
         for (let put = 0; put < 256; put += 1) given.add('x'.repeat(size));
@@ -78,7 +78,7 @@ describe('metadata/client: commands of one turn', () => {
     }
   });
 
-  it('are split over several calls when they are many or long', async () => {
+  it('are split over several calls when they are many or large', async () => {
     const many = await gathered((given) => {
       for (let i = 0; i < 600; i += 1) given.add(`${i}`);
     });
@@ -117,7 +117,7 @@ describe('metadata/client: commands of one turn', () => {
     expect(heard).to.deep.equal(['a: NO_LEADER', 'b: NO_LEADER']);
   });
 
-  it('send the same bytes when they are repeated', async () => {
+  it('send the same bytes when they are retried', async () => {
     const { sent, kept } = await gathered((given) => ['a', 'b'].map((name) => given.add(name)));
     expect(kept).to.deep.equal([]);
     sent[0]?.settle.reject(RpcError.of('NO_LEADER', 'none'));
@@ -154,7 +154,7 @@ async function gathered(add: (gathering: Gathering) => void): Promise<Gathering>
   return gathering;
 }
 
-describe('metadata/client: calls of one turn', () => {
+describe('metadata/client: calls of one event-loop iteration', () => {
   it('reach the leader in order, whether or not they can share a call', async () => {
     const cluster = new MetadataCluster();
     const { metadata } = cluster.connect();
@@ -238,7 +238,7 @@ describe('metadata store: lists of requests', () => {
       expect(cluster.leader.store.machine.revision).to.equal(2);
     });
 
-    it(`are refused at a ${node} before anything is proposed, unless all are puts in a session`, async () => {
+    it(`are rejected at a ${node} before anything is proposed, unless all are puts in a session`, async () => {
       const good = stamped(put('a'), 1);
       const session = { id: 1, sequence: 2, acknowledged: 0 };
       const range = { from: 'a', to: undefined };
@@ -259,7 +259,7 @@ describe('metadata store: lists of requests', () => {
       expect(cluster.leader.store.machine.revision).to.equal(0);
     });
 
-    it(`are refused at a ${node} when they are malformed, empty or too many`, async () => {
+    it(`are rejected at a ${node} when they are malformed, empty or too many`, async () => {
       const tooMany = Array.from({ length: LIMITS.kvSessionCommandsMax + 1 }, (_, at) => stamped(put('a'), at + 1));
       for (const [list, reason] of [
         [Buffer.from('nonsense'), 'INPUT_INVALID'],

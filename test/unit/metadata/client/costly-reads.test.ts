@@ -6,7 +6,7 @@ import { MetadataCluster, type TestClient } from '../../../support/metadata-clus
 
 const KEYS = 10_000;
 
-describe('metadata: requests that cost much and are short', () => {
+describe('metadata: small but expensive requests', () => {
   let cluster: MetadataCluster;
   let client: TestClient;
   before(async () => {

@@ -51,7 +51,7 @@ describe('metadata writes', () => {
     );
   });
 
-  it('without a session report that they may have been executed, and are not repeated', async () => {
+  it('without a session report that they may have been executed, and are not retried', async () => {
     const cluster = new MetadataCluster();
     const { metadata } = cluster.connect();
     for (const [fate, reason, version] of [
@@ -67,7 +67,7 @@ describe('metadata writes', () => {
     await cluster.close();
   });
 
-  it('without a session are repeated as long as it is certain that they were not executed', async () => {
+  it('without a session are retried as long as they definitely were not executed', async () => {
     const cluster = new MetadataCluster();
     const { metadata } = cluster.connect();
     const fates: Fate[] = ['lost', 'lost'];
@@ -118,7 +118,7 @@ describe('metadata writes', () => {
     await cluster.close();
   });
 
-  it('fail if they are uncertain when the session has expired, while later ones get a new session', async () => {
+  it('fail if their outcome is unknown when the session has expired, while later ones get a new session', async () => {
     const cluster = new MetadataCluster();
     const client = cluster.connect();
     const { metadata } = client;

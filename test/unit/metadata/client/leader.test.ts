@@ -14,7 +14,7 @@ describe('metadata clients', () => {
     await cluster.close();
   });
 
-  it('repeat calls to a silent leader at the next one as soon as it is elected', async () => {
+  it('retry calls to a silent leader at the next one as soon as it is elected', async () => {
     const cluster = new MetadataCluster();
     const client = cluster.connect();
     await cluster.run(client.metadata.put('k', '1'));
@@ -74,7 +74,7 @@ describe('metadata clients', () => {
     await cluster.close();
   });
 
-  it('continue at the next leader when the present one is closing', async () => {
+  it('continue at the next leader when the current one is closing', async () => {
     const cluster = new MetadataCluster();
     const { metadata } = cluster.connect();
     await cluster.run(metadata.put('k', '1'));

@@ -31,7 +31,7 @@ describe('metadata: owners of sessions and leases', () => {
   });
   afterEach(() => cluster.close());
 
-  /** Sends a request as an attacker can, who writes the bytes himself. */
+  /** Sends a request with hand-crafted bytes, as an attacker can. */
   const send = async ({ backend }: TestClient, command: KvCommand, session?: SessionStamp): Promise<KvAnswer> => {
     const request = encodeRequest({ command, origin: 'user', session });
     const reply = await cluster.run(
@@ -49,7 +49,7 @@ describe('metadata: owners of sessions and leases', () => {
     return answer.type === 'lease' ? answer.lease : 0;
   };
 
-  it('no client can make another one’s next write vanish by using up its number', async () => {
+  it('no client can suppress another’s next write by using up its sequence number', async () => {
     const id = await grant(owner);
     const next = { id, sequence: 1, acknowledged: 0 };
     expect(await refusal(other, range(''), next)).to.equal('FORBIDDEN');
@@ -73,7 +73,7 @@ describe('metadata: owners of sessions and leases', () => {
     }
   });
 
-  it('a list of puts is refused when one of them uses another one’s session', async () => {
+  it('a list of puts is rejected when one of them uses another one’s session', async () => {
     const [good, bad] = [await grant(other), await grant(owner)];
     const stamped = (id: number): Uint8Array =>
       encodeRequest({ command: put('k', ''), origin: 'user', session: { id, sequence: 1, acknowledged: 0 } });
@@ -112,7 +112,7 @@ describe('metadata: owners of sessions and leases', () => {
   });
 });
 
-describe('metadata: leases without an owner, such as those of clients of etcd', () => {
+describe('metadata: leases without an owner, such as those of etcd clients', () => {
   const LEASE = 77;
   const access = new AccessControl();
   access.replace({
@@ -138,7 +138,7 @@ describe('metadata: leases without an owner, such as those of clients of etcd', 
   });
   afterEach(() => cluster.close());
 
-  /** The type of the answer, or the reason of the refusal. */
+  /** The type of the answer, or the reason of the rejection. */
   const answerTo = async ({ backend }: TestClient, command: KvCommand): Promise<string> => {
     const request = encodeRequest({ command, origin: 'user', session: undefined });
     const reply = new Promise<Uint8Array>((resolve, reject) =>
@@ -156,7 +156,7 @@ describe('metadata: leases without an owner, such as those of clients of etcd', 
   const listKeys = { type: 'timeToLive', lease: LEASE, withKeys: true } as const;
   const revoke = { type: 'revokeLease', lease: LEASE } as const;
 
-  it('are ended and kept alive only by who may write all their keys, and the keys listed by who may read them', async () => {
+  it('need write permission on all their keys to be revoked or kept alive, and read permission to list the keys', async () => {
     const attach = put('shop/a', '', { lease: LEASE });
     const txn = { type: 'txn', compare: [], thenOps: [], elseOps: [attach] } as const;
     for (const command of [revoke, keepAlive, listKeys, attach, txn]) {
@@ -172,7 +172,7 @@ describe('metadata: leases without an owner, such as those of clients of etcd', 
     expect(await answerTo(shop, revoke), 'no such lease').to.equal('error');
   });
 
-  it('get no keys by a list of puts from who may not write those that they have', async () => {
+  it('get no keys from a list of puts whose sender may not write their existing keys', async () => {
     const stamped = (command: KvCommand): Uint8Array =>
       encodeRequest({ command, origin: 'user', session: { id: LEASE, sequence: 1, acknowledged: 0 } });
     const list = encodeByteList([stamped(put('shop/a', '', { lease: LEASE }))]);
@@ -187,7 +187,7 @@ describe('metadata: leases without an owner, such as those of clients of etcd', 
 });
 
 describe('metadata/protocol: lease ids', () => {
-  it('name their owner, stay whole numbers, and have a next one of the same owner', () => {
+  it('encode their owner, stay integers, and have a successor with the same owner', () => {
     const random = new Prng('lease ids');
     const owners = ['a', 'b', 'thumbs'].map((id) => leaseOwner({ role: 'client', id: nodeId(id) }));
     for (const owner of [...owners, 0, 2 ** 24 - 1]) {

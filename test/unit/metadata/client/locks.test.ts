@@ -60,7 +60,7 @@ describe('metadata leases', () => {
     );
   });
 
-  it('are reported as lost at once when someone has revoked them', async () => {
+  it('are reported as lost immediately when someone has revoked them', async () => {
     const cluster = new MetadataCluster();
     const { metadata } = cluster.connect();
     const lease = await cluster.run(metadata.lease(3_000));
@@ -81,7 +81,7 @@ describe('metadata locks', () => {
   });
   afterEach(() => cluster.close());
 
-  it('have one holder at a time, in the order of the requests, with growing tokens', async () => {
+  it('have one holder at a time, in the order of the requests, with increasing tokens', async () => {
     const order: number[] = [];
     const tokens: number[] = [];
     let holders = 0;
@@ -145,7 +145,7 @@ describe('metadata locks', () => {
     expect(next.fencingToken).to.be.above(lock.fencingToken);
   });
 
-  it('are waited for until the timeout, and leave no place in the queue behind', async () => {
+  it('are awaited until the timeout, and leave no entry in the queue', async () => {
     const lock = await cluster.run(metadata.lock('job', { value: 'me' }));
     expect((await cluster.run(metadata.get(lock.key)))?.text()).to.equal('me');
     const other = cluster.connect().metadata;
@@ -164,7 +164,7 @@ describe('metadata locks', () => {
     expect(free.isHeld).to.equal(true);
   });
 
-  it('fail for a waiter whose own lease ends before its turn', async () => {
+  it('fail for a waiter whose lease expires before it gets the lock', async () => {
     await cluster.run(metadata.lock('job'));
     const other = cluster.connect();
     const waiting = other.metadata.lock('job', { ttlMs: 1_000 });
@@ -174,12 +174,12 @@ describe('metadata locks', () => {
     expect((await cluster.failure(waiting)).reason).to.equal('LOCK_LOST');
   });
 
-  it('are independent when their names differ, even if one name begins with the other', async () => {
+  it('are independent when their names differ, even if one name is a prefix of the other', async () => {
     const locks = await cluster.run(Promise.all(['a', 'a/', 'a/b', 'ab'].map((name) => metadata.lock(name))));
     expect(locks.every(({ isHeld }) => isHeld)).to.equal(true);
   });
 
-  it('never have two holders, whoever is cut off and whoever leads', async () => {
+  it('never have two holders, under any partition or leader change', async () => {
     await fc.assert(
       fc.asyncProperty(
         fc.array(

@@ -95,7 +95,7 @@ describe('metadata API', () => {
         expect((await run(metadata.txn(swap))).succeeded).to.equal(false);
       });
 
-      it('explains what is wrong with a call, before or after it was sent', async () => {
+      it('explains what is wrong with a call, before or after it is sent', async () => {
         const reasons = [
           metadata.put('', ''),
           metadata.get('\u0000mine'),
@@ -133,7 +133,7 @@ describe('metadata API', () => {
         expect(text(await run(metadata.get('k', { revision: 3 })))).to.equal('3');
       });
 
-      it('reads its own writes at once, and with eventual reads the copy of one director', async () => {
+      it('reads its own writes immediately, and with eventual reads the copy of one director', async () => {
         await run(metadata.put('k', '1'));
         for (const { group } of cluster.directors) if (group !== cluster.leader.group) group.isLagging = true;
         await run(metadata.put('k', '2'));

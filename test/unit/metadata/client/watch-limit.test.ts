@@ -4,7 +4,7 @@ import type { MetadataBackend } from '../../../../src/metadata/backend.js';
 import { MetadataWatch, singleKey } from '../../../../src/metadata/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
-describe('a watch that is refused for want of room', () => {
+describe('a watch that is rejected at capacity', () => {
   const full = RpcError.of('OVERLOADED', 'full');
 
   /** Reads a watch for a minute. `answerAt` gives the error of each attempt, or nothing for one that begins and then breaks. */
@@ -37,14 +37,14 @@ describe('a watch that is refused for want of room', () => {
     });
   }
 
-  it('counts the five seconds anew when it has got room, but could not begin', async () => {
+  it('restarts the five seconds when it got a slot but could not start', async () => {
     const leaderless = RpcError.of('NO_LEADER', 'no leader');
     const failure = await outcome((nowMs) => (nowMs >= 2_000 && nowMs < 10_000 ? leaderless : full));
     expect(failure?.error.reason).to.equal('KV_WATCH_LIMIT');
     expect(failure?.atMs).to.be.within(15_000, 19_000);
   });
 
-  it('waits without an end once it has begun', async () => {
+  it('waits indefinitely once it has started', async () => {
     expect(await outcome((nowMs) => (nowMs >= 2_000 && nowMs < 4_500 ? undefined : full))).to.equal(undefined);
   });
 });

@@ -179,12 +179,12 @@ describe('metadata watches', () => {
     expect(reader.told).to.have.length(56);
   });
 
-  it('are refused for reserved keys', async () => {
+  it('are rejected for reserved keys', async () => {
     const error = await cluster.failure(client.metadata.watch({ prefix: '\u0000registry/' }).ready());
     expect(error.reason).to.equal('KV_RESERVED');
   });
 
-  it('are refused for keys that are longer than any can be, because they would be kept', async () => {
+  it('are rejected for keys above the maximum length, because the director would store them', async () => {
     const error = await cluster.failure(client.metadata.watch({ prefix: 'a'.repeat(5_000) }).ready());
     expect(error.reason).to.equal('KV_TOO_LARGE');
   });

@@ -11,7 +11,7 @@ function byCluster(command: KvCommand): KvRequest {
   return { command, origin: 'cluster', session: undefined };
 }
 
-/** A store that believes that it holds `bytes`. */
+/** A store whose size is set to `bytes`. */
 function holding(bytes: number): KvHarness {
   const kv = new KvHarness();
   (kv.machine as unknown as { readonly state: KvState }).state.store.bytes = bytes;
@@ -19,7 +19,7 @@ function holding(bytes: number): KvHarness {
 }
 
 describe('metadata/machine: capacity', () => {
-  it('refuses users while the cluster still has room for its own records', () => {
+  it('rejects user writes while the cluster still has space for its own records', () => {
     const kv = holding(LIMITS.kvBytesMax - LIMITS.kvClusterBytes - 1);
     expect(kv.refusal(put('a', '1'))).to.equal('KV_FULL');
     const txn = (key: string): KvCommand => ({ type: 'txn', compare: [], thenOps: [put(key, '1')], elseOps: [] });
@@ -30,13 +30,13 @@ describe('metadata/machine: capacity', () => {
     expect(kv.contents()).to.deep.equal([]);
   });
 
-  it('refuses the cluster, too, when its own room is full', () => {
+  it('rejects the cluster’s writes too when its reserve is full', () => {
     const kv = holding(LIMITS.kvBytesMax - 2);
     expect(kv.refusal(byCluster(put('\u0000a', '1')))).to.equal('KV_FULL');
     kv.answer('put', byCluster(put('\u0000', '1')));
   });
 
-  it('refuses leases to users while workers can still get some', () => {
+  it('rejects user leases while workers can still get some', () => {
     const kv = new KvHarness();
     const left = LIMITS.kvLeasesMax - LIMITS.kvClusterLeases;
     for (let granted = 0; granted < left; granted += 1_000) {

@@ -168,7 +168,7 @@ describe('metadata/machine: a store under change', () => {
     );
   });
 
-  it('is equal in a member that began with a snapshot, including its size and history', async () => {
+  it('is equal in a member that started from a snapshot, including its size and history', async () => {
     await fc.assert(
       fc.asyncProperty(seeds, async (seed) => {
         const churn = new Churn(seed);

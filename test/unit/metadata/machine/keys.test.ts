@@ -85,7 +85,7 @@ describe('metadata/machine: keys', () => {
     expect(kv.contents()).to.deep.equal(['a=', 'c=']);
   });
 
-  it('ends a reply at its maximum size and says that there is more', () => {
+  it('ends a reply at its maximum size and reports that there is more', () => {
     const kv = new KvHarness();
     const value = 'x'.repeat(LIMITS.kvValueBytesMax - 100);
     kv.apply(put('a', value), put('b', value), put('c', value));
@@ -101,7 +101,7 @@ describe('metadata/machine: keys', () => {
     expect(kv.value('a')).to.equal('abc');
   });
 
-  it('refuses what exceeds the limits or is reserved, and changes nothing', () => {
+  it('rejects commands that exceed the limits or use reserved keys, and changes nothing', () => {
     const kv = new KvHarness();
     expect(kv.refusal(put('', 'x'))).to.equal('KV_INVALID');
     expect(kv.refusal(put(keyOfText('ä'.repeat(LIMITS.kvKeyBytesMax / 2 + 1)), 'x'))).to.equal('KV_TOO_LARGE');
@@ -125,7 +125,7 @@ describe('metadata/machine: keys', () => {
     ]);
   });
 
-  it('refuses a delete of more keys than one command may', () => {
+  it('rejects a delete of more keys than one command may remove', () => {
     const kv = new KvHarness();
     for (let i = 0; i <= LIMITS.kvDeletedKeysMax; i += 1) kv.apply(put(`k${i}`, ''));
     expect(kv.refusal(del(prefixRange('k')))).to.equal('KV_TOO_LARGE');

@@ -69,7 +69,7 @@ export class KvHarness {
     return reply.answer as Extract<KvAnswer, { type: T }>;
   }
 
-  /** The reason for which a command is refused. */
+  /** The reason for which a command is rejected. */
   refusal(command: KvCommand | KvRequest): string {
     return this.answer('error', command).reason;
   }
@@ -87,7 +87,7 @@ export class KvHarness {
     return this.answer('lease', { type: 'grantLease', ttlMs, nowMs }).lease;
   }
 
-  /** Another machine that began with a snapshot of this one. */
+  /** Another machine that started from a snapshot of this one. */
   async restored(): Promise<KvHarness> {
     const other = new KvHarness();
     await other.machine.restore(this.machine.snapshot());

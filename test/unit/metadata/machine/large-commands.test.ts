@@ -137,7 +137,7 @@ describe('metadata/machine: commands with very many keys', () => {
     expect(inSteps(kv, [del(ALL)], () => undefined)[0]).to.include({ deleted: 1 });
   });
 
-  it('have the same effect and answer in steps as at once', () => {
+  it('have the same effect and reply in steps as in a single pass', () => {
     fc.assert(
       fc.property(fc.array(command, { maxLength: 40 }), (commands) => {
         const [once, stepped] = [new KvState(), new KvState()];

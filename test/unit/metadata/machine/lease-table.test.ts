@@ -22,7 +22,7 @@ describe('the leases of the metadata', () => {
     expect(table.hasRoomFor(greedy)).to.equal(true);
   });
 
-  it('without an owner count together, and those of the cluster for nobody', () => {
+  it('without an owner share one quota, and those of the cluster count against none', () => {
     const table = new LeaseTable();
     while (table.hasRoomFor(undefined)) table.grant(1_000, false);
     expect(table.hasRoomFor(modest)).to.equal(true);

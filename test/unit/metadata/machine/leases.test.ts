@@ -36,7 +36,7 @@ describe('metadata/machine: leases', () => {
     expect(kv.refusal({ type: 'keepAlive', lease, nowMs: 1_900 })).to.equal('KV_LEASE_UNKNOWN');
   });
 
-  it('ignore a time that goes back', () => {
+  it('ignore a time that goes backwards', () => {
     const kv = new KvHarness();
     kv.grant(1_000, 5_000);
     const later = kv.grant(1_000, 100);
@@ -87,7 +87,7 @@ describe('metadata/machine: leases', () => {
     expect(kv.machine.keyCount).to.equal(0);
   });
 
-  it('are refused when their time to live is outside the limits', () => {
+  it('are rejected when their time to live is outside the limits', () => {
     const kv = new KvHarness();
     for (const ttlMs of [LIMITS.kvLeaseTtlMsMin - 1, LIMITS.kvLeaseTtlMsMax + 1]) {
       expect(kv.refusal({ type: 'grantLease', ttlMs, nowMs: 0 })).to.equal('KV_INVALID');
@@ -96,7 +96,7 @@ describe('metadata/machine: leases', () => {
     expect(kv.refusal({ type: 'revokeLease', lease: 1 })).to.equal('KV_LEASE_UNKNOWN');
   });
 
-  it('do not get older while there is no leader', () => {
+  it('do not age while there is no leader', () => {
     const first = new ClusterTime(0, 1_000_000.5);
     expect(first.at(1_000_250.7)).to.equal(250);
     const next = new ClusterTime(250, 17);

@@ -35,7 +35,7 @@ describe('metadata/machine: PutReader', () => {
     expect(read).to.be.above(0);
   });
 
-  it('accepts no bytes that the decoder refuses', () => {
+  it('accepts no bytes that the decoder rejects', () => {
     const reader = new PutReader();
     const command = { type: 'put', key: 'key', value: Buffer.from('value'), lease: 0, returnPrevious: false } as const;
     const session = { id: 300, sequence: 70_000, acknowledged: 69_000 };

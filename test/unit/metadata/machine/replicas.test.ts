@@ -11,7 +11,7 @@ import { asRequest, collect, del, inPieces, KvHarness, put } from './kv-harness.
 const LEASES = [1_000, 500, 2_000].map((ttlMs) => ({ type: 'grantLease', ttlMs, nowMs: 0 }) as const);
 
 describe('metadata/machine: replicas', () => {
-  it('have equal replies, hashes and snapshots, also when one began with a snapshot midway', async () => {
+  it('have equal replies, hashes and snapshots, also when one started from a snapshot midway', async () => {
     const entries = fc.array(fc.array(request, { minLength: 1, maxLength: 4 }), { maxLength: 30 });
     const level = fc.constantFrom(1, 4, 5);
     await fc.assert(
@@ -68,7 +68,7 @@ describe('metadata/machine: replicas', () => {
     );
   });
 
-  it('delete the same keys with a lease, in the same order, when they began with a snapshot', async () => {
+  it('delete the same keys with a lease, in the same order, when they started from a snapshot', async () => {
     const first = new KvHarness();
     const lease = first.grant(1_000, 0);
     first.apply(put('b', '', { lease }), put('a', '', { lease }), put('c', '', { lease }), put('c', ''));
@@ -81,7 +81,7 @@ describe('metadata/machine: replicas', () => {
     expect(second.machine.stateHash()).to.equal(first.machine.stateHash());
   });
 
-  it('free compacted history in parts, and in the same parts when they began with a snapshot', async () => {
+  it('free compacted history in parts, and in the same parts when they started from a snapshot', async () => {
     const first = new KvHarness();
     const puts = Array.from({ length: 6_000 }, (_, i) => put(`k${i % 10}`, `${i}`));
     first.apply(...puts, del('k0'));
@@ -119,7 +119,7 @@ describe('metadata/machine: replicas', () => {
     expect(seen.size).to.equal(9);
   });
 
-  it('freeze a snapshot at once: commands that are applied while it is read are not in it', async () => {
+  it('freeze a snapshot immediately: commands that are applied while it is read are not in it', async () => {
     const kv = new KvHarness();
     for (let i = 0; i < 3_000; i += 1) kv.apply(put(`k${i}`, 'x'.repeat(300)));
     const hash = kv.machine.stateHash();
@@ -141,7 +141,7 @@ describe('metadata/machine: replicas', () => {
     expect(other.stateHash()).to.equal(hash);
   });
 
-  it('refuse a snapshot with any byte changed, cut or added, and keep their state', async () => {
+  it('reject a snapshot with any byte changed, removed or added, and keep their state', async () => {
     const kv = new KvHarness();
     const lease = kv.grant(1_000, 0);
     kv.apply(put('a', '1', { lease }), put('b', '2'), del('b'));
@@ -181,7 +181,7 @@ describe('metadata/machine: replicas', () => {
     expect(decodeReply(reply!).answer).to.include({ type: 'error', reason: 'KV_TOO_LARGE' });
   });
 
-  it('refuse to encode numbers that are negative, fractional or too large', () => {
+  it('reject to encode numbers that are negative, fractional or too large', () => {
     for (const revision of [-1, 0.5, Number.NaN, 2 ** 53]) {
       const command = { type: 'compact', revision } as const;
       expect(() => encodeRequest({ command, origin: 'user', session: undefined })).to.throw(/whole number/);

@@ -32,8 +32,8 @@ describe('metadata/machine: the replies of all sessions', () => {
     const sessions = Array.from({ length: 300 }, () => kv.grant(60_000, 0));
     for (const id of sessions) kv.answer('txn', first(READ, id));
     expect(heldBytes(kv)).to.be.within(LIMITS.kvSessionsBytesMax / 2, LIMITS.kvSessionsBytesMax);
-    // The first reply is stored. Of the last command it is only known that it was executed. Short replies are always
-    // stored.
+    // The first reply is stored. For the last command, only the fact that it was executed is kept. Small replies are
+    // always stored.
     kv.answer('txn', first(READ, sessions[0] as number));
     expect(kv.refusal(first(READ, sessions.at(-1) as number))).to.equal('KV_REPLY_FORGOTTEN');
     const writer = kv.grant(60_000, 0);
@@ -42,7 +42,7 @@ describe('metadata/machine: the replies of all sessions', () => {
     kv.answer('put', first(put('a', '1'), writer));
     expect(kv.machine.revision).to.equal(revision);
 
-    // A member that began with a snapshot has the same replies, and behaves like the others.
+    // A member that started from a snapshot has the same replies, and behaves like the others.
     const other = new KvHarness();
     await other.machine.restore(kv.machine.snapshot());
     const late = kv.grant(60_000, 0);

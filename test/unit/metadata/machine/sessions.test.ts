@@ -19,7 +19,7 @@ describe('metadata/machine: sessions', () => {
     expect(kv.machine.revision).to.equal(2);
   });
 
-  it('do so within one batch, in any order, and for refused commands', () => {
+  it('do so within one batch, in any order, and for rejected commands', () => {
     const kv = new KvHarness();
     const id = kv.grant(1_000, 0);
     kv.apply(
@@ -41,7 +41,7 @@ describe('metadata/machine: sessions', () => {
     expect(kv.value('k')).to.equal('b');
   });
 
-  it('drop acknowledged replies, and then refuse the command instead of executing it again', () => {
+  it('drop acknowledged replies, and then reject the command instead of executing it again', () => {
     const kv = new KvHarness();
     const id = kv.grant(1_000, 0);
     kv.apply(stamped(id, 1, put('a', '1')), stamped(id, 2, put('a', '2'), 1));

@@ -83,7 +83,7 @@ describe('metadata/machine: snapshot records', () => {
     ]);
   });
 
-  it('are refused when no state can have them, even if the checksums are right', async () => {
+  it('are rejected when they describe an impossible state, even if the checksums are right', async () => {
     const cases: Record<string, Records> = {
       'a key without versions': new Records(1, 0, 0).key('a').key('b').change(1, 1, 'v'),
       'a key twice': new Records(2, 2, 2).key('a', 1, 'v').key('a', 2, 'v'),
@@ -107,7 +107,7 @@ describe('metadata/machine: snapshot records', () => {
     }
   });
 
-  it('without history can be verified without being loaded: what cannot be loaded is refused', async () => {
+  it('without history can be verified without being loaded: what cannot be loaded is rejected', async () => {
     const kv = new KvHarness();
     const lease = kv.grant(1_000, 1);
     const stamped = (sequence: number, command: KvCommand) =>

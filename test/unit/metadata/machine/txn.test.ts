@@ -78,7 +78,7 @@ describe('metadata/machine: transactions', () => {
     expect(kv.answer('txn', txn([], [del(prefixRange('a')), del(prefixRange(''))])).succeeded).to.equal(true);
   });
 
-  it('change nothing when one operation is refused', () => {
+  it('change nothing when one operation is rejected', () => {
     const kv = new KvHarness();
     expect(kv.refusal(txn([], [put('a', '1'), put('b', '1', { lease: 9 })]))).to.equal('KV_LEASE_UNKNOWN');
     expect(kv.refusal(txn([], [put('a', '1'), get('a', { revision: 5 })]))).to.equal('KV_REVISION_FUTURE');
@@ -88,7 +88,7 @@ describe('metadata/machine: transactions', () => {
     expect(kv.answer('txn', txn([], many.slice(1))).succeeded).to.equal(true);
   });
 
-  it('leave out the last reads when all together are too large for a reply, and say so', () => {
+  it('omit the last reads when the total is too large for a reply, and report it', () => {
     const kv = new KvHarness();
     kv.apply(put('a', 'x'.repeat(LIMITS.kvValueBytesMax)));
     const { replies } = kv.answer(

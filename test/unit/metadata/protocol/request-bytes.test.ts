@@ -51,7 +51,7 @@ describe('metadata/protocol: encoded requests', () => {
     );
   });
 
-  it('lose the cluster’s rights and nothing else', async () => {
+  it('lose the cluster’s privileges and nothing else', async () => {
     await fc.assert(
       fc.property(request(fc.oneof(timed, untimed)), (before) => {
         const bytes = encodeRequest(before);
@@ -63,7 +63,7 @@ describe('metadata/protocol: encoded requests', () => {
     );
   });
 
-  it('of puts without a lease tell their session without being decoded', async () => {
+  it('of puts without a lease expose their session without being decoded', async () => {
     const anyPut = fc.record({
       key: fc.string(),
       lease: fc.oneof(fc.constant(0), number),
@@ -80,7 +80,7 @@ describe('metadata/protocol: encoded requests', () => {
     );
   });
 
-  it('are left unchanged when they are malformed, so that the state machine refuses them', async () => {
+  it('are left unchanged when they are malformed, so that the state machine rejects them', async () => {
     await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), number, (bytes, nowMs) => {
         const changed = withTime(asUserRequest(bytes), nowMs);
@@ -120,7 +120,7 @@ function plain<T>(value: T): unknown {
 }
 
 describe('encodeRequest', () => {
-  it('refuses numbers that are negative, have a fraction or are too large', () => {
+  it('rejects numbers that are negative, have a fraction or are too large', () => {
     for (const lease of [-1, 0.5, Number.NaN, 2 ** 53]) {
       const command = { type: 'revokeLease', lease } as const;
       expect(() => encodeRequest({ command, origin: 'user', session: undefined }))
@@ -170,7 +170,7 @@ describe('metadata/protocol: watch messages', () => {
     );
   });
 
-  it('are refused with an error code when they are malformed', async () => {
+  it('are rejected with an error code when they are malformed', async () => {
     await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         try {
@@ -202,7 +202,7 @@ describe('metadata/protocol: watch messages', () => {
   });
 });
 
-describe('metadata/machine: rights', () => {
+describe('metadata/machine: permissions', () => {
   it('hide the cluster’s leases from users, also after a restore', async () => {
     const kv = new KvHarness();
     const grant: KvRequest = {
@@ -237,7 +237,7 @@ describe('metadata/machine: rights', () => {
 });
 
 describe('metadata/machine: watches of a long history', () => {
-  it('of a range return after a limited number of changes and say that there is more', () => {
+  it('of a range return after a limited number of changes and report that there is more', () => {
     expect(answersUpTo('wantee')).to.deep.equal(['0 5000', '0 10000', '1 12001']);
   });
 

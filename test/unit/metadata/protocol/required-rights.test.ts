@@ -7,8 +7,8 @@ import { contains, prefixRange } from '../../../../src/metadata/protocol/key-val
 import { rangeRight, requiredRights } from '../../../../src/metadata/protocol/required-rights.js';
 import { del, put, range } from '../machine/kv-harness.js';
 
-describe('metadata/protocol: rights for commands', () => {
-  it('name the longest prefix that all keys of a range have', () => {
+describe('metadata/protocol: required permissions of commands', () => {
+  it('name the longest common prefix of a range', () => {
     const key = fc.string({ unit: fc.constantFrom('a', 'b', 'c', '\xff'), maxLength: 6 });
     fc.assert(
       fc.property(key, key, (from, to) => {

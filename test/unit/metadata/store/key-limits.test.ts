@@ -13,7 +13,7 @@ import {
 import { logIndex } from '../../../../src/raft/core/ids.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
-describe('a limit for the keys of the metadata with a prefix', () => {
+describe('a size limit for the metadata keys under a prefix', () => {
   let clock: SimulatedClock;
   let machine: KvMachine;
   let limits: KeyLimits;
@@ -57,7 +57,7 @@ describe('a limit for the keys of the metadata with a prefix', () => {
   });
   afterEach(() => limits.close());
 
-  it('refuses what would exceed it, and nothing else', async () => {
+  it('rejects what would exceed it, and nothing else', async () => {
     apply(put('shop/a', 94), put('other', 5_000));
     await limits.set('shop/', { bytesMax: 300, keysMax: 3 });
     await clock.advance(10);
@@ -91,7 +91,7 @@ describe('a limit for the keys of the metadata with a prefix', () => {
     expect(outcome(put('c', 800)), 'when they must have been refused').to.equal('accepted');
   });
 
-  it('holds for what it shows while the keys are still being counted', async () => {
+  it('applies to the usage counted so far while the keys are still being counted', async () => {
     apply(...Array.from({ length: 1_200 }, (_, at) => put(`k${at}`, 1)));
     await limits.set('k', { keysMax: 400 });
     const seen: string[] = [];
@@ -102,7 +102,7 @@ describe('a limit for the keys of the metadata with a prefix', () => {
     expect(seen).to.deep.equal(['500 KV_FULL', '1000 KV_FULL', '1200 KV_FULL']);
   });
 
-  it('knows what the keys have after any changes, compactions and snapshots', async () => {
+  it('tracks the usage of the keys through any changes, compactions and snapshots', async () => {
     const random = new Prng('key limits');
     const any = (max: number): number => random.next() % max;
     apply(...Array.from({ length: 3_000 }, (_, at) => put(`k${at}`, any(50))));

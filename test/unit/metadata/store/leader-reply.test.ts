@@ -5,7 +5,7 @@ import { leaderReply } from '../../../../src/metadata/store/handlers.js';
 import type { LeadershipView } from '../../../../src/raft/index.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
-describe('the answer to the question who leads', () => {
+describe('the reply to a leader query', () => {
   const clock = new SimulatedClock();
   const listeners = new Listeners<[view: LeadershipView]>();
   let leader: string | undefined;
@@ -19,7 +19,7 @@ describe('the answer to the question who leads', () => {
     return (await leaderReply({ group, clock, now }, request)).leader;
   };
 
-  it('comes at once when the leader is news to the client, or the client does not wait', async () => {
+  it('is immediate when the client does not know the leader yet, or does not wait', async () => {
     lead('a:1');
     expect(await ask({ waitMs: 400, former: 'b:1' })).to.equal('a:1');
     expect(await ask({})).to.equal('a:1');
@@ -27,7 +27,7 @@ describe('the answer to the question who leads', () => {
     expect(await ask(null)).to.equal('a:1');
   });
 
-  it('comes with the next leader otherwise, or when the time is over', async () => {
+  it('otherwise comes with the next leader, or on timeout', async () => {
     lead('a:1');
     const next = ask({ waitMs: 400, former: 'a:1' });
     lead(undefined);

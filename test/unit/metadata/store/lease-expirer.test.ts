@@ -24,8 +24,8 @@ function leader(delayMs: () => number) {
   return { clock, ended };
 }
 
-describe('the end of leases', () => {
-  it('comes soon after they have expired', async () => {
+describe('lease expiry', () => {
+  it('happens soon after the deadline', async () => {
     const { clock, ended } = leader(() => 5);
     await clock.advance(20_000);
     expect(ended).to.have.length(1);

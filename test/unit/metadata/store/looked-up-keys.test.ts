@@ -58,7 +58,7 @@ describe('the keys that a command looks up', () => {
     expect(lookedUpKeys(read('here/', { limit: 1 }), machine)).to.be.below(KEYS);
   });
 
-  it('are some for an empty range, which may be full when the command is executed', () => {
+  it('are not 0 for an empty range, which may be full when the command is executed', () => {
     expect(lookedUpKeys(read('empty/'), machine)).to.equal(1_000);
   });
 

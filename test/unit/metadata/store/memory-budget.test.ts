@@ -34,7 +34,7 @@ describe('metadata: the memory of a director', () => {
     expect(machine.memory.bytes).to.be.within(8 * MiB, 9 * MiB);
     expect(await outcomeOf({ ...put(keys), key: '\u0000registry/w1' } as KvCommand, 'cluster')).to.equal('done');
 
-    // Every other key goes, so each block of memory stays in use in part.
+    // Every other key is deleted, so each memory block stays partly in use.
     for (let key = 0; key < keys; key += 2) {
       expect(
         await outcomeOf({

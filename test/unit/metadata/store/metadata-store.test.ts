@@ -56,7 +56,7 @@ describe('metadata store', () => {
     expect(leader.store.machine.clockMs).to.be.below(1_000);
   });
 
-  it('removes the cluster’s rights from a client’s request', async () => {
+  it('removes the cluster’s privileges from a client’s request', async () => {
     const request = encodeRequest({ command: put('\u0000mine'), origin: 'cluster', session: undefined });
     await cluster.run(submitted(cluster.leader.store, request));
     expect(keys()).to.deep.equal([]);
@@ -106,7 +106,7 @@ describe('metadata store', () => {
     expect(keys()).to.deep.equal([]);
   });
 
-  it('does not count the time in which the leader was suspended', async () => {
+  it('does not count the time in which the leader was paused', async () => {
     const granted = await cluster.run(cluster.leader.store.execute(grant(3_000)));
     const lease = granted.answer.type === 'lease' ? granted.answer.lease : 0;
     await cluster.run(cluster.leader.store.execute(put('k', lease)));
@@ -118,7 +118,7 @@ describe('metadata store', () => {
     expect(keys()).to.deep.equal([]);
   });
 
-  it('throws an error with the reason of a refusal', async () => {
+  it('throws an error with the reason of a rejection', async () => {
     const error = await cluster.failure(cluster.leader.store.execute(put('')));
     expect(error.reason).to.equal('KV_INVALID');
   });

@@ -26,7 +26,7 @@ describe('reads of the metadata', () => {
       return user;
     });
 
-  it('run at once while they take little time', () => {
+  it('run immediately while they take little time', () => {
     expect([read('a', 0.5), read('a', 0.5), read('b', 0.5)]).to.deep.equal(['a', 'a', 'b']);
   });
 
@@ -53,7 +53,7 @@ describe('reads of the metadata', () => {
     expect(waited).to.have.length.below(20);
   });
 
-  it('leave time for what users do right after their turn', async () => {
+  it('leave time for the work that users do right after their read', async () => {
     const order: number[] = [];
     const all = Array.from({ length: 6 }, (_, at) => turns.take('a', 4).then(() => order.push(at)));
     await Promise.resolve();
@@ -65,7 +65,7 @@ describe('reads of the metadata', () => {
     expect(order).to.deep.equal([0, 1, 2, 3, 4, 5]);
   });
 
-  it('are followed by a pause when they were long, in which others go on', async () => {
+  it('are followed by a pause when they were slow, in which others continue', async () => {
     const all = Array.from({ length: 3 }, () => read('greedy', 20));
     await clock.advance(1);
     expect(done).to.have.length(2);
@@ -88,7 +88,7 @@ describe('reads of the metadata', () => {
     expect(done.length).to.be.below(6);
   });
 
-  it('of long histories leave the rest of each turn to others', async () => {
+  it('of long histories leave the rest of each event-loop iteration to others', async () => {
     const eventLoop: (() => void)[] = [];
     clock.setTimer = (_, fire) => {
       eventLoop.push(fire);

@@ -5,7 +5,7 @@ import { SimulatedClock } from '../../../../src/testing/index.js';
 
 const MiB = 2 ** 20;
 
-describe('long replies of the metadata', () => {
+describe('large metadata replies', () => {
   let clock: SimulatedClock;
   let room: ReplyRoom;
   let entered: string[];
@@ -20,7 +20,7 @@ describe('long replies of the metadata', () => {
     errors = [];
   });
 
-  /** Asks for long replies, and returns what their reader is. */
+  /** Requests large replies, and returns their reader. */
   function ask(user: string, count: number, { bytes = 2 * MiB, requestBytes = 60, timeoutMs = 10_000 } = {}) {
     const reader = { user, unsentBytes: 0 };
     for (let i = 0; i < count; i += 1) {
@@ -46,7 +46,7 @@ describe('long replies of the metadata', () => {
     expect(entered).to.deep.equal(['app', 'stalled']);
   });
 
-  it('are made a few at a time, and leave room for other users', async () => {
+  it('are built a few at a time, and leave capacity for other users', async () => {
     ask('greedy', 1_000);
     await clock.advance(100);
     expect(entered).to.have.length(4);
@@ -60,7 +60,7 @@ describe('long replies of the metadata', () => {
     expect(entered.filter((user) => user === 'greedy')).to.have.length(18);
   });
 
-  it('wait until the client has taken those before', async () => {
+  it('wait until the client has read the earlier ones', async () => {
     const reader = ask('sleeper', 0);
     reader.unsentBytes = 5 * MiB;
     let hasEntered = false;
@@ -74,7 +74,7 @@ describe('long replies of the metadata', () => {
     expect(hasEntered).to.equal(true);
   });
 
-  it('do not wait for ever behind those that need less room', async () => {
+  it('are not starved by smaller ones', async () => {
     for (const user of ['a', 'b', 'c', 'd', 'e', 'f']) ask(user, 100, { bytes: MiB });
     await clock.advance(0);
     ask('long', 1);
@@ -85,7 +85,7 @@ describe('long replies of the metadata', () => {
     expect(entered).to.include('long');
   });
 
-  it('fail when their time is over, or when too many bytes of requests wait', async () => {
+  it('fail on timeout, or when too many bytes of requests are queued', async () => {
     ask('a', 5, { timeoutMs: 1_000 });
     await clock.advance(1_010);
     expect(errors).to.deep.equal(['DEADLINE']);

@@ -11,7 +11,7 @@ import { testRaftOptions } from '../../../support/options.js';
 /** A message without the fields that every test would repeat. */
 export type Sent = RaftMessage extends infer M ? (M extends RaftMessage ? Omit<M, 'to'> : never) : never;
 
-/** One core of a group of `size` members (ids 1 to size), with a disk that finishes when told to. */
+/** One core of a group of `size` members (ids 1 to size), with a disk that completes writes on demand. */
 export class CoreHarness {
   readonly core: RaftCore;
   readonly id = memberId(1);
@@ -37,12 +37,12 @@ export class CoreHarness {
     return effects;
   }
 
-  /** The disk finishes everything handed out. */
+  /** The disk completes all pending writes. */
   sync(): void {
     this.core.persisted(this.sequence, this.nowMs);
   }
 
-  /** Drains and syncs until there is nothing more; everything that was sent. */
+  /** Drains and syncs until nothing is left, and returns everything that was sent. */
   settle(): RaftMessage[] {
     const sent: RaftMessage[] = [];
     for (;;) {
@@ -91,7 +91,7 @@ export function ofType<T extends RaftMessage['type']>(
   return messages.filter((message): message is Extract<RaftMessage, { type: T }> => message.type === type);
 }
 
-/** Drains, and fails if there is something although the core has said that there is nothing. */
+/** Drains, and fails if there is output although the core reported none. */
 export function checkedDrain(core: RaftCore): Effects {
   const mayHaveEffects = core.mayHaveEffects();
   const effects = core.drain();

@@ -24,7 +24,7 @@ describe('raft membership changes (4.3)', () => {
     expect(isJoint(joint), 'also where no vote changes').to.equal(true);
   });
 
-  it('a node that is replaced by itself gets another id', () => {
+  it('a node that is replaced by itself gets a new id', () => {
     const changes: MemberChange[] = [
       { type: 'remove', id: memberId(3) },
       { type: 'addLearner', node: nodeId('n3') },
@@ -38,7 +38,7 @@ describe('raft membership changes (4.3)', () => {
     expect(leaveJoint(joint)).to.deep.include({ voters: [1, 3], learners: [2], learnersNext: [] });
   });
 
-  it('changes that make no sense are refused', () => {
+  it('invalid changes are rejected', () => {
     const refusal = (...changes: MemberChange[]) => enterJoint(THREE, changes, logIndex(9));
     const all = THREE.voters.map((id) => ({ type: 'remove', id }) as const);
     expect(refusal()).to.equal('CONFIG_EMPTY');
@@ -68,7 +68,7 @@ describe('raft membership changes (4.3)', () => {
 });
 
 describe('the bytes of a configuration', () => {
-  it('come back as what was written', () => {
+  it('round-trip', () => {
     const ids = fc.uniqueArray(fc.integer({ min: 1, max: 2 ** 48 }), { minLength: 1, maxLength: 9 });
     fc.assert(
       fc.property(ids, fc.array(fc.integer({ min: 1, max: 15 }), { minLength: 9, maxLength: 9 }), (given, flags) => {
@@ -87,7 +87,7 @@ describe('the bytes of a configuration', () => {
     );
   });
 
-  it('are refused when they are anything else', () => {
+  it('are rejected when they are anything else', () => {
     const good = encodeConfig(THREE);
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), fc.nat(good.length - 1), (garbage, cut) => {

@@ -13,7 +13,7 @@ describe('raft core: terms (3.3)', () => {
     expect(h.core.status()).to.include({ role: 'follower', term: 9, leader: undefined });
   });
 
-  it('a request of an older term is refused with the newer one', () => {
+  it('a request of an older term is rejected with the newer one', () => {
     const h = new CoreHarness();
     h.step(2, { type: 'heartbeat', term: term(5), commit: logIndex(0), round: 1 });
     h.settle();
@@ -24,7 +24,7 @@ describe('raft core: terms (3.3)', () => {
 });
 
 describe('raft core: elections (3.4, 3.6.1)', () => {
-  it('a follower that hears a leader does not campaign', () => {
+  it('a follower that receives messages from a leader does not campaign', () => {
     const h = new CoreHarness();
     for (let at = 0; at < 50; at += 1) {
       h.nowMs += 50;
@@ -55,7 +55,7 @@ describe('raft core: elections (3.4, 3.6.1)', () => {
     expect([ask(2), ask(3), ask(2)]).to.deep.equal([true, false, true]);
   });
 
-  it('a vote leaves only after it is durable', () => {
+  it('a vote is sent only after it is durable', () => {
     const h = new CoreHarness();
     h.step(2, { type: 'voteRequest', term: term(2), last: EQUAL, isTransfer: true });
     const effects = h.drain();
@@ -83,7 +83,7 @@ describe('raft core: elections (3.4, 3.6.1)', () => {
     expect(ofType(h.settle(), 'voteReply')[0]).to.include({ isGranted: false, term: 5 });
   });
 
-  it('the own vote counts only when it is durable', () => {
+  it('a candidate’s own vote counts only when it is durable', () => {
     const h = new CoreHarness({ size: 1 });
     h.nowMs = Math.ceil(h.core.nextDeadlineMs());
     h.core.tick(h.nowMs);
@@ -93,7 +93,7 @@ describe('raft core: elections (3.4, 3.6.1)', () => {
     expect(h.core.status().role).to.equal('leader');
   });
 
-  it('votes of strangers do not count', () => {
+  it('votes of non-members do not count', () => {
     const h = new CoreHarness();
     h.campaign();
     for (const from of [7, 8, 9]) h.step(from, { type: 'voteReply', term: term(2), isGranted: true });
@@ -107,7 +107,7 @@ describe('raft core: elections (3.4, 3.6.1)', () => {
     expect(h.core.status()).to.include({ role: 'follower', leader: 3, term: 2 });
   });
 
-  it('a refused candidate becomes a follower and tries again later', () => {
+  it('a rejected candidate becomes a follower and retries later', () => {
     const h = new CoreHarness();
     h.campaign();
     h.step(2, { type: 'voteReply', term: term(2), isGranted: false });
@@ -146,7 +146,7 @@ describe('raft core: elections (3.4, 3.6.1)', () => {
 });
 
 describe('raft core: log replication (3.5)', () => {
-  it('an append that does not fit is refused with a hint, and changes nothing', () => {
+  it('an append that does not match the log is rejected with a hint, and changes nothing', () => {
     const h = new CoreHarness();
     const previous = position(8, 2);
     h.step(2, { type: 'appendRequest', term: term(2), previous, entries: [entry(9, 2)], commit: logIndex(9) });
@@ -173,7 +173,7 @@ describe('raft core: log replication (3.5)', () => {
     expect(h.core.status().commit).to.equal(4);
   });
 
-  it('an acknowledgement leaves only after the entries are durable', () => {
+  it('an acknowledgement is sent only after the entries are durable', () => {
     const h = new CoreHarness();
     const entries = [entry(4, 2)];
     h.step(2, { type: 'appendRequest', term: term(2), previous: EQUAL, entries, commit: logIndex(3) });
@@ -185,7 +185,7 @@ describe('raft core: log replication (3.5)', () => {
     });
   });
 
-  it('an acknowledgement of entries whose write is under way waits for that write', () => {
+  it('an acknowledgement of entries whose write is in progress waits for that write', () => {
     const h = new CoreHarness();
     const entries = [entry(4, 2)];
     h.step(2, { type: 'appendRequest', term: term(2), previous: EQUAL, entries, commit: logIndex(3) });
@@ -210,7 +210,7 @@ describe('raft core: log replication (3.5)', () => {
     expect(h.core.status().commit).to.equal(4);
   });
 
-  it('a committed entry is never replaced: the member says that its log differs, and acknowledges nothing', () => {
+  it('a committed entry is never replaced: the member reports that its log differs, and acknowledges nothing', () => {
     const h = new CoreHarness();
     h.step(2, {
       type: 'appendRequest',
@@ -228,7 +228,7 @@ describe('raft core: log replication (3.5)', () => {
     expect(h.core.snapshotMeta(logIndex(5))?.term).to.equal(2);
   });
 
-  it('an append with a gap or with terms out of order is dropped and told', () => {
+  it('an append with a gap or with terms out of order is dropped and reported', () => {
     const h = new CoreHarness();
     const send = (...entries: ReturnType<typeof entry>[]) => {
       h.step(2, { type: 'appendRequest', term: term(5), previous: EQUAL, entries, commit: logIndex(3) });
@@ -253,7 +253,7 @@ describe('raft core: log replication (3.5)', () => {
 });
 
 describe('raft core: limits', () => {
-  it('a proposal beyond the uncommitted bytes is refused, and taken again after commits', () => {
+  it('a proposal above the limit of uncommitted bytes is rejected, and accepted again after commits', () => {
     const h = new CoreHarness({ options: { uncommittedBytesMax: 10 } });
     h.lead();
     expect(h.core.propose([new Uint8Array(100)], h.nowMs).isAccepted, 'an empty tail takes any size').to.equal(true);
@@ -266,7 +266,7 @@ describe('raft core: limits', () => {
     expect(h.core.propose([new Uint8Array(1)], h.nowMs).isAccepted).to.equal(true);
   });
 
-  it('entries are handed out to be applied in portions, and go on when those are applied', () => {
+  it('entries are handed out in batches, and the next batch follows when one is applied', () => {
     const h = new CoreHarness({ options: { applyBytesMax: 4 } });
     const entries = [entry(4, 2, 'abc'), entry(5, 2, 'def'), entry(6, 2, 'ghi')];
     h.step(2, { type: 'appendRequest', term: term(2), previous: EQUAL, entries, commit: logIndex(6) });
@@ -279,7 +279,7 @@ describe('raft core: limits', () => {
     expect(h.drain().apply.entries.map((applied) => applied.index)).to.deep.equal([6]);
   });
 
-  it('reads beyond the limit are refused', () => {
+  it('reads beyond the limit are rejected', () => {
     const h = new CoreHarness({ options: { readsPendingMax: 2 } });
     h.lead();
     for (let at = 0; at < 3; at += 1) h.core.readIndex('linearizable', h.nowMs);

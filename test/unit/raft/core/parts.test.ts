@@ -25,7 +25,7 @@ describe('raft quorums', () => {
     expect(quorumValue({ voters: ids(1, 2), outgoing: ids(3, 4, 5) }, of({ 1: 9, 2: 9, 3: 4, 4: 2 }))).to.equal(2);
   });
 
-  it('what is reached is held by a majority of each half, and nothing more is', () => {
+  it('the quorum value is the highest that a majority of each half has reached', () => {
     const half = fc.uniqueArray(fc.integer({ min: 1, max: 9 }), { minLength: 1, maxLength: 7 });
     fc.assert(
       fc.property(half, half, fc.array(fc.nat(9), { minLength: 10, maxLength: 10 }), (voters, outgoing, values) => {
@@ -87,10 +87,10 @@ describe('the raft log', () => {
   });
 });
 
-describe('raft writes under way', () => {
+describe('in-flight raft writes', () => {
   const state = (at: number) => ({ term: term(at), vote: undefined, commit: logIndex(0) });
 
-  it('a truncation takes away what the writes before it count for', () => {
+  it('a truncation discounts the writes before it', () => {
     const writes = new Persistence(logIndex(1), state(1));
     writes.issue([entry(1, 1), entry(2, 1), entry(3, 1)], state(1), 0);
     writes.truncated(logIndex(2));
@@ -108,7 +108,7 @@ describe('raft writes under way', () => {
 });
 
 describe('raft progress', () => {
-  it('a window of lost appends is found out by the answer to a later heartbeat', () => {
+  it('a window of lost appends is detected from the reply to a later heartbeat', () => {
     const progress = new Progress(logIndex(0), 0, testRaftOptions({ inFlightEntriesMax: 2 }));
     progress.accepted(logIndex(0));
     progress.becomeReplicate();
@@ -133,7 +133,7 @@ describe('raft progress', () => {
     expect(progress.isPingDue, 'the second entry may be lost').to.equal(true);
   });
 
-  it('a refusal of what is acknowledged already is out of date', () => {
+  it('a rejection of entries that are already acknowledged is stale', () => {
     const progress = new Progress(logIndex(4), 0, testRaftOptions());
     progress.accepted(logIndex(4));
     progress.becomeReplicate();

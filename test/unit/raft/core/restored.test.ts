@@ -22,7 +22,7 @@ describe('what a member finds on its disk', () => {
     expect(found).to.deep.equal({ ...joining(), base: 0 });
   });
 
-  it('is refused when the log goes on from a newer snapshot than the newest good one (with entries or without)', () => {
+  it('is rejected when the log continues from a newer snapshot than the newest good one (with entries or without)', () => {
     for (const entries of [[], [entry(9, 3)]]) {
       for (const snapshot of [undefined, snapshotAt(5)]) {
         expect(() => restored(stored(8, ...entries), snapshot))
@@ -33,7 +33,7 @@ describe('what a member finds on its disk', () => {
     expect(restored(stored(8, entry(9, 3)), snapshotAt(8)).entries.length).to.equal(1);
   });
 
-  it('is no snapshot of nothing: a node that joins takes none before it has a configuration', () => {
+  it('has no empty snapshot: a joining node takes none before it has a configuration', () => {
     const member = new CoreHarness({ restored: joining() });
     expect(member.core.snapshotMeta(logIndex(0))).to.equal(undefined);
     const founder = new CoreHarness();
@@ -41,7 +41,7 @@ describe('what a member finds on its disk', () => {
   });
 
   /** A crash came between storing a received snapshot and replacing the log by it. */
-  it('says to the log store that a snapshot replaces a shorter log, an empty one too', () => {
+  it('tells the log store that a snapshot replaces a shorter log, even an empty one', () => {
     for (const entries of [[], [entry(3, 2), entry(4, 2)]]) {
       const member = new CoreHarness({ restored: restored(stored(2, ...entries), snapshotAt(8)) });
       expect(member.drain().persist?.snapshot?.index).to.equal(8);

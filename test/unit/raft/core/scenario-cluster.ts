@@ -14,7 +14,7 @@ interface Envelope {
 }
 
 /**
- * The commands of scenario files. Members are named by id, time moves only by commands, and messages lie in one pool
+ * The commands of scenario files. Members are named by id, time moves only by commands, and messages wait in one pool
  * until they are delivered. The commands are described in `test/scenarios/raft/README.md`.
  */
 export class ScenarioCluster {
@@ -29,7 +29,7 @@ export class ScenarioCluster {
   private lines: string[] = [];
   private isTalking = true;
 
-  /** Carries out one line and returns what there was to see. */
+  /** Runs one line and returns its output. */
   run(line: string): string[] {
     const [command = '', ...args] = line.split(/\s+/);
     this.lines = [];

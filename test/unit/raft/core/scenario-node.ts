@@ -29,7 +29,7 @@ export class ScenarioNode {
   private waiting: { readonly sequence: number; readonly messages: readonly MessageAfterPersist[] }[] = [];
   private durableSequence = 0;
   private lives = 0;
-  /** Reads of this life by name; they go on counting over restarts. */
+  /** Reads since the last start, by name; the names continue across restarts. */
   private readonly reads = new Map<ReadId, string>();
   private readCount = 0;
 
@@ -65,7 +65,7 @@ export class ScenarioNode {
     this.pump(nowMs);
   }
 
-  /** Carries out what the core asks for until it asks for nothing more. */
+  /** Performs the core's requests until there are none left. */
   pump(nowMs: number): void {
     for (;;) {
       const effects = checkedDrain(this.core);
@@ -103,7 +103,7 @@ export class ScenarioNode {
     return meta;
   }
 
-  /** Drops what the disk need not hold any more. */
+  /** Compacts the log on disk. */
   compact(): void {
     const to = this.core.compact(this.snapshot?.index ?? this.core.status().applied);
     this.entries = this.entries.filter((entry) => entry.index > to);

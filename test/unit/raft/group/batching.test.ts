@@ -6,7 +6,7 @@ import { bytes, endOf, GroupCluster, type GroupNode } from '../../../support/gro
 import type { ListMachine } from '../../../support/list-machine.js';
 
 describe('raft/group: batches', () => {
-  it('the payload of an entry gives back the commands it was made of, alone or listed', () => {
+  it('the payload of an entry decodes to its commands, single or listed', () => {
     const command = fc.uint8Array({ maxLength: 50 });
     fc.assert(
       fc.property(fc.array(fc.oneof(command, fc.array(command, { maxLength: 5 })), { maxLength: 20 }), (commands) => {
@@ -28,10 +28,10 @@ describe('raft/group: batches', () => {
     const { cluster, leader } = await quiet();
     const startMs = cluster.clock.nowMs();
     await cluster.run(leader.group.propose(bytes('a')));
-    expect(cluster.clock.nowMs() - startMs).to.equal(2); // there and back
+    expect(cluster.clock.nowMs() - startMs).to.equal(2); // one round trip
   });
 
-  it('commands of one turn share an entry, and those of the time it is in flight the next one', async () => {
+  it('commands of one event-loop iteration share an entry, and those that arrive while it is in flight share the next', async () => {
     const { cluster, leader } = await quiet({ batch: { timeThresholdMs: 1_000 } });
     const proposed = [leader.group.propose(bytes('a')), leader.group.propose(bytes('b'))];
     await cluster.clock.advance(0.1);
@@ -59,7 +59,7 @@ describe('raft/group: batches', () => {
     await cluster.run(Promise.all(proposed));
   });
 
-  it('an entry has at most the commands and bytes that it may have', async () => {
+  it('an entry stays within its limits on commands and bytes', async () => {
     const { cluster, leader } = await quiet({ batch: { commandsMax: 4, bytesMax: 100 } });
     const many = Array.from({ length: 10 }, () => leader.group.propose(bytes('x')));
     await cluster.run(Promise.all(many));
@@ -89,7 +89,7 @@ describe('raft/group: batches', () => {
     expect(leader.group.counters.commands).to.equal(11);
   });
 
-  it('a list is refused that does not hold as many commands as it is said to', async () => {
+  it('a list that does not contain the declared number of commands is rejected', async () => {
     const { leader } = await quiet();
     const list = encodeByteList([bytes('a'), bytes('b')]);
     for (const [given, count] of [
@@ -105,7 +105,7 @@ describe('raft/group: batches', () => {
     }
   });
 
-  it('a list whose time is over before it is proposed is refused whole', async () => {
+  it('a list that times out before it is proposed is rejected as a whole', async () => {
     const { cluster, leader } = await quiet({
       raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 },
       batch: { timeThresholdMs: 0 },
@@ -137,7 +137,7 @@ describe('raft/group: batches', () => {
     expect(leader.machine.items).to.deep.equal(['a', 'urgent', 'normal']);
   });
 
-  it('commands of low priority have small entries of their own, one at a time, and delay no others', async () => {
+  it('low-priority commands have their own small entries, one at a time, and delay no others', async () => {
     const { cluster, leader } = await quiet({ batch: { commandsMax: 4, timeThresholdMs: 0 } });
     const low = Array.from({ length: 10 }, () => leader.group.propose(bytes('low'), { priority: 'low' }));
     await cluster.clock.advance(0.1);
@@ -165,7 +165,7 @@ describe('raft/group: batches', () => {
     expect(await importMs()).to.be.closeTo(1.9 * aloneMs, 0.1 * aloneMs);
   });
 
-  it('commands of low priority go on after a change of the leader', async () => {
+  it('low-priority commands continue after a leader change', async () => {
     const { cluster, leader } = await quiet({ batch: { commandsMax: 1 } });
     const low = Array.from({ length: 5 }, (_, at) => leader.group.propose(bytes(`${at}`), { priority: 'low' }));
     await cluster.clock.advance(0.1);
@@ -176,7 +176,7 @@ describe('raft/group: batches', () => {
     expect(await cluster.run(endOf(leader.group.propose(bytes('later'), { priority: 'low' })))).to.match(/^\d+$/);
   });
 
-  it('without batching, each command has an entry of its own, and none waits for others', async () => {
+  it('without batching, each command has its own entry, and none waits for others', async () => {
     const { cluster, leader } = await quiet({ batch: { enabled: false, timeThresholdMs: 1_000 } });
     const startMs = cluster.clock.nowMs();
     await cluster.run(Promise.all(Array.from({ length: 200 }, () => leader.group.propose(bytes('x')))));
@@ -197,7 +197,7 @@ describe('raft/group: batches', () => {
     expect(durations.batchCommands.percentile(50) * 1_000).to.be.closeTo(1, 0.5);
   });
 
-  it('more bytes than may wait are refused with PROPOSALS_FULL; the others go on', async () => {
+  it('commands above the limit of queued bytes are rejected with PROPOSALS_FULL; the others continue', async () => {
     const { cluster, leader } = await quiet({ queueBytesMax: 1_000 });
     const ends = Array.from({ length: 10 }, (_, at) => endOf(leader.group.propose(bytes(`${at}`))));
     const heard = await cluster.run(Promise.all(ends));
@@ -207,7 +207,7 @@ describe('raft/group: batches', () => {
     expect(await cluster.run(endOf(leader.group.propose(bytes('again'))))).to.equal('8');
   });
 
-  it('while too much is uncommitted commands wait, and are refused only at their deadline', async () => {
+  it('while too much is uncommitted commands wait, and are rejected only at their deadline', async () => {
     const { cluster, leader } = await quiet({
       raft: { uncommittedBytesMax: 200, electionTimeoutMs: 1_000 },
       batch: { timeThresholdMs: 0 },
@@ -226,7 +226,7 @@ describe('raft/group: batches', () => {
     expect(leader.machine.items.map((item) => item[0])).to.deep.equal(['a', 'c']);
   });
 
-  it('the bytes of a command may be used again when its entry is made: what all members apply is the same', async () => {
+  it('the buffer of a command may be reused once its entry is built: all members apply the same bytes', async () => {
     const { cluster, leader } = await quiet();
     const command = Buffer.from('good');
     const proposed = leader.group.propose(command);
@@ -237,7 +237,7 @@ describe('raft/group: batches', () => {
     for (const { machine } of cluster.nodes) expect(machine.items).to.deep.equal(['good']);
   });
 
-  it('a long run of entries is applied in slices, between which the event loop turns', async () => {
+  it('a long run of entries is applied in slices, yielding to the event loop between them', async () => {
     const { cluster, leader } = await quiet({ batch: { commandsMax: 1 }, applySliceMs: 5 });
     const now = cluster.clock.nowMs.bind(cluster.clock);
     let spentMs = 0;

@@ -5,17 +5,17 @@ import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, endOf, GroupCluster } from '../../../support/group-cluster.js';
 import type { GivenGroupOptions } from '../../../support/options.js';
 
-/** Commands that have certainly not been executed; their callers may repeat them. */
+/** Commands that definitely were not executed; their callers may retry them. */
 const NOT_EXECUTED = ['NO_LEADER', 'NOT_LEADER', 'PROPOSAL_LOST', 'PROPOSALS_FULL', 'CLOSED'];
 
 describe('raft/group: under faults', () => {
-  it('what a caller is told of a command is true, and all members end up equal', async () => {
+  it('the outcome reported for a command is true, and all members converge', async () => {
     const seeds = fc.integer({ min: 0, max: 2 ** 31 });
     await fc.assert(fc.asyncProperty(seeds, answersAreTrue), { numRuns: 12 });
   });
 });
 
-/** Crashes, cuts, transfers and snapshots at random while commands go on; then heals and compares. */
+/** Random crashes, partitions, transfers and snapshots while commands run; then heals and compares. */
 async function answersAreTrue(seed: number): Promise<void> {
   const random = new Prng(seed);
   const stores = new DiskStores();

@@ -7,7 +7,7 @@ import { DiskStores } from '../../../support/disk-stores.js';
 import { GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
 
 describe('raft/group: full disks', () => {
-  it('a leader whose disk is full hands over to a director with room, and no command is refused', async () => {
+  it('a leader whose disk is full hands over to a director with free space, and no command is rejected', async () => {
     const { cluster, fill, lines } = await onDisks();
     const full = await cluster.leader();
     fill(full);
@@ -26,7 +26,7 @@ describe('raft/group: full disks', () => {
     expect((await cluster.leader()).node, 'nobody hands back').to.equal(leader.node);
   });
 
-  it('when no other disk has room the leader stays, says which disks are full, and goes on when there is room', async () => {
+  it('when no other disk has space, the leader stays, reports which disks are full, and resumes when space is freed', async () => {
     const { cluster, stores, fill } = await onDisks();
     const leader = await cluster.leader();
     for (const one of cluster.nodes) fill(one);
@@ -43,7 +43,7 @@ describe('raft/group: full disks', () => {
     expect(await cluster.run(refusalOf(leader.group.propose(put('after', 2_000))))).to.equal('none');
   });
 
-  it('a leader with room refuses commands when most other disks are full, instead of using up their reserve', async () => {
+  it('a leader with free space rejects commands when most other disks are full, instead of using up their reserve', async () => {
     const { cluster, fill } = await onDisks();
     const leader = await cluster.leader();
     for (const one of cluster.others(leader)) fill(one);
@@ -63,7 +63,7 @@ describe('raft/group: full disks', () => {
       await cluster.run(leader.group.propose(request({ type: 'delete', range, returnPrevious: false })));
     }
     await cluster.run(leader.group.propose(request({ type: 'compact', revision: leader.machine.revision })));
-    // There is room for the next segment a moment before all old ones are gone.
+    // There is space for the next segment a moment before all old ones are gone.
     const isEmptied = () => cluster.nodes.every(({ node }) => stores.diskOf(node).usedBytes < 700_000);
     await cluster.until(() => isEmptied() && knowsOfRoom(leader), 'there is room');
     for (let at = 0; at < 10; at += 1) {
@@ -84,14 +84,14 @@ async function onDisks() {
       return { debug: () => undefined, info: write, warn: write, error: write };
     },
   });
-  /** Something else takes all the space that is left, and what comes free. */
+  /** Something else consumes all remaining space, and any that is freed. */
   const fill = ({ node }: GroupNode<KvMachine>) => {
     stores.diskOf(node).capacityBytes = 0;
   };
   return { cluster, stores, lines, fill };
 }
 
-/** Writes until the disks are full. Returns how many keys were written, and the message of the refusal. */
+/** Writes until the disks are full. Returns how many keys were written, and the message of the rejection. */
 async function writeUntilRefused(cluster: GroupCluster<KvMachine>, { group }: GroupNode<KvMachine>, size = 2_000) {
   for (let count = 0; count < 500; count += 1) {
     const refusal = await cluster.run(refusalOf(group.propose(put(`k${count}`, size))));
@@ -100,7 +100,7 @@ async function writeUntilRefused(cluster: GroupCluster<KvMachine>, { group }: Gr
   throw new Error('expected: a full disk');
 }
 
-/** Whether the leader knows that all directors have room. */
+/** Whether the leader knows that all directors have free space. */
 function knowsOfRoom({ group }: GroupNode<KvMachine>): boolean {
   const status = group.status();
   return [status, ...status.peers].every(({ diskRoom }) => diskRoom === DISK_ROOM.ENOUGH);

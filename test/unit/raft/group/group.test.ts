@@ -10,7 +10,7 @@ import { testGroupOptions } from '../../../support/options.js';
 import { rejects } from '../../../support/rejects.js';
 
 describe('raft/group: a group', () => {
-  it('knows no leader and takes nothing on before it has started', async () => {
+  it('knows no leader and accepts no work before it has started', async () => {
     const { group } = makeGroup();
     expect(group.leadership).to.deep.equal({ term: 0, leader: undefined, isLeading: false });
     expect(group.appliedIndex).to.equal(0);
@@ -75,7 +75,7 @@ describe('raft/group: a group', () => {
     expect(isClosed).to.equal(true);
   });
 
-  it('begins with the state of the machine that it was founded with', async () => {
+  it('starts with the state of the machine that it was bootstrapped with', async () => {
     const { group, clock, store, snapshots, machine } = makeGroup();
     const founding = new ListMachine();
     founding.items = ['a', 'b'];
@@ -88,7 +88,7 @@ describe('raft/group: a group', () => {
     expect(await proposed).to.equal('3');
   });
 
-  it('that has just been added waits to be told of a leader: it does not campaign', async () => {
+  it('that has just been added waits for a leader to contact it, and does not campaign', async () => {
     const { group, clock, network } = makeGroup();
     await group.start();
     await clock.advance(60_000);

@@ -19,8 +19,8 @@ function afterTwoEntries(pauseMs = 1, busyGroups = 1) {
   return { news, sent, send, append };
 }
 
-describe('raft/group: the news of a commit', () => {
-  it('is not sent when the next entry brings it', () => {
+describe('raft/group: a commit notification', () => {
+  it('is not sent when the next entry carries it', () => {
     const { news, sent, append } = afterTwoEntries();
     append(2, 0, 2);
     append(2, 1, 2);
@@ -29,7 +29,7 @@ describe('raft/group: the news of a commit', () => {
     expect(sent).to.deep.equal(['appendRequest 2']);
   });
 
-  it('is not sent when a heartbeat brings all of it', () => {
+  it('is not sent when a heartbeat carries all of it', () => {
     for (const commit of [1, 2]) {
       const { news, sent, send, append } = afterTwoEntries();
       append(2, 0, 2);
@@ -48,13 +48,13 @@ describe('raft/group: the news of a commit', () => {
     expect(dueMs).to.deep.equal([4, 40, 150]);
   });
 
-  it('leaves at once after an entry that came alone', () => {
+  it('is sent immediately after an isolated entry', () => {
     const { sent, append } = afterTwoEntries(50);
     append(2, 0, 2);
     expect(sent).to.deep.equal(['appendRequest 2']);
   });
 
-  it('leaves at once when a read at the follower needs it, whether it is made before or after the answer', () => {
+  it('is sent immediately when a read at the follower needs it, whether the read starts before or after the reply', () => {
     for (const isBefore of [true, false]) {
       const { sent, send, append } = afterTwoEntries();
       if (isBefore) append(2, 0, 2);
@@ -64,14 +64,14 @@ describe('raft/group: the news of a commit', () => {
     }
   });
 
-  it('leaves at once for a read, also if the answer to an older read follows', () => {
+  it('is sent immediately for a read, even if the reply to an older read follows', () => {
     const { sent, send, append } = afterTwoEntries();
     for (const index of [2, 1]) send({ type: 'readIndexReply', id: index, index });
     append(2, 0, 2);
     expect(sent).to.include('appendRequest 2');
   });
 
-  it('seldom waits when each entry comes only after the news of the one before', () => {
+  it('seldom waits when each entry comes only after the notification for the previous one', () => {
     const { news, append } = afterTwoEntries();
     let waits = 0;
     for (let index = 2; index < 101; index += 1) {
@@ -85,7 +85,7 @@ describe('raft/group: the news of a commit', () => {
     expect(waits).to.equal(3);
   });
 
-  it('leaves at once when the members change, and so does the next one', () => {
+  it('is sent immediately when the membership changes, and so is the next one', () => {
     const { news, sent, append } = afterTwoEntries();
     append(2, 1, 1);
     append(3, 0, 2);

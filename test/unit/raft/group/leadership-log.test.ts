@@ -20,7 +20,7 @@ async function started() {
 }
 
 describe('raft/group: the log of leadership', () => {
-  it('tells at every director who leads, who went silent, and why a leader gave up', async () => {
+  it('records at every director who leads, who went silent, and why a leader stepped down', async () => {
     const { cluster, old, others, lines } = await started();
     cluster.network.isolate(old.node);
     await cluster.until(() => others.some(({ group }) => group.leadership.isLeading), 'another leader');
@@ -38,7 +38,7 @@ describe('raft/group: the log of leadership', () => {
     expect(old.group.leaderships.lost).to.include({ quorumLost: 1, newerTerm: 0, handover: 0 });
   });
 
-  it('tells at every director who has handed over, and at the old leader who requested it', async () => {
+  it('records at every director who has handed over, and at the old leader who requested it', async () => {
     const { cluster, old, others, lines } = await started();
     const [heir, third] = others as [(typeof others)[0], (typeof others)[0]];
     await cluster.run(old.group.transferLeadership(heir.node, 5_000, 'operator'));

@@ -52,7 +52,7 @@ describe('raft/group: membership', () => {
     expect(await cluster.run(reasonOf(promotion))).to.equal('MEMBER_NOT_CAUGHT_UP');
   });
 
-  it('a removed director is out when the call resolves, and the others go on without it', async () => {
+  it('a director is removed when the call resolves, and the others continue without it', async () => {
     const { cluster, leader } = await founded();
     const [leaving, staying] = cluster.others(leader);
     if (leaving === undefined || staying === undefined) throw new Error('expected two followers');
@@ -72,7 +72,7 @@ describe('raft/group: membership', () => {
     expect(leader.events.some((event) => event.type === 'steppedDown' && event.reason === 'removed')).to.equal(true);
   });
 
-  it('a group grows from one to three and shrinks back while commands go on', async () => {
+  it('a group grows from one to three and shrinks back while commands continue', async () => {
     const cluster = await GroupCluster.start({ size: 1, stores: new DiskStores().stores });
     const leader = await cluster.leader();
     let isOver = false;
@@ -117,7 +117,7 @@ describe('raft/group: membership', () => {
     expect(config.voters).to.include(index);
   });
 
-  it('one change at a time: another one is refused while it is in progress', async () => {
+  it('one change at a time: another one is rejected while it is in progress', async () => {
     const { cluster, leader } = await founded();
     const first = leader.group.changeMembers([{ type: 'addLearner', node: d4 }]);
     const second = leader.group.changeMembers([{ type: 'addLearner', node: nodeId('d5') }]);
@@ -125,7 +125,7 @@ describe('raft/group: membership', () => {
     await cluster.run(first);
   });
 
-  it('what cannot be is refused, and so is a change at a member that does not lead', async () => {
+  it('an impossible change is rejected, and so is a change at a member that is not the leader', async () => {
     const { cluster, leader } = await founded();
     const [other] = cluster.others(leader);
     const wrong: MemberChange[][] = [
@@ -154,7 +154,7 @@ describe('raft/group: membership', () => {
     await cluster.until(() => leader.group.status().config.members.length === 3, 'it was taken back');
   });
 
-  it('a change that is not decided in time is unknown', async () => {
+  it('a change that is not decided in time has an unknown outcome', async () => {
     const { cluster, leader } = await founded();
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const change = leader.group.changeMembers([{ type: 'addLearner', node: d4 }], 100);
@@ -174,7 +174,7 @@ describe('raft/group: membership', () => {
     expect([...next.machine.items].sort()).to.deep.equal(['c0', 'c1', 'c2']);
   });
 
-  it('a transfer to a member that does not answer is rejected, and the leader leads on', async () => {
+  it('a transfer to an unresponsive member is rejected, and the leader stays', async () => {
     const { cluster, leader } = await founded();
     const [next] = cluster.others(leader);
     if (next === undefined) throw new Error('expected a follower');
@@ -194,7 +194,7 @@ describe('raft/group: membership', () => {
     await cluster.run(leader.group.transferLeadership(leader.node));
   });
 
-  it('a member that speaks for another node is not heard', async () => {
+  it('a member that impersonates another node is ignored', async () => {
     const { cluster, leader } = await founded();
     const [follower] = cluster.others(leader);
     if (follower === undefined) throw new Error('expected a follower');

@@ -16,7 +16,7 @@ describe('raft/group: persistence', () => {
     await cluster.until(() => leader.machine.items.length === 1, 'it is committed');
   });
 
-  it('the leader replicates while its own disk writes: its own write is not part of the way to a commit', async () => {
+  it('the leader replicates while its own disk writes: its own write is not on the commit path', async () => {
     const { cluster, stores, leader } = await onDisks();
     stores.diskOf(leader.node).isStalled = true;
     const end = endOf(leader.group.propose(bytes('a')));
@@ -30,7 +30,7 @@ describe('raft/group: persistence', () => {
     expect(await cluster.run(end)).to.equal('1');
   });
 
-  it('what was acknowledged survives the crash of all members at once', async () => {
+  it('acknowledged commands survive a simultaneous crash of all members', async () => {
     const { cluster, stores, leader } = await onDisks();
     for (let at = 0; at < 20; at += 1) await cluster.run(leader.group.propose(bytes(`c${at}`)));
     for (const one of cluster.nodes) {
@@ -44,7 +44,7 @@ describe('raft/group: persistence', () => {
     expect(await cluster.run(endOf(next.group.propose(bytes('more'))))).to.equal('21');
   });
 
-  it('a member whose last write has rotted helps to elect no leader that lacks it', async () => {
+  it('a member whose last write is corrupt does not help to elect a leader that lacks it', async () => {
     const { cluster, stores, leader } = await onDisks();
     const [rotten, behind] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
     cluster.network.isolate(behind.node);
@@ -76,7 +76,7 @@ describe('raft/group: persistence', () => {
     await cluster.until(() => accepts().some(({ from }) => from === a.node), 'the other one has answered too');
   });
 
-  it('memFirst acknowledges before the disk, and says how far that lags behind', async () => {
+  it('memFirst acknowledges before the disk write, and reports how far the disk lags', async () => {
     const { cluster, stores, leader } = await onDisks({ persistence: 'memFirst', flush: { type: 'immediate' } });
     for (const one of cluster.nodes) stores.diskOf(one.node).isStalled = true;
     expect(await cluster.run(endOf(leader.group.propose(bytes('a'))))).to.equal('1');
@@ -117,7 +117,7 @@ describe('raft/group: persistence', () => {
     await cluster.leader();
   });
 
-  it('a failed disk ends the group on that member: it acknowledges nothing more, and the others go on', async () => {
+  it('a failed disk ends the group on that member: it acknowledges nothing more, and the others continue', async () => {
     const { cluster, stores, leader } = await onDisks();
     stores.diskOf(leader.node).isFailing = true;
     const end = endOf(leader.group.propose(bytes('a')));
@@ -134,7 +134,7 @@ describe('raft/group: persistence', () => {
     await cluster.run(leader.group.close());
   });
 
-  it('a leader whose disk hangs gives leadership up', async () => {
+  it('a leader whose disk hangs steps down', async () => {
     const { cluster, stores, leader } = await onDisks({ raft: { diskStallMs: 500 } });
     stores.diskOf(leader.node).isStalled = true;
     const end = endOf(leader.group.propose(bytes('a')));
@@ -144,7 +144,7 @@ describe('raft/group: persistence', () => {
     );
     expect(leader.group.status().role).to.not.equal('leader');
     stores.diskOf(leader.node).isStalled = false;
-    expect(await cluster.run(end)).to.equal('1'); // it was committed, and the new leader says so
+    expect(await cluster.run(end)).to.equal('1'); // it was committed, as the new leader confirms
   });
 
   it('a group of the metadata machine recovers to equal states after crashes of every member', async () => {

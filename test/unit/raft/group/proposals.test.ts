@@ -4,7 +4,7 @@ import { bytes, endOf, GroupCluster, text } from '../../../support/group-cluster
 import { rejects } from '../../../support/rejects.js';
 
 describe('raft/group: proposals', () => {
-  it('a founded group elects a leader that all members know', async () => {
+  it('a bootstrapped group elects a leader that all members know', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     expect(leader.group.status().role).to.equal('leader');
@@ -24,7 +24,7 @@ describe('raft/group: proposals', () => {
     expect(text(await cluster.run(leader.group.propose(bytes('a'))))).to.equal('1');
   });
 
-  it('a command is what it was at the call, and wrong options are rejected by name', async () => {
+  it('a command is captured at the time of the call, and invalid options are rejected by name', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     for (const { group } of cluster.nodes) {
@@ -50,7 +50,7 @@ describe('raft/group: proposals', () => {
     expect(cluster.network.forwarded).to.equal(2);
   });
 
-  it('each command gets the reply to itself, and the leader has applied it by then', async () => {
+  it('each command gets its own reply, and the leader has applied it by then', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const replies = await cluster.run(
@@ -64,7 +64,7 @@ describe('raft/group: proposals', () => {
     expect(replies).to.deep.equal(Array.from({ length: 100 }, (_, at) => `c${at}`));
   });
 
-  it('submit at a member that does not lead is refused at once', async () => {
+  it('submit at a member that does not lead is rejected immediately', async () => {
     const cluster = await GroupCluster.start();
     const [other] = cluster.others(await cluster.leader());
     const refusals: RpcError[] = [];
@@ -91,7 +91,7 @@ describe('raft/group: proposals', () => {
     await cluster.until(() => b?.machine.items.length === 1, 'the other one has it');
   });
 
-  it('without a leader a command is refused with NO_LEADER when its time has run out, and never executed', async () => {
+  it('without a leader a command is rejected with NO_LEADER when its time has run out, and never executed', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     for (const node of cluster.nodes) cluster.network.isolate(node.node);
@@ -107,7 +107,7 @@ describe('raft/group: proposals', () => {
     expect(next.machine.items).to.deep.equal(['after']);
   });
 
-  it('a command waits for the next leader when the last one was started again without the group', async () => {
+  it('a command waits for the next leader when the last one was restarted without the group', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);
@@ -131,7 +131,7 @@ describe('raft/group: proposals', () => {
     expect(other?.machine.items).to.deep.equal(['a']);
   });
 
-  it('a command of a deposed leader whose place another entry took is lost', async () => {
+  it('a command of a deposed leader is lost when another entry overwrites it', async () => {
     const cluster = await GroupCluster.start();
     const old = await cluster.leader();
     cluster.network.isolate(old.node);
@@ -146,7 +146,7 @@ describe('raft/group: proposals', () => {
     expect(old.group.status().pendingProposals).to.equal(0);
   });
 
-  it('a command that was not decided in time is unknown', async () => {
+  it('a command that is not decided in time has an unknown outcome', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
@@ -156,7 +156,7 @@ describe('raft/group: proposals', () => {
     expect(leader.group.counters.unknown).to.equal(1);
   });
 
-  it('a command of a deposed leader that nobody decides is unknown at its deadline', async () => {
+  it('a command of a deposed leader that nobody decides has an unknown outcome at its deadline', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     cluster.network.isolate(leader.node);
@@ -167,7 +167,7 @@ describe('raft/group: proposals', () => {
     expect(leader.group.status().pendingProposals).to.equal(0);
   });
 
-  it('a command whose entry a snapshot jumped over is unknown', async () => {
+  it('a command whose entry was skipped by a snapshot has an unknown outcome', async () => {
     const cluster = await GroupCluster.start({ options: { snapshot: { keepEntries: 0 } } });
     const old = await cluster.leader();
     cluster.network.isolate(old.node);
@@ -183,7 +183,7 @@ describe('raft/group: proposals', () => {
     expect(old.group.counters.snapshotsInstalled).to.equal(1);
   });
 
-  it('a command that is too long is refused wherever it is proposed', async () => {
+  it('a command that is too large is rejected wherever it is proposed', async () => {
     const cluster = await GroupCluster.start({ options: { commandBytesMax: 10 } });
     await cluster.leader();
     for (const { group } of cluster.nodes) {
@@ -192,7 +192,7 @@ describe('raft/group: proposals', () => {
     expect(cluster.network.forwarded).to.equal(0);
   });
 
-  it('a forwarded command whose answer was lost is unknown, and not sent again', async () => {
+  it('a forwarded command whose reply was lost has an unknown outcome, and is not resent', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);
@@ -206,7 +206,7 @@ describe('raft/group: proposals', () => {
     expect(leader.machine.items).to.deep.equal(['a']);
   });
 
-  it('after close everything is refused with CLOSED, and what was in flight has its answer', async () => {
+  it('after close everything is rejected with CLOSED, and what was in flight has its answer', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const inFlight = endOf(leader.group.propose(bytes('a')));
@@ -238,7 +238,7 @@ describe('raft/group: proposals', () => {
     expect(next?.group.status().term).to.equal(term + 1);
   });
 
-  it('a member may write when it has applied its own first entry, and listeners hear of that once', async () => {
+  it('a member may write when it has applied its own first entry, and listeners are notified once', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const [next] = cluster.others(leader);

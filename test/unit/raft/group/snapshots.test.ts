@@ -9,7 +9,7 @@ import { DiskStores } from '../../../support/disk-stores.js';
 import { bytes, GroupCluster, type GroupNode } from '../../../support/group-cluster.js';
 import type { ListMachine } from '../../../support/list-machine.js';
 
-/** Each `open` returns entries of its own, as a disk does, and notes them. */
+/** Each `open` returns fresh copies of the entries, as a disk does, and records them. */
 class NotedLogStore extends MemoryLogStore {
   private readonly read: WeakRef<Uint8Array>[];
 
@@ -27,7 +27,7 @@ class NotedLogStore extends MemoryLogStore {
 }
 
 describe('raft/group: snapshots', () => {
-  it('one is taken when enough entries were applied, and the log before it is let go', async () => {
+  it('one is taken when enough entries were applied, and the log before it is compacted', async () => {
     const cluster = await GroupCluster.start({
       options: { batch: { commandsMax: 1 }, snapshot: { logEntries: 20, keepEntries: 5 } },
     });
@@ -48,7 +48,7 @@ describe('raft/group: snapshots', () => {
     expect(leader.group.counters.entries).to.be.below(12);
   });
 
-  it('members that applied the same bytes take theirs one after the other', async () => {
+  it('members that applied the same bytes take theirs at staggered times', async () => {
     const cluster = await GroupCluster.start({
       options: { batch: { commandsMax: 1 }, snapshot: { logBytes: 50_000 } },
     });
@@ -70,7 +70,7 @@ describe('raft/group: snapshots', () => {
     expect(leader.group.counters.snapshotsTaken).to.equal(3);
   });
 
-  it('entries kept behind a snapshot are bounded by their bytes', async () => {
+  it('entries retained behind a snapshot are limited by their size', async () => {
     const cluster = await GroupCluster.start({
       options: { batch: { commandsMax: 1 }, snapshot: { logEntries: 100, keepEntries: 90, keepBytes: 16_000 } },
     });
@@ -81,7 +81,7 @@ describe('raft/group: snapshots', () => {
     expect(snapshotIndex - firstIndex).to.be.within(14, 18);
   });
 
-  it('a member that lacks what the leader has let go gets a snapshot, and the entries after it', async () => {
+  it('a member that lacks entries that the leader has compacted gets a snapshot, and the entries after it', async () => {
     const cluster = await GroupCluster.start({ options: { snapshot: { keepEntries: 0 } } });
     const leader = await cluster.leader();
     const [behind] = cluster.others(leader);
@@ -93,7 +93,7 @@ describe('raft/group: snapshots', () => {
     cluster.network.heal();
     await cluster.until(() => behind.machine.items.length === 15, 'it has caught up');
     expect(behind.machine.items).to.deep.equal(leader.machine.items);
-    expect(behind.machine.restored).to.equal(2); // the founding state, and this one
+    expect(behind.machine.restored).to.equal(2); // the bootstrap state, and this one
     expect(behind.group.counters.snapshotsInstalled).to.equal(1);
     expect(leader.group.counters.snapshotsSent).to.equal(1);
     expect(behind.group.status().snapshotIndex).to.equal(leader.group.status().snapshotIndex);
@@ -119,7 +119,7 @@ describe('raft/group: snapshots', () => {
     await cluster.until(() => behind.machine.items.length === 45, 'it has caught up');
     expect(behind.machine.items).to.deep.equal(leader.machine.items);
     expect(leader.group.counters.snapshotsTaken).to.equal(3);
-    // The log on the disk is whole: the leader can start again.
+    // The log on disk is complete: the leader can restart.
     await cluster.restart(leader);
     await cluster.until(() => leader.machine.items.length === 45, 'it has its state again');
   });
@@ -146,7 +146,7 @@ describe('raft/group: snapshots', () => {
     expect(read.filter((entry) => entry.deref() !== undefined)).to.have.length(0);
   });
 
-  it('a transfer that broke is tried again', async () => {
+  it('a failed transfer is retried', async () => {
     const cluster = await GroupCluster.start({ options: { snapshot: { keepEntries: 0 } } });
     const leader = await cluster.leader();
     const [behind] = cluster.others(leader);
@@ -161,7 +161,7 @@ describe('raft/group: snapshots', () => {
     expect(leader.group.counters.snapshotsSent).to.equal(1);
   });
 
-  it('a leader whose stored snapshots have all rotted takes a new one, also when nothing more is applied', async () => {
+  it('a leader whose stored snapshots are all corrupt takes a new one, also when nothing more is applied', async () => {
     const stores = new DiskStores();
     const cluster = await GroupCluster.start({ stores: stores.stores, options: { snapshot: { keepEntries: 0 } } });
     const leader = await cluster.leader();
@@ -188,7 +188,7 @@ describe('raft/group: snapshots', () => {
     expect(leader.failures).to.deep.equal([]);
   });
 
-  it('a restarted member begins with its snapshot and applies the rest of its log', async () => {
+  it('a restarted member starts from its snapshot and applies the rest of its log', async () => {
     const stores = new DiskStores();
     const cluster = await GroupCluster.start({ stores: stores.stores, options: { batch: { commandsMax: 1 } } });
     const leader = await cluster.leader();
@@ -222,7 +222,7 @@ describe('raft/group: snapshots', () => {
     const disk = stores.diskOf(leader.node);
     const names = (await cluster.run(disk.directory('snapshots').list())).filter((name) => name.endsWith('.snap'));
     expect(names).to.have.length(2);
-    // The newest one is damaged: the node falls back to the older one and the log goes on from there.
+    // The newest one is damaged: the node falls back to the older one and the log continues from there.
     disk.corrupt('snapshots', names[1] ?? '', 60);
     await propose(cluster, leader, 3);
     await cluster.restart(leader);
@@ -230,7 +230,7 @@ describe('raft/group: snapshots', () => {
     await cluster.until(() => leader.machine.items.length === 43, 'it has replayed the log');
   });
 
-  it('a snapshot taken while others are applied is of one moment', async () => {
+  it('a snapshot taken while entries are applied reflects a single point in time', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     await propose(cluster, leader, 5);
@@ -245,7 +245,7 @@ describe('raft/group: snapshots', () => {
     expect(JSON.parse(Buffer.concat(parts).toString())).to.have.length(5);
   });
 
-  it('asked for again with nothing new, the last one is returned', async () => {
+  it('the last one is returned when nothing has changed since', async () => {
     const cluster = await GroupCluster.start();
     const leader = await cluster.leader();
     const first = await cluster.run(leader.group.snapshotNow());
@@ -253,7 +253,7 @@ describe('raft/group: snapshots', () => {
     expect(leader.group.counters.snapshotsTaken).to.equal(1);
   });
 
-  it('one that cannot be stored is tried again later at every member, also when nothing more is applied', async () => {
+  it('one that cannot be stored is retried later at every member, also when nothing more is applied', async () => {
     const disks = new DiskStores();
     let freed = 0;
     const stores: typeof disks.stores = (clock, node) => {
@@ -281,7 +281,7 @@ describe('raft/group: snapshots', () => {
     await propose(cluster, leader, 8, 'x'.repeat(900));
     await cluster.until(() => cluster.nodes.every(({ group }) => group.counters.snapshotsTaken === 1), 'one each');
     expect(tries.map(({ count }) => count)).to.deep.equal([3, 3, 3]);
-    // Each failure made the log give back what it keeps for later.
+    // Each failure made the log release the space that it keeps for reuse.
     expect(freed).to.equal(6);
     for (const { failures } of cluster.nodes) expect(failures).to.deep.equal([]);
   });

@@ -3,8 +3,8 @@ import { GroupTurns } from '../../../../src/raft/group/group-turns.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 import { bytes, GroupCluster } from '../../../support/group-cluster.js';
 
-describe('raft/group: turns of the engine', () => {
-  it('only one is waiting at a time, so a long run of the state machine lets the event loop do other work', async () => {
+describe('raft/group: runs of the engine', () => {
+  it('only one is scheduled at a time, so a long run of the state machine lets the event loop do other work', async () => {
     const cluster = await GroupCluster.start({ size: 1, options: { applySliceMs: 5, batch: { commandsMax: 1 } } });
     const leader = await cluster.leader();
     const { clock } = cluster;
@@ -51,7 +51,7 @@ describe('raft/group: turns of the engine', () => {
     expect(turnsOf()).to.deep.equal(cluster.nodes.map((node, at) => (before[at] ?? 0) + (node === leader ? 1 : 0)));
   });
 
-  it('a write takes one message to each follower and one back under a steady load, and the last commit is told soon', async () => {
+  it('a write takes one message to each follower and one back under a steady load, and the last commit is announced soon', async () => {
     const cluster = await GroupCluster.start({ size: 3 });
     const leader = await cluster.leader();
     await cluster.clock.advance(1_000);
@@ -69,8 +69,8 @@ describe('raft/group: turns of the engine', () => {
   });
 });
 
-describe('raft/group: turns of many groups', () => {
-  it('run in slices of time, in their order, and urgent ones before each slice', async () => {
+describe('raft/group: engine runs of many groups', () => {
+  it('are executed in time slices, in order, with urgent ones before each slice', async () => {
     const clock = new SimulatedClock();
     const done: string[] = [];
     const turns = new GroupTurns(clock, () => done.push('|'));
@@ -85,7 +85,7 @@ describe('raft/group: turns of many groups', () => {
     expect(done.join('')).to.equal('abc|Mdef|gz|');
   });
 
-  it('go on with one in each slice while the urgent one is always due', async () => {
+  it('advance by one in each slice while an urgent one is always due', async () => {
     const clock = new SimulatedClock();
     const turns = new GroupTurns(clock, () => undefined);
     let others = 0;

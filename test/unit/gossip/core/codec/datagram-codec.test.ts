@@ -27,7 +27,7 @@ function plain(value: unknown): unknown {
 }
 
 describe('the codec of gossip datagrams', () => {
-  it('gives back what was encoded, in the size that was foretold', () => {
+  it('round-trips datagrams, with the predicted size', () => {
     fc.assert(
       fc.property(id, messages, (from, sent) => {
         const bytes = encodeDatagram(from, sent);
@@ -38,7 +38,7 @@ describe('the codec of gossip datagrams', () => {
     );
   });
 
-  it('answers arbitrary bytes with a datagram or one line, and never throws', () => {
+  it('returns a datagram or a one-line error for arbitrary bytes, and never throws', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         const decoded = decodeDatagram(bytes);
@@ -48,7 +48,7 @@ describe('the codec of gossip datagrams', () => {
     );
   });
 
-  it('answers changed and cut datagrams with a datagram or one line, and never throws', () => {
+  it('returns a datagram or a one-line error for mutated and truncated datagrams, and never throws', () => {
     fc.assert(
       fc.property(messages, fc.nat(), fc.nat(255), fc.nat(), (sent, at, byte, cut) => {
         const bytes = encodeDatagram(sender, sent);
@@ -75,7 +75,7 @@ describe('the codec of gossip datagrams', () => {
     });
   });
 
-  it('refuses another version, a foreign id, too many messages and padded numbers', () => {
+  it('rejects another version, a foreign id, too many messages and padded numbers', () => {
     const good = encodeDatagram(sender, [{ type: 'ack', seq: 7 }]);
     expect(decodeDatagram(Uint8Array.from([9, ...good.subarray(1)]))).to.match(/version/);
     expect(decodeDatagram(Uint8Array.of(1, 2, 0x2f, 0x2f))).to.match(/node id/);
@@ -85,7 +85,7 @@ describe('the codec of gossip datagrams', () => {
     expect(decodeDatagram(encodeDatagram(sender, many))).to.match(/too many messages/);
   });
 
-  it('refuses a tag that is not UTF-8, because it would be longer when it is sent on', () => {
+  it('rejects a tag that is not UTF-8, because it would grow when it is forwarded', () => {
     const address = { host: '10.0.0.1', port: 1 };
     const fact = { type: 'alive', id: sender, incarnation: 1, address, tags: { zone: 'a'.repeat(100) } } as const;
     const bytes = Buffer.from(encodeDatagram(sender, [fact]));
@@ -93,7 +93,7 @@ describe('the codec of gossip datagrams', () => {
     expect(decodeDatagram(bytes.fill(0xff, bytes.length - 100))).to.match(/UTF-8/);
   });
 
-  it('keeps a tag named __proto__ a tag', () => {
+  it('treats a tag named __proto__ as an ordinary tag', () => {
     const tags = Object.defineProperty({}, '__proto__', { value: 'x', enumerable: true });
     const fact = { type: 'alive', id: sender, incarnation: 1, address: { host: '10.0.0.1', port: 1 }, tags } as const;
     const decoded = decodeDatagram(encodeDatagram(sender, [fact]));
@@ -108,7 +108,7 @@ describe('the codec of push-pull exchanges', () => {
   const buckets = fc.uniqueArray(fc.nat(255)).map((list) => list.sort((a, b) => a - b));
   const entries = fc.array(entry, { maxLength: 8 });
 
-  it('gives back requests, replies and pushes', () => {
+  it('round-trips requests, replies and pushes', () => {
     fc.assert(
       fc.property(alive, digest, buckets, entries, (self, words, differing, held) => {
         const request = { self, digest: words };
@@ -139,7 +139,7 @@ describe('the codec of push-pull exchanges', () => {
     );
   });
 
-  it('refuses a count that the bytes cannot hold before it takes memory for it', () => {
+  it('rejects a count that the bytes cannot hold before it allocates memory', () => {
     const claim = Buffer.from(encodeExchangePush({ sender, entries: [] }));
     claim.writeUInt32BE(0xffff_ffff, claim.length - 4);
     expect(decodeExchangePush(claim)).to.match(/too many members/);

@@ -25,7 +25,7 @@ function ring(...keys: Uint8Array[]): Keyring {
 const [a, b, c] = [nodeId('a'), nodeId('b'), nodeId('c')];
 
 describe('sealed datagrams', () => {
-  it('open at their receiver, with the overhead that is stated and no bit of QUIC in the first byte (RFC 9443)', () => {
+  it('open at their receiver, with the stated overhead and no QUIC bit in the first byte (RFC 9443)', () => {
     const sealed = sealer(a, ring(keyA)).seal(b, payload, NOW_MS);
     expect(sealed.length).to.equal(payload.length + SEAL_OVERHEAD_BYTES);
     expect(sealed[0]).to.equal(GOSSIP_FIRST_BYTE);
@@ -96,7 +96,7 @@ describe('sealed datagrams', () => {
 });
 
 describe('the keyring', () => {
-  it('refuses to be empty, short keys, an unknown key to use and to lose the key that seals', () => {
+  it('rejects an empty key list, short keys, using an unknown key, and removing the key that seals', () => {
     const keyring = ring(keyA, keyB);
     expect(() => new Keyring('cluster', [])).to.throw(/at least one key/);
     expect(() => keyring.install(new Uint8Array(31))).to.throw(/31 bytes; it must have 32/);
@@ -126,7 +126,7 @@ describe('the replay window (RFC 4303, section 3.4.3)', () => {
     );
   });
 
-  it('keeps a bounded number of sessions, and forgets those that are long silent', () => {
+  it('keeps a bounded number of sessions, and forgets those that have long been silent', () => {
     const guard = new ReplayGuard(1_000, 3);
     for (const session of ['a', 'b', 'c']) expect(guard.accept(session, 1, 0, 0)).to.equal(true);
     expect(guard.accept('a', 2, 1_900, 1_900)).to.equal(true);
@@ -135,7 +135,7 @@ describe('the replay window (RFC 4303, section 3.4.3)', () => {
     expect(guard.accept('a', 2, 2_500, 2_500), 'a is not').to.equal(false);
   });
 
-  it('lets a new member in when a key holder has filled the table, and still refuses every replay', () => {
+  it('lets a new member in when a key holder has filled the table, and still rejects every replay', () => {
     const guard = new ReplayGuard(240_000, 100);
     expect(guard.accept('member', 1, 10_000, 10_000)).to.equal(true);
     for (let i = 0; i < 1_000; i += 1) guard.accept(`forged ${i}`, 1, 11_000 + i, 130_000);

@@ -11,7 +11,7 @@ describe('a gossip keyring that is replaced', () => {
     expect(keyring.primary.secret).to.deep.equal(new Keyring('cluster', [key(3)]).primary.secret);
   });
 
-  it('stays as it is when they cannot be used', () => {
+  it('is unchanged when the keys are invalid', () => {
     const keyring = new Keyring('cluster', [key(1)]);
     expect(() => keyring.replace([])).to.throw(/at least one/);
     expect(() => keyring.replace([key(2), new Uint8Array(5)])).to.throw(/must have 32/);

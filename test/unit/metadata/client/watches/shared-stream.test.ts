@@ -28,7 +28,7 @@ describe('the watches of one client', () => {
   };
   const calls = () => cluster.directors.map(({ server }) => server.inFlight);
 
-  it('catch up while the writes go on, after their director has stalled', async () => {
+  it('catch up while the writes continue, after their director has stalled', async () => {
     const { metadata } = start({ directors: 2 });
     const watches = Array.from({ length: 900 }, (_, at) => metadata.watch(`k${at}`));
     await ready(watches);
@@ -62,7 +62,7 @@ describe('the watches of one client', () => {
     expect([cluster.leader.store.machine.watchCount, ...calls()]).to.deep.equal([0, 0]);
   });
 
-  it('each get their own events when these only begin alike', async () => {
+  it('each get their own events when only the first ones are the same', async () => {
     const { metadata } = start();
     await put('b');
     await cluster.run(cluster.leader.metadata.txn({ do: ['a', 'b'].map((key) => ({ put: key, value: '' })) }));
@@ -76,7 +76,7 @@ describe('the watches of one client', () => {
     ]);
   });
 
-  it('go on beside one that nobody reads, which is sent little and misses nothing', async () => {
+  it('continue alongside an unread one, which is sent little and misses nothing', async () => {
     const { metadata, endpoint } = start();
     const [slow, quick] = [metadata.watch('long'), metadata.watch('short')];
     await ready([slow, quick]);
@@ -99,7 +99,7 @@ describe('the watches of one client', () => {
     expect(cluster.leader.store.machine.watchCount).to.equal(1);
   });
 
-  it('fail one by one: for a right that is missing or taken away, the history, or their keys', async () => {
+  it('fail individually: for a missing or revoked permission, the history, or their keys', async () => {
     const denied = new Set(['watch:never']);
     const audited: unknown[] = [];
     const access = {
@@ -128,7 +128,7 @@ describe('the watches of one client', () => {
     expect(audited).to.have.deep.members([...denied].map((right) => ({ right })));
   });
 
-  it('go on beside one whose value is longer than the client’s messages may be', async () => {
+  it('continue alongside one whose value exceeds the client’s message size limit', async () => {
     const { metadata } = start({}, 100_000);
     const watches = [metadata.watch('long'), metadata.watch('short')];
     await ready(watches);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { WatchSilence } from '../../../../../src/metadata/client/watches/remote-watches.js';
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 
-describe('the silence of a director towards watches', () => {
+describe('a director that goes silent on watches', () => {
   let clock: SimulatedClock;
   let silence: WatchSilence;
   let told: string[];
@@ -22,7 +22,7 @@ describe('the silence of a director towards watches', () => {
     return { listener, stop };
   }
 
-  it('is noticed for each connection apart, with one look for all of its watches', async () => {
+  it('is detected per connection, with one check for all of its watches', async () => {
     let looks = 0;
     const alive = {
       get heardMs() {

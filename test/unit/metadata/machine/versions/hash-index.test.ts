@@ -10,7 +10,7 @@ function search(index: HashIndex, hash: number): { readonly found: number[]; rea
 }
 
 describe('metadata/machine: the index by hash', () => {
-  it('finds all numbers with a hash, or says that it is not sure', () => {
+  it('finds all numbers with a hash, or reports that the result may be incomplete', () => {
     const hash = fc.oneof(fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), fc.integer({ min: 0, max: 40 }));
     const step = fc.record({ hash, isDelete: fc.boolean() });
     fc.assert(
@@ -37,7 +37,7 @@ describe('metadata/machine: the index by hash', () => {
     );
   });
 
-  it('is sure about a million numbers whose hashes nobody has chosen', () => {
+  it('gives complete results for a million numbers with non-adversarial hashes', () => {
     const index = new HashIndex();
     const hashOf = (number: number) => Math.imul(number ^ (number >>> 7), 0x9e37_79b1) ^ (number >>> 3);
     for (let number = 0; number < 1_000_000; number += 1) index.add(hashOf(number), number);

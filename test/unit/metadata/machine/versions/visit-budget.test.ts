@@ -48,20 +48,20 @@ describe('metadata/machine: the budget of a transaction', () => {
   });
 
   for (const [what, command] of Object.entries(COSTLY)) {
-    it(`refuses one that ${what}, and nothing changes`, () => {
+    it(`rejects one that ${what}, and nothing changes`, () => {
       const { revision } = kv.machine;
       expect(outcomeOf(kv, command)).to.equal('KV_TOO_LARGE');
       expect(kv.machine.revision).to.equal(revision);
     });
   }
 
-  it('holds at a member that began with a snapshot', async () => {
+  it('applies at a member that started from a snapshot', async () => {
     const other = new KvHarness();
     await other.machine.restore(kv.machine.snapshot());
     for (const command of Object.values(COSTLY)) expect(outcomeOf(other, command)).to.equal('KV_TOO_LARGE');
   });
 
-  it('does not hold while directors of earlier versions would execute the command', () => {
+  it('does not apply while directors of earlier versions would execute the command', () => {
     const earlier = storeAt(3);
     for (const command of Object.values(COSTLY)) expect(outcomeOf(earlier, command)).to.equal('executed');
   });

@@ -9,7 +9,7 @@ import { MetadataCluster } from '../../../../support/metadata-cluster.js';
 describe('a director’s stream of watches', () => {
   let cluster: MetadataCluster;
   let places: Quota;
-  /** How many messages of the client the stream has taken. */
+  /** How many messages of the client the stream has read. */
   let taken: number;
   beforeEach(() => {
     cluster = new MetadataCluster({ directors: 1 });
@@ -49,7 +49,7 @@ describe('a director’s stream of watches', () => {
     'a message that is too long': encodeWatchRequests([start(1, 'k'.repeat(LIMITS.kvWatchRequestsBytesMax))]),
     'a message that is not made of bytes': [{}],
   })) {
-    it(`ends after ${what}, and gives its places back`, async () => {
+    it(`ends after ${what}, and releases its slots`, async () => {
       const read = async (): Promise<void> => {
         for await (const _ of open([...encodeWatchRequests([start(9)]), ...messages]));
       };
@@ -58,7 +58,7 @@ describe('a director’s stream of watches', () => {
     });
   }
 
-  it('takes no further requests while its refusals are not read', async () => {
+  it('reads no further requests while its rejections are unread', async () => {
     const stream = open(encodeWatchRequests(Array.from({ length: 10_000 }, (_, id) => start(id, '\u0000reserved'))));
     let refusals = await cluster.run(stream.next());
     while (refusals.value?.length === 0) refusals = await cluster.run(stream.next());
@@ -91,7 +91,7 @@ describe('a director’s stream of watches', () => {
     expect(places.total).to.equal(4);
   });
 
-  it('asks for no more room than a batch takes, however many watches are behind', async () => {
+  it('reserves no more capacity than a batch needs, however many watches are behind', async () => {
     const { metadata, store } = cluster.leader;
     await cluster.run(Promise.all(Array.from({ length: 100 }, () => metadata.put('k', ''))));
     const asked: number[] = [];
@@ -102,7 +102,8 @@ describe('a director’s stream of watches', () => {
     };
     const stream = open(encodeWatchRequests(Array.from({ length: 200 }, (_, id) => start(id))));
     while (asked.length === 0) await cluster.run(stream.next());
-    // The room is taken for a time that grows with its size, so too much of it slows watches down until they never catch up.
+    // Capacity is held for a time that grows with the amount, so reserving too much slows watches down until they never
+    // catch up.
     expect(asked).to.deep.equal([2_000 * 256]);
   });
 });

@@ -3,7 +3,7 @@ import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-puls
 import { SimulatedClock } from '../../../../../src/testing/index.js';
 
 describe('the pulse of watches', () => {
-  it('comes to each of thousands once in an interval, in several turns of the event loop', async () => {
+  it('reaches each of thousands once per interval, over several event-loop iterations', async () => {
     const clock = new SimulatedClock();
     const pulse = new WatchPulse(clock, 500);
     const turns: number[] = [];
@@ -13,7 +13,7 @@ describe('the pulse of watches', () => {
       pulse.add(() => {
         count[at] = (count[at] ?? 0) + 1;
         turns[turn] = (turns[turn] ?? 0) + 1;
-        // It is run when the present timer has done its work.
+        // It is run when the current timer has done its work.
         queueMicrotask(() => {
           turn += 1;
         });
@@ -37,7 +37,7 @@ describe('the pulse of watches', () => {
     const churn = (): void => {
       const end = pulse.add(() => {
         end();
-        // Otherwise the simulated time would stand still for ever.
+        // Otherwise simulated time would never advance.
         if (++replaced < 10_000) churn();
       });
     };

@@ -4,7 +4,7 @@ import { WatchPulse } from '../../../../../src/metadata/store/watches/watch-puls
 import { watchStream } from '../../../../../src/metadata/store/watches/watch-set.js';
 import { MetadataCluster } from '../../../../support/metadata-cluster.js';
 
-describe('a watch reads many changes only when its client has taken what was sent before', () => {
+describe('a watch reads many changes only after its client has consumed the earlier ones', () => {
   for (const isPast of [true, false]) {
     it(isPast ? 'from the history' : 'from one new revision', async () => {
       const cluster = new MetadataCluster({ directors: 1 });
