@@ -97,7 +97,7 @@ describe('settings derived for the components of a node', () => {
     expect(main.streamsMax).to.equal(100 + 1_024 + 9 + OWN_STREAMS);
   });
 
-  it('count a class that is silent with its share, within the transport’s limits', () => {
+  it('count an unconfigured class with its default share, within the transport’s limits', () => {
     const dataOnly = endpointSettings(parseOptions({ network: { data: { windowBytes: '1MiB' } } })).main;
     expect(dataOnly).to.include({
       connectionWindowBytes: 3 * MiB,

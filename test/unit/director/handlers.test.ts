@@ -58,7 +58,7 @@ describe('director: a request to remove a director', () => {
     expect(steps).to.deep.equal(['withdraw', 'change', 'forget', 'change']);
   });
 
-  it('repeats a withdrawal whose outcome is unknown', async () => {
+  it('retries a withdrawal whose outcome is unknown', async () => {
     const { steps, failures, ask } = setUp();
     failures.withdraw = ['PROPOSAL_UNKNOWN', 'PROPOSAL_LOST'];
     await ask('remove');
@@ -67,7 +67,7 @@ describe('director: a request to remove a director', () => {
 });
 
 describe('director: a request to add a director', () => {
-  it('repeats the initial members’ claims when their outcome is unknown', async () => {
+  it('retries the initial members’ claims when their outcome is unknown', async () => {
     const { steps, failures, ask } = setUp();
     failures.claim = ['PROPOSAL_UNKNOWN', 'NO_LEADER'];
     await ask('add');

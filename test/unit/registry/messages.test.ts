@@ -60,7 +60,7 @@ describe('registry messages', () => {
     expect(decodeWatchMessage({ type: 'from the future' })).to.deep.equal({ type: 'heartbeat', revision: 0 });
   });
 
-  it('are refused with PEER_VIOLATION and the reason when they are malformed', () => {
+  it('are rejected with PEER_VIOLATION and the reason when they are malformed', () => {
     for (const wrong of [
       { ...SNAPSHOT, heartbeatMs: 0 },
       { ...SNAPSHOT, revision: -1 },

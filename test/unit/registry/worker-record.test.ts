@@ -11,7 +11,7 @@ describe('the tag weight', () => {
   });
 
   for (const weight of ['', '0', '-1', '0.001', '1001', '1e3', 'NaN', 'Infinity', ' 2', '2x', '1'.repeat(40)]) {
-    it(`counts as 1 at a client when it is ${JSON.stringify(weight)}, and is refused at the worker`, () => {
+    it(`counts as 1 at a client when it is ${JSON.stringify(weight)}, and is rejected at the worker`, () => {
       expect(workerWeight({ weight })).to.equal(1);
       expect(() => checkWorkerTags({ weight }))
         .to.throw('tag weight is')

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import { CallingPeer } from '../../../src/rpc/access-policy.js';
 import { testIdentity } from '../../../src/testing/index.js';
 
-describe('rpc/server: the rights of a caller', () => {
-  it('are asked once for each short right, and again after a change of the rules', () => {
+describe('rpc/server: the permissions of a caller', () => {
+  it('are looked up once for each short permission, and again after the rules change', () => {
     const asked: string[] = [];
     const policy = { version: 1, may: (_peer: unknown, right: string) => asked.push(right) > 0 };
     const peer = new CallingPeer(testIdentity('client', 'c1'), policy);
@@ -14,7 +14,7 @@ describe('rpc/server: the rights of a caller', () => {
     expect(asked).to.have.length(2);
   });
 
-  it('take no memory for long ones, with which a peer could fill it', () => {
+  it('are not cached for long ones, with which a peer could exhaust memory', () => {
     let asked = 0;
     const may = (): boolean => {
       asked += 1;

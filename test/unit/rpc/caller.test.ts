@@ -9,7 +9,7 @@ const Upload = defineService('upload', {
 });
 
 describe('the client of a service', () => {
-  it('refuses what is not an iterable of messages by name, before a call is made', async () => {
+  it('rejects a value that is not an iterable of messages, by name, before a call is made', async () => {
     const caller: Partial<Caller> = {};
     const client = serviceClient(Upload, caller as Caller);
     const wrong = 42 as unknown as string[];

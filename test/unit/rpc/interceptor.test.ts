@@ -17,7 +17,7 @@ import { MethodTable } from '../../../src/rpc/server/method-table.js';
 describe('interceptors', () => {
   const method: MethodRef = { name: 'a.b', definition: unary() };
 
-  it('of a client run in their order on the way out and back in the opposite one', async () => {
+  it('of a client run in order on the way out, and in reverse order on the way back', async () => {
     const trace: string[] = [];
     const named = (name: string): ClientInterceptor => {
       return (next) => async (request) => {
@@ -62,7 +62,7 @@ describe('interceptors', () => {
     expect(received).to.deep.equal([0, 2, 4]);
   });
 
-  it('that refuse a stream asynchronously give the error to its reader', async () => {
+  it('that reject a stream asynchronously give the error to its reader', async () => {
     const stream: MethodRef = { name: 'a.list', definition: bidiStream() };
     const refuses: ClientInterceptor = () => async () => await Promise.reject(new Error('no token'));
     const result = chainClient([refuses], () => count(1))({ method: stream, input: 0, options: {} });

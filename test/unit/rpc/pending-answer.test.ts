@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { RpcError } from '../../../src/base/index.js';
 import { PendingAnswer } from '../../../src/rpc/index.js';
 
-describe('rpc: an answer that comes later', () => {
+describe('rpc: a pending answer', () => {
   function heard(answer: PendingAnswer<string>, ends: string[]): void {
     answer.listen({
       resolve: (value) => ends.push(`answered ${value}`),
@@ -10,7 +10,7 @@ describe('rpc: an answer that comes later', () => {
     });
   }
 
-  it('is told within the call that gives it, and only its first end', () => {
+  it('is delivered synchronously, and only its first outcome', () => {
     const ends: string[] = [];
     const answer = new PendingAnswer<string>();
     heard(answer, ends);
@@ -22,7 +22,7 @@ describe('rpc: an answer that comes later', () => {
     expect(ends).to.deep.equal(['answered a']);
   });
 
-  it('is told at once to who comes after its end', () => {
+  it('is delivered immediately to a listener that is added afterwards', () => {
     const ends: string[] = [];
     const answer = new PendingAnswer<string>();
     answer.reject(new RpcError('INTERNAL', 'no'));

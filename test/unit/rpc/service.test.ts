@@ -140,7 +140,7 @@ describe('a service definition', () => {
     expect([wrong, neverCalled, generic]).to.have.length(3);
   });
 
-  it('refuses names that are no identifiers or too long', () => {
+  it('rejects names that are not identifiers or are too long', () => {
     for (const name of ['', 'a b', 'a..b', '.a', 'a.', '1a', 'ä', 'a-b', 'a.1']) {
       expect(() => defineService(name, {}), name)
         .to.throw()
@@ -168,7 +168,7 @@ describe('a service definition', () => {
     );
   });
 
-  it('does not take inherited properties for methods', () => {
+  it('does not mistake inherited properties for methods', () => {
     const Odd = defineService('odd', { toString: unary<null, string>() });
     expect(() => implement(Odd, { toString: 1 } as never)).to.throw(/no handler for toString/);
     const extra = { count: handlers.count, hasOwnProperty: handlers.count };

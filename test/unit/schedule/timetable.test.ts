@@ -27,7 +27,7 @@ describe('a timetable', () => {
     expect(steps).to.be.below(100);
   });
 
-  it('counts an occurrence at the present moment', () => {
+  it('counts an occurrence at the current moment', () => {
     expect(latestOccurrence(intervalTimetable(100), 100, 1_000)).to.equal(1_000);
     expect(latestOccurrence(intervalTimetable(100), 100, 999)).to.equal(900);
   });

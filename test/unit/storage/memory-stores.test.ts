@@ -4,7 +4,7 @@ import { MemoryLogStore, MemorySnapshotStore } from '../../../src/storage/index.
 import { rejects } from '../../support/rejects.js';
 
 describe('storage: log store', () => {
-  it('gives back what was appended when it is opened again', async () => {
+  it('returns the appended entries when it is reopened', async () => {
     const store = new MemoryLogStore();
     await store.open();
     const hardState = { term: 3 as Term, vote: undefined, commit: 1 as LogIndex };
@@ -26,7 +26,7 @@ describe('storage: log store', () => {
     ]);
   });
 
-  it('forgets what a snapshot covers, and everything when one takes the place of the log', async () => {
+  it('forgets what a snapshot covers, and everything when one replaces the log', async () => {
     const store = new MemoryLogStore();
     await store.append(batch(entry(1), entry(2), entry(3)));
     await store.compact(2 as LogIndex);
@@ -47,7 +47,7 @@ describe('storage: log store', () => {
 });
 
 describe('storage: snapshot store', () => {
-  it('gives back what was saved, from any byte on', async () => {
+  it('returns what was saved, from any offset', async () => {
     const store = new MemorySnapshotStore();
     expect(await store.latest()).to.equal(undefined);
     const stored = await store.save(metaOf(5), chunksOf('hello ', 'wor', 'ld'));
@@ -57,7 +57,7 @@ describe('storage: snapshot store', () => {
     expect(await textOf(store.read(metaOf(5), 7))).to.equal('orld');
   });
 
-  it('receives a snapshot in parts, goes on where it was left, and verifies it', async () => {
+  it('receives a snapshot in parts, resumes where it stopped, and verifies it', async () => {
     const source = new MemorySnapshotStore();
     const { sizeBytes, checksum } = await source.save(metaOf(5), chunksOf('hello world'));
     const store = new MemorySnapshotStore();
@@ -70,7 +70,7 @@ describe('storage: snapshot store', () => {
     expect(await textOf(store.read(metaOf(5)))).to.equal('hello world');
   });
 
-  it('refuses bytes that are not those that were sent, and forgets them', async () => {
+  it('rejects bytes that are not those that were sent, and forgets them', async () => {
     const store = new MemorySnapshotStore();
     const draft = await store.draft(metaOf(5));
     await draft.write(Buffer.from('jello'));
@@ -78,7 +78,7 @@ describe('storage: snapshot store', () => {
     expect((await store.draft(metaOf(5))).receivedBytes).to.equal(0);
   });
 
-  it('begins anew when the same index comes with another term', async () => {
+  it('starts over when the same index comes with another term', async () => {
     const store = new MemorySnapshotStore();
     await (await store.draft(metaOf(5))).write(Buffer.from('old'));
     expect((await store.draft({ ...metaOf(5), term: 9 as Term })).receivedBytes).to.equal(0);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { systemClock } from '../../../src/system/index.js';
 
 describe('systemClock', () => {
-  it('takes delays that Node’s timers cannot, also endless ones, and cancels them', async () => {
+  it('accepts delays that Node’s timers cannot, including infinite ones, and cancels them', async () => {
     const warnings: Error[] = [];
     const note = (warning: Error) => warnings.push(warning);
     process.on('warning', note);

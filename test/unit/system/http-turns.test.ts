@@ -3,7 +3,7 @@ import { HttpTurns } from '../../../src/system/index.js';
 import { SimulatedClock } from '../../../src/testing/index.js';
 
 describe('the clients of an HTTP/1.1 server', () => {
-  it('never wait while they ask for little, and get half of the time together when they ask for more', async () => {
+  it('never wait under light load, and together get half of the time under heavy load', async () => {
     const clock = new SimulatedClock();
     const turns = new HttpTurns(clock);
     let served = 0;

@@ -3,8 +3,8 @@ import { LongChunks, systemClock } from '../../../src/system/index.js';
 
 const nextTurn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-describe('the turns of long chunks', () => {
-  it('let each client have one after the other, and those with short chunks at once', async () => {
+describe('the scheduling of large chunks', () => {
+  it('serves clients round-robin, and those with small chunks immediately', async () => {
     let nowMs = 0;
     const chunks = new LongChunks({ ...systemClock, nowMs: () => nowMs });
     const read: string[] = [];
@@ -28,7 +28,7 @@ describe('the turns of long chunks', () => {
     expect(read).to.deep.equal(['a', 'honest', 'b', 'c', 'd']);
   });
 
-  it('end the part of a chunk that takes long', () => {
+  it('ends the slice of a chunk that takes too long', () => {
     let nowMs = 0;
     const chunks = new LongChunks({ ...systemClock, nowMs: () => nowMs });
     const seen: boolean[] = [];

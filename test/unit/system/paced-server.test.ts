@@ -18,7 +18,7 @@ class Client extends Duplex {
   }
 }
 
-describe('an HTTP server whose clients send many requests at once', () => {
+describe('an HTTP server whose clients pipeline many requests', () => {
   const request = 'GET / HTTP/1.1\r\nhost: a\r\n\r\n';
   let server: Server;
   let begun: ServerResponse[];
@@ -38,7 +38,7 @@ describe('an HTTP server whose clients send many requests at once', () => {
     while (!holds()) await new Promise((resolve) => setImmediate(resolve));
   };
 
-  it('answers those who wait for some answers at a time', async () => {
+  it('serves clients that limit their outstanding requests', async () => {
     const client = connect();
     client.push(request.repeat(5));
     await until(() => begun.length === 5);
@@ -48,7 +48,7 @@ describe('an HTTP server whose clients send many requests at once', () => {
     await until(() => begun.length === 6);
   });
 
-  it('ends the connections of those who do not wait, and begins no more than a small part of their requests', async () => {
+  it('closes the connections of clients that do not, and starts only a small share of their requests', async () => {
     const client = connect();
     client.push(request.repeat(10_000));
     await until(() => client.destroyed);

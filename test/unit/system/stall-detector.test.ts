@@ -5,8 +5,8 @@ const STALL_MS = 10_000;
 
 describe('StallDetector', () => {
   /**
-   * Looks once per second from 1 to `seconds`; returns the second in which it judged the thread stuck. The process uses
-   * `cores` processor cores.
+   * Checks once per second from 1 to `seconds`, and returns the second in which it judged the thread stuck. The process
+   * uses `cores` cores.
    */
   function stuckAt(beatAt: (second: number) => number, cores = 1, seconds = 400): number | undefined {
     const judge = new StallDetector(STALL_MS, { atMs: 0, processorMs: 0 });
@@ -37,7 +37,7 @@ describe('StallDetector', () => {
     ).to.equal(200);
   });
 
-  it('does not take the processor time of other threads for that of the watched one', () => {
+  it('does not mistake the CPU time of other threads for that of the watched one', () => {
     expect(stuckAt(() => 0, 8)).to.equal(10);
   });
 

@@ -27,7 +27,7 @@ describe('the standard logger', () => {
     expect(written[0]).to.include('[cause]: Error: closed');
   });
 
-  it('lets no foreign text forge an entry or reach the terminal', () => {
+  it('lets no untrusted text forge an entry or control the terminal', () => {
     const { log, written } = logger('warn');
     const odd = 'x\n12:00:00.000 error flotilla: forged\r\u001b[2J\u202e';
     log.warn({ method: odd, tags: { [odd]: odd }, err: new Error(odd, { cause: odd }) }, odd);
@@ -37,7 +37,7 @@ describe('the standard logger', () => {
     expect(lines[0]).to.include(String.raw`method=x\n12:00:00.000 error flotilla: forged\r\u001b[2J\u202e`);
   });
 
-  it('reads FLOTILLA_LOG in any letter case, and reports a value that is no level', () => {
+  it('reads FLOTILLA_LOG in any letter case, and reports an invalid level', () => {
     const before = process.env.FLOTILLA_LOG;
     const linesWith = (value: string): string[] => {
       process.env.FLOTILLA_LOG = value;
@@ -63,7 +63,7 @@ describe('the standard logger', () => {
     }
   });
 
-  it('drops all but 100 entries of a second', () => {
+  it('drops all but 100 entries per second', () => {
     const { log, written } = logger('warn');
     for (let i = 0; i < 1_000; i += 1) log.warn({}, 'again');
     expect(written).to.have.length(100);

@@ -30,7 +30,7 @@ describe('the reader of text files', () => {
   }
 
   for (const [name, bytes] of Object.entries(forms)) {
-    it(`gives the clean text for ${name}, wherever a stream is cut`, async () => {
+    it(`returns the clean text for ${name}, wherever a stream is split`, async () => {
       const file = fileWith(bytes);
       expect(readTextSync(file)).to.equal(clean);
       expect(await readText(file)).to.equal(clean);
@@ -72,7 +72,7 @@ describe('the reader of text files', () => {
     await rejects(readText(fileWith(Buffer.from('ü # a', 'latin1')), format), /not valid UTF-8/, 'FILE_UNUSABLE');
   });
 
-  it('tells a missing file from one that cannot be read', async () => {
+  it('distinguishes a missing file from one that cannot be read', async () => {
     const dir = temporaryDirectory();
     expect(await readText(join(dir, 'none')).catch(isMissingFile)).to.equal(true);
     expect(await readText(dir).catch(isMissingFile)).to.equal(false);

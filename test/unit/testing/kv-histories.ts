@@ -19,7 +19,7 @@ export function cas(expected: string | undefined, value: string, output: KvOutpu
   return operation({ type: 'cas', expected, value }, output, at);
 }
 
-/** The same call, whose caller never heard. */
+/** The same call, whose caller got no reply. */
 export function unheard(known: KvOperation): KvOperation {
   return { ...known, output: undefined };
 }
@@ -54,7 +54,7 @@ export const realHistory: fc.Arbitrary<KvOperation[]> = fc
       const moment = at * 100;
       const state = states.get(key);
       const times = { client: at, key, input: asked, invokedAt: moment - early, returnedAt: moment + late };
-      if (fate === 0) return [{ ...times, output: undefined }]; // it never took effect, and nobody heard
+      if (fate === 0) return [{ ...times, output: undefined }]; // it never took effect, and the caller got no reply
       states.set(key, KV_MODEL.step(state, asked, undefined)?.state);
       return [{ ...times, output: fate === 1 ? undefined : answerOf(state, asked) }];
     });
@@ -77,7 +77,7 @@ export function answerOf(state: string | undefined, asked: KvInput): KvOutput {
 const some = fc.constantFrom(undefined, '1', '2');
 const short: fc.Arbitrary<KvInput> = input.filter((asked) => !('value' in asked) || asked.value < '3');
 
-/** Anything that fits the question: about half of it wrong. */
+/** Any reply of the right type: about half are wrong. */
 export const anyHistory: fc.Arbitrary<KvOperation[]> = fc.array(
   fc
     .record({ asked: short, state: some, isHeard: fc.boolean(), invokedAt: fc.nat(6), lasts: fc.nat(6) })

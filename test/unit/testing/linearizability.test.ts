@@ -23,7 +23,7 @@ describe('linearizability: good histories', () => {
     expect(verdict()).to.equal('linearizable');
   });
 
-  it('a read beside a write sees either value', () => {
+  it('a read concurrent with a write sees either value', () => {
     const write = put('2', from(10, 20));
     expect(verdict(put('1', from(0, 5)), write, get('1', from(12, 18)))).to.equal('linearizable');
     expect(verdict(put('1', from(0, 5)), write, get('2', from(12, 18)))).to.equal('linearizable');
@@ -33,18 +33,18 @@ describe('linearizability: good histories', () => {
     expect(verdict(put('1', from(0, 10)), get(undefined, from(10, 20)))).to.equal('linearizable');
   });
 
-  it('a write nobody heard of takes effect late, or never', () => {
+  it('a write of unknown outcome takes effect late, or never', () => {
     const lost = unheard(put('1', from(0, 5)));
     expect(verdict(lost, get(undefined, from(10, 20)), get('1', from(30, 40)))).to.equal('linearizable');
     expect(verdict(lost, get(undefined, from(10, 20)), get(undefined, from(30, 40)))).to.equal('linearizable');
   });
 
-  it('a compare-and-set nobody heard of explains what is read later', () => {
+  it('a compare-and-set of unknown outcome explains a later read', () => {
     const lost = unheard(cas('1', '2', { type: 'swapped' }, from(10, 15)));
     expect(verdict(put('1', from(0, 5)), lost, get('2', from(20, 25)))).to.equal('linearizable');
   });
 
-  it('one key knows nothing of another', () => {
+  it('keys are independent', () => {
     const other: KvOperation = { ...get('1', from(10, 20)), key: 'other' };
     expect(verdict(put('1', from(0, 5)), { ...other, output: { type: 'got', value: undefined } })).to.equal(
       'linearizable',
@@ -57,7 +57,7 @@ describe('linearizability: bad histories', () => {
     expect(verdict(put('1', from(0, 5)), put('2', from(10, 20)), get('1', from(21, 30)))).to.equal('violated');
   });
 
-  it('two reads beside a write that see new, then old', () => {
+  it('two reads concurrent with a write that see new, then old', () => {
     const write = put('1', from(0, 100));
     expect(verdict(write, get('1', from(10, 20)), get(undefined, from(30, 40)))).to.equal('violated');
   });
@@ -82,17 +82,17 @@ describe('linearizability: bad histories', () => {
     expect(verdict(first, second)).to.equal('violated');
   });
 
-  it('a compare-and-set that was refused although it was executed', () => {
+  it('a compare-and-set that was rejected although it was executed', () => {
     const refused = cas('1', '2', { type: 'notSwapped', value: '2' }, from(10, 20));
     expect(verdict(put('1', from(0, 5)), refused, get('2', from(30, 40)))).to.equal('violated');
   });
 
-  it('a delete of what was not there, and a wrong value before', () => {
+  it('a delete of a missing key, and a wrong previous value', () => {
     expect(verdict(remove(true, from(0, 5)))).to.equal('violated');
     expect(verdict(put('1', from(0, 5)), put('2', from(6, 9), { value: undefined }))).to.equal('violated');
   });
 
-  it('a write nobody heard of cannot have come before it was asked for', () => {
+  it('a write of unknown outcome cannot take effect before it was invoked', () => {
     expect(verdict(get('1', from(0, 5)), unheard(put('1', from(10, 15))))).to.equal('violated');
   });
 
@@ -113,7 +113,7 @@ describe('linearizability: the search', () => {
     );
   });
 
-  it('refuses a real execution with one wrong read', () => {
+  it('rejects a real execution with one wrong read', () => {
     fc.assert(
       fc.property(realHistory, fc.nat(), (history, at) => {
         const moment = (at % history.length) * 100;
@@ -138,7 +138,7 @@ describe('linearizability: the search', () => {
     expect(Math.min(seen.linearizable, seen.violated), 'of each kind').to.be.greaterThan(100);
   });
 
-  it('gives up after the steps it may take', () => {
+  it('gives up at its step limit', () => {
     const writes = Array.from({ length: 12 }, (_, at) => put(String(at), from(0, 100)));
     const wrong = get('never written', from(0, 100));
     const result = checkKvHistory([...writes, wrong], { stepsMax: 1_000 });
@@ -146,14 +146,14 @@ describe('linearizability: the search', () => {
     expect(checkKvHistory([...writes, wrong]).verdict).to.equal('violated');
   });
 
-  it('decides soon about writes that timed out and that nobody has seen', () => {
+  it('decides quickly about writes that timed out and were never observed', () => {
     const lost = Array.from({ length: 30 }, (_, at) => unheard(put(`lost ${at}`, from(at, at + 1))));
     const history = [put('kept', from(0, 10)), ...lost, get('kept', from(100, 101))];
     expect(checkLinearizable(history, KV_MODEL, { stepsMax: 50_000 }).verdict).to.equal('undecided');
     expect(checkKvHistory(history, { stepsMax: 50_000 }).verdict).to.equal('linearizable');
   });
 
-  it('remembers where it was: many writes of unknown outcome stay cheap', () => {
+  it('memoizes states, so many writes of unknown outcome stay cheap', () => {
     const lost = Array.from({ length: 10 }, (_, at) => unheard(put(`lost ${at}`, from(at, at + 1))));
     const rest = Array.from({ length: 200 }, (_, at) => put(String(at), from(100 + at * 10, 105 + at * 10)));
     const result = checkLinearizable([...lost, ...rest], KV_MODEL);
@@ -162,10 +162,10 @@ describe('linearizability: the search', () => {
   });
 });
 
-describe('linearizability: revisions that the store names', () => {
+describe('linearizability: revisions that the store reports', () => {
   const at = (revision: number, operation: KvOperation): KvOperation => ({ ...operation, revision });
 
-  it('decide at once about a history that would take long to search', () => {
+  it('decide immediately about a history that would take long to search', () => {
     const writes = Array.from({ length: 14 }, (_, index) => at(index + 1, put(String(index), from(0, 100))));
     const reads = Array.from({ length: 14 }, (_, index) => at(index + 1, get(String(index), from(0, 100))));
     const history = [

@@ -26,7 +26,7 @@ describe('testing: UDP proxy', () => {
     return socket;
   }
 
-  /** An echo that tells which port it saw the datagram come from. */
+  /** An echo server that reports the source port of each datagram. */
   async function openEcho(host: string): Promise<Socket> {
     const echo = await openSocket(host);
     echo.on('message', (datagram, from) => echo.send(`${datagram.toString()}@${from.port}`, from.port, from.address));
@@ -73,7 +73,7 @@ describe('testing: UDP proxy', () => {
     });
   }
 
-  it('delays each direction by at least what it was told', async () => {
+  it('delays each direction by at least the configured time', async () => {
     const { client, send } = await throughProxy({ path: { delayMs: 10 } });
     const answers = receive(client, 2);
     const startMs = performance.now();
@@ -83,7 +83,7 @@ describe('testing: UDP proxy', () => {
     expect(performance.now() - startMs).to.be.at.least(19.9);
   });
 
-  it('delays a direction on its own', async () => {
+  it('delays each direction independently', async () => {
     const { client, send } = await throughProxy({ toTarget: { delayMs: 15 } });
     const answers = receive(client, 1);
     const startMs = performance.now();
@@ -92,7 +92,7 @@ describe('testing: UDP proxy', () => {
     expect(performance.now() - startMs).to.be.at.least(14.9);
   });
 
-  it('loses about the share it was told to, and the same datagrams for the same seed', async () => {
+  it('loses about the configured share, and the same datagrams for the same seed', async () => {
     const fate = async (): Promise<string[]> => {
       const { proxy, client, send } = await throughProxy({ toTarget: { lossRate: 0.5 }, seed: 'loss' });
       const survivors: string[] = [];
@@ -137,7 +137,7 @@ describe('testing: UDP proxy', () => {
     expect(await answers).to.deep.equal(['second', 'first']);
   });
 
-  it('cuts one direction or both, also what is under way, and heals', async () => {
+  it('cuts one direction or both, including datagrams in flight, and heals', async () => {
     const { proxy, client, send } = await throughProxy({ toTarget: { delayMs: 300 } });
     const answers = receive(client, 1);
     send('under way');
@@ -154,7 +154,7 @@ describe('testing: UDP proxy', () => {
     expect(await answers).to.deep.equal(['healed']);
   });
 
-  it('treats one client in its own way', async () => {
+  it('applies separate settings to one client', async () => {
     const cutOff: number[] = [];
     const pathOf: UdpProxyOptions['pathOf'] = ({ port }, direction) =>
       cutOff.includes(port) && direction === 'toTarget' ? { lossRate: 1 } : undefined;
@@ -169,7 +169,7 @@ describe('testing: UDP proxy', () => {
     expect(proxy.counters.toTarget).to.include({ received: 2, forwarded: 1, lost: 1 });
   });
 
-  it('gives each client an upstream address of its own and keeps it until it is rebound', async () => {
+  it('gives each client a dedicated upstream address and keeps it until it is rebound', async () => {
     const { proxy, client, send } = await throughProxy({});
     const other = await openSocket('127.0.0.1');
     const first = await portSeen(client, send);
@@ -197,7 +197,7 @@ describe('testing: UDP proxy', () => {
     expect(outcome).to.equal('EADDRINUSE');
   });
 
-  it('closes twice, with datagrams under way and more arriving', async () => {
+  it('closes twice, with datagrams in flight and more arriving', async () => {
     const { proxy, client, send } = await throughProxy({ path: { delayMs: 5 } });
     for (let i = 0; i < 10; i += 1) send('late');
     await new Promise((done) => setImmediate(done));

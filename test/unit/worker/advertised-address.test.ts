@@ -8,7 +8,7 @@ describe('advertisedAddress', () => {
     expect(advertisedAddress(undefined, BOUND)).to.equal(BOUND);
   });
 
-  it('takes a host with the port that the worker listens on', () => {
+  it('combines a host with the port that the worker listens on', () => {
     for (const [given, host] of [
       ['worker.example', 'worker.example'],
       ['10.0.0.7', '10.0.0.7'],
@@ -19,12 +19,12 @@ describe('advertisedAddress', () => {
     }
   });
 
-  it('takes a host with a port of its own', () => {
+  it('accepts a host with an explicit port', () => {
     expect(advertisedAddress('nat.example:4433', BOUND)).to.deep.equal({ host: 'nat.example', port: 4_433 });
     expect(advertisedAddress('[::1]:4433', BOUND)).to.deep.equal({ host: '::1', port: 4_433 });
   });
 
-  it('refuses what is neither', () => {
+  it('rejects anything else', () => {
     for (const wrong of ['', 'host:port', 'a:b:c', '10.0.0.7:99999']) {
       expect(() => advertisedAddress(wrong, BOUND), wrong).to.throw('is not HOST:PORT');
     }

@@ -181,7 +181,7 @@ describe('metadata/machine: replicas', () => {
     expect(decodeReply(reply!).answer).to.include({ type: 'error', reason: 'KV_TOO_LARGE' });
   });
 
-  it('reject to encode numbers that are negative, fractional or too large', () => {
+  it('reject encoding numbers that are negative, fractional or too large', () => {
     for (const revision of [-1, 0.5, Number.NaN, 2 ** 53]) {
       const command = { type: 'compact', revision } as const;
       expect(() => encodeRequest({ command, origin: 'user', session: undefined })).to.throw(/whole number/);

@@ -18,7 +18,7 @@ function encode(envelopes: readonly Envelope[]): Buffer {
 }
 
 describe('the codec of Raft messages', () => {
-  it('brings every sequence of messages back as it was, in exactly the bytes that it announced', () => {
+  it('round-trips every sequence of messages, in exactly the announced size', () => {
     fc.assert(
       fc.property(fc.array(anyEnvelope, { maxLength: 6 }), (envelopes) => {
         expect(readMessages(encode(envelopes))).to.deep.equal(envelopes);
@@ -33,7 +33,7 @@ describe('the codec of Raft messages', () => {
     expect(seen.size).to.equal(16);
   });
 
-  it('carries entries in the bytes that the log file has', () => {
+  it('carries entries in the same encoding as the log file', () => {
     fc.assert(
       fc.property(anyEntry, (entry: LogEntry) => {
         const [sample] = fc.sample(anyEnvelope, 1) as [Envelope];
@@ -47,7 +47,7 @@ describe('the codec of Raft messages', () => {
     );
   });
 
-  it('refuses every batch that is cut anywhere', () => {
+  it('rejects a batch that is truncated anywhere', () => {
     fc.assert(
       fc.property(anyEnvelope, fc.double({ min: 0, max: 1, maxExcluded: true, noNaN: true }), (envelope, where) => {
         const bytes = encode([envelope]);
@@ -58,7 +58,7 @@ describe('the codec of Raft messages', () => {
     );
   });
 
-  it('makes of changed bytes either nothing or valid messages, and never throws', () => {
+  it('decodes mutated bytes to nothing or to valid messages, and never throws', () => {
     const change = fc.record({ at: fc.nat(), value: fc.nat(255) });
     let refused = 0;
     fc.assert(
@@ -78,7 +78,7 @@ describe('the codec of Raft messages', () => {
     expect(refused).to.be.greaterThan(100);
   });
 
-  it('makes nothing of garbage', () => {
+  it('decodes garbage to nothing', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 400 }), (garbage) => {
         const read = readMessages(Buffer.from(garbage));
@@ -88,7 +88,7 @@ describe('the codec of Raft messages', () => {
     );
   });
 
-  it('refuses numbers that are not whole, not exact or below their least', () => {
+  it('rejects numbers that are fractional, inexact or below their minimum', () => {
     const heartbeat = { type: 'heartbeat', to: 2, term: 3, commit: 4, round: 5 };
     const envelope = { group: 0, from: 1, message: heartbeat } as unknown as Envelope;
     for (const value of [-1, 0.5, 2 ** 53, Number.NaN, Number.POSITIVE_INFINITY, -0]) {

@@ -51,7 +51,7 @@ const anyDamage = fc.record({
 });
 
 describe('the frames between directors', () => {
-  it('bring back a hello', () => {
+  it('round-trip a hello', () => {
     fc.assert(
       fc.property(anyHello, (hello) => {
         expect(decodeHello(encodeHello(hello))).to.deep.equal(hello);
@@ -59,7 +59,7 @@ describe('the frames between directors', () => {
     );
   });
 
-  it('bring back a proposal', () => {
+  it('round-trip a proposal', () => {
     const anyProposal = fc.record({ clusterId: anyText, group: anyGroup, isUrgent: fc.boolean(), command: anyBytes });
     fc.assert(
       fc.property(anyProposal, (proposal) => {
@@ -68,7 +68,7 @@ describe('the frames between directors', () => {
     );
   });
 
-  it('bring back all that a snapshot transfer says', () => {
+  it('round-trip all messages of a snapshot transfer', () => {
     const anyBegin = fc.record({ clusterId: anyText, group: anyGroup, from: anyMember, message: anyInstall });
     fc.assert(
       fc.property(anyBegin, anyChunk, fc.maxSafeNat(), fc.nat(0xffff_ffff), (begin, chunk, sizeBytes, checksum) => {
@@ -108,7 +108,7 @@ describe('the frames between directors', () => {
     expect(nothing).to.be.greaterThan(300);
   });
 
-  it('are nothing when they are not bytes', () => {
+  it('decode to nothing when they are not bytes', () => {
     for (const other of [undefined, null, 'text', 7, { type: 'begin' }, [1, 2]]) {
       expect(decodeTransfer(other)).to.equal(undefined);
       expect(decodeProgress(other)).to.equal(undefined);

@@ -19,8 +19,8 @@ class Harness {
   });
 }
 
-describe('the signs of life of nodes', () => {
-  it('are told at each interval, in the present epoch', async () => {
+describe('the liveness signals of nodes', () => {
+  it('are sent at each interval, in the current epoch', async () => {
     const { liveness, clock, told } = new Harness();
     const { epoch } = liveness;
     liveness.start();
@@ -33,7 +33,7 @@ describe('the signs of life of nodes', () => {
     expect(told).to.have.lengthOf(4);
   });
 
-  it('are missed once, after the timeout, and noticed when they are back', async () => {
+  it('are reported missing once, after the timeout, and reported when they return', async () => {
     const { liveness, clock, changes } = new Harness();
     liveness.start();
     await clock.advance(50);
@@ -52,7 +52,7 @@ describe('the signs of life of nodes', () => {
     ]);
   });
 
-  it('of another epoch end the one before, as of when that was last heard', async () => {
+  it('of a new epoch end the previous one, as of its last signal', async () => {
     const { liveness, clock, changes } = new Harness();
     liveness.start();
     liveness.onAlive(OTHER, 7);

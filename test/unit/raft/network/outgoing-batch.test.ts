@@ -20,7 +20,7 @@ function heartbeat(round: number, to = 2): Heartbeat {
   return { type: 'heartbeat', to: to as MemberId, term: 1 as Term, commit: round as LogIndex, round };
 }
 
-/** What the receiver puts together from frames. */
+/** What the receiver reassembles from frames. */
 function messagesOf(frames: readonly Uint8Array[]) {
   const parts: Buffer[] = [];
   for (const [number, frame] of frames.entries()) {
@@ -32,7 +32,7 @@ function messagesOf(frames: readonly Uint8Array[]) {
 }
 
 describe('a batch of messages for one peer', () => {
-  it('brings all of them into frames of bounded length, in order, and counts its bytes', () => {
+  it('packs all of them into frames of bounded length, in order, and counts its bytes', () => {
     fc.assert(
       fc.property(
         fc.array(anyEnvelope, { minLength: 1, maxLength: 30 }),
@@ -83,7 +83,7 @@ describe('a batch of messages for one peer', () => {
     expect(batch.isQuiet).to.equal(true);
   });
 
-  it('gives frames away that later messages do not touch', () => {
+  it('hands out frames that later messages do not modify', () => {
     const batch = new OutgoingBatch();
     batch.add(1 as GroupId, FROM, heartbeat(1));
     const [first] = batch.shiftFrames(1_000);
@@ -125,7 +125,7 @@ describe('messages with log entries', () => {
     entries: [{ index: 1 as LogIndex, term: 1 as Term, type: 'commands', data: Buffer.alloc(bytes) }],
   });
 
-  /** Puts the frames of a link together, as its receiver does. */
+  /** Reassembles the frames of a link, as its receiver does. */
   async function received(frames: AsyncIterable<Uint8Array>): Promise<string[]> {
     const names: string[] = [];
     let parts: Buffer[] = [];
@@ -143,7 +143,7 @@ describe('messages with log entries', () => {
     return names;
   }
 
-  it('overtake a long one of another group, and never one of their own', async () => {
+  it('overtake a large one of another group, and never one of their own', async () => {
     const queue = new PacedQueue();
     const { data } = queue;
     const [a, b] = [7 as GroupId, 8 as GroupId];
@@ -158,7 +158,7 @@ describe('messages with log entries', () => {
     expect(await received(queue)).to.deep.equal([`${b}.1`, `${b}.2`, `${a}.1`, `${a}.2`, `${a}.3`]);
   });
 
-  it('leave in parts, one each millisecond while other groups send too, and else as fast as they are read', async () => {
+  it('are sent in parts, one per millisecond while other groups send too, and otherwise as fast as they are read', async () => {
     const bytes = 100 * PART_BYTES_MAX;
     for (const isAlone of [true, false]) {
       const queue = new PacedQueue();
@@ -174,7 +174,7 @@ describe('messages with log entries', () => {
     }
   });
 
-  it('stay in their order within each group, however long they are and whenever the link reads', async () => {
+  it('stay in order within each group, whatever their size and whenever the link reads', async () => {
     const sizes = fc.array(fc.tuple(fc.integer({ min: 1, max: 3 }), fc.constantFrom(10, 1_000, 200_000, 600_000)), {
       maxLength: 25,
     });
@@ -207,8 +207,8 @@ describe('messages with log entries', () => {
   });
 });
 
-describe('the parts of a long batch', () => {
-  it('become the batch again, whatever length was expected, and then the next one', () => {
+describe('the parts of a large batch', () => {
+  it('are reassembled into the batch, whatever length was expected, and then into the next one', () => {
     const anyParts = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1 });
     fc.assert(
       fc.property(
@@ -251,7 +251,7 @@ describe('a queue of frames', () => {
     expect(bytes()).to.equal(0);
   });
 
-  it('that is dropped forgets what waits and fails its reader', async () => {
+  it('that is dropped discards its frames and fails its reader', async () => {
     for (const isWaiting of [true, false]) {
       const { made, bytes } = queue();
       const reading = isWaiting ? made.next() : undefined;
@@ -264,7 +264,7 @@ describe('a queue of frames', () => {
     }
   });
 
-  it('that its reader leaves takes nothing more', async () => {
+  it('whose reader has left accepts nothing more', async () => {
     const { made, bytes } = queue();
     made.push(Buffer.alloc(100));
     await made.return();
@@ -305,7 +305,7 @@ describe('the link that messages take', () => {
     expect(say(inUse, first, 1_003)).to.equal(better);
   });
 
-  it('stays while a message may be under way', () => {
+  it('stays while a message may be in flight', () => {
     const [first, better] = [link(), link()];
     const inUse = new ActiveLink();
     say(inUse, first, 0);
@@ -315,7 +315,7 @@ describe('the link that messages take', () => {
     }
   });
 
-  it('changes at once when it has ended', () => {
+  it('changes immediately when it has ended', () => {
     const [first, better] = [link(), link()];
     const inUse = new ActiveLink();
     say(inUse, first, 1_000);
@@ -323,7 +323,7 @@ describe('the link that messages take', () => {
     expect(say(inUse, better, 1_001)).to.equal(better);
   });
 
-  it('changes at once when the peer has only answered on the better one', () => {
+  it('changes immediately when the peer has only answered on the better one', () => {
     const [first, better] = [link(), Object.assign(link(), { hello: {} })];
     const inUse = new ActiveLink();
     say(inUse, first, 1_000);

@@ -13,7 +13,7 @@ function heartbeat(round: number): RaftMessage {
   return { type: 'heartbeat', to: 2 as MemberId, term: 1 as Term, commit: 0 as LogIndex, round };
 }
 
-/** Networks whose channels lead straight to each other; links can be counted and broken. */
+/** Networks whose channels are connected directly; links can be counted and broken. */
 class Wires {
   readonly clock = new SimulatedClock();
   readonly networks = new Map<NodeId, PeerNetwork>();
@@ -25,7 +25,7 @@ class Wires {
   isDown = false;
   /** The links that this node dials are never answered. */
   unanswered: NodeId | undefined;
-  /** Who has said that a connection is silent, each time. */
+  /** The node that reported a silent connection, for each report. */
   readonly silences: NodeId[] = [];
   private readonly breakers: (() => void)[] = [];
   private readonly followers = new Set<() => void>();
@@ -68,7 +68,7 @@ class Wires {
     for (const end of this.breakers.splice(0)) end();
   }
 
-  /** All channels make other connections in the place of those that they have. */
+  /** All channels replace their connections. */
   replaceConnections(): void {
     for (const follow of this.followers) follow();
   }
@@ -134,7 +134,7 @@ describe('the network between directors', () => {
     expect([...wires.batches.keys()].sort()).to.deep.equal(['d1 over d1', 'd2 over d1']);
   });
 
-  it('sends a message from outside the turns of the groups at the end of the turn of the event loop', async () => {
+  it('sends a message from outside a group’s run at the end of the event-loop iteration', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.say(a, b, 1);
@@ -145,7 +145,7 @@ describe('the network between directors', () => {
     expect(wires.got.get(b.node)).to.deep.equal([1, 2]);
   });
 
-  it('sends the messages of all groups that have something to do in one turn in one frame', async () => {
+  it('sends the messages of all groups that run in one event-loop iteration in one frame', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.say(a, b, 1);
@@ -159,7 +159,7 @@ describe('the network between directors', () => {
     expect([...wires.batches.values()]).to.deep.equal([1]);
   });
 
-  it('says once per turn that messages were lost, after the call that lost them', async () => {
+  it('reports lost messages once per event-loop iteration, after the call that lost them', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.isDown = true;
@@ -174,7 +174,7 @@ describe('the network between directors', () => {
     expect(new Set(wires.lost.get(a.node))).to.deep.equal(new Set([b.node]));
   });
 
-  it('dials again with growing pauses while it does not succeed', async () => {
+  it('redials with backoff until it succeeds', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.isDown = true;
@@ -222,7 +222,7 @@ describe('the network between directors', () => {
     expect(wires.lost.get(b.node)).to.deep.equal([]);
   });
 
-  it('begins its own connection again when that has no answer, although a link of the peer works', async () => {
+  it('restarts its own connection when that gets no reply, even though a link from the peer works', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.unanswered = a.node;
@@ -236,7 +236,7 @@ describe('the network between directors', () => {
     expect(new Set(wires.silences)).to.deep.equal(new Set([a.node]));
   });
 
-  it('takes no installSnapshot that came without its bytes', async () => {
+  it('ignores an installSnapshot that came without its bytes', async () => {
     const wires = new Wires();
     const [a, b] = [wires.add('d1'), wires.add('d2')];
     wires.say(a, b, 1);

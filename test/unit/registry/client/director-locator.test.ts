@@ -60,11 +60,11 @@ describe('the search for a director', () => {
     expect(await reach({ 'a:1': 'silent' })).to.equal('a:1 after 0 ms');
   });
 
-  it('loses a quarter of a second for each director that is silent', async () => {
+  it('loses 250 ms for each silent director', async () => {
     expect(await reach({ 'a:1': 'silent', 'b:1': 'silent', 'c:1': 'ready' })).to.equal('c:1 after 500 ms');
   });
 
-  it('loses nothing with directors that know no leader', async () => {
+  it('loses no time on directors that know no leader', async () => {
     expect(await reach({ 'a:1': 'noLeader', 'b:1': 'noLeader', 'c:1': 'ready' })).to.equal('c:1 after 10 ms');
   });
 
@@ -72,7 +72,7 @@ describe('the search for a director', () => {
     expect(await reach({ 'a:1': 'silent', 'b:1': 'soon', 'c:1': 'noLeader' })).to.match(/^b:1 after 7\d0 ms$/);
   });
 
-  it('takes a director of an earlier version, which does not know the question', async () => {
+  it('accepts a director of an earlier version, which does not support the query', async () => {
     expect(await reach({ 'a:1': 'silent', 'b:1': 'old' })).to.equal('b:1 after 250 ms');
   });
 
@@ -80,7 +80,7 @@ describe('the search for a director', () => {
     expect(await reach({ 'a:1': 'ready', 'b:1': 'silent' }, 600)).to.match(/^a:1 after 6\d0 ms$/);
   });
 
-  it('returns the first one when none is ready, so that a call to it tells why', async () => {
+  it('returns the first one when none is ready, so that a call to it reports the cause', async () => {
     expect(await reach({ 'a:1': 'noLeader', 'b:1': 'silent', 'c:1': 'silent' })).to.match(/^a:1 after 12\d0 ms$/);
   });
 
@@ -100,7 +100,7 @@ function take(list: DirectorLocator, count: number): string[] {
 }
 
 describe('the list of directors', () => {
-  it('returns the directors in turn, beginning with the given one', () => {
+  it('returns the directors in rotation, starting with the given one', () => {
     expect(take(listOf(1, 'a:1', 'b:1', 'c:1'), 4)).to.deep.equal(['b:1', 'c:1', 'a:1', 'b:1']);
   });
 
@@ -114,7 +114,7 @@ describe('the list of directors', () => {
     expect(list.size).to.equal(1);
   });
 
-  it('continues after the present director when it learns new ones', () => {
+  it('continues after the current director when it learns new ones', () => {
     const list = listOf(0, 'a:1');
     expect(take(list, 1)).to.deep.equal(['a:1']);
     list.learn(['a:1', 'b:1', 'c:1']);
@@ -142,7 +142,7 @@ describe('the list of directors', () => {
   });
 });
 
-describe('the question where directors are', () => {
+describe('the query for director addresses', () => {
   /** Returns the directors that a locator knows after it has asked workers with these answers. */
   async function told(...answers: unknown[]): Promise<string[]> {
     const ask = async ({ address }: ChannelTarget) => {
@@ -156,13 +156,13 @@ describe('the question where directors are', () => {
     return locator.list().slice(1).map(formatAddress);
   }
 
-  it('takes the answers of two nodes together, and leaves out those that fail', async () => {
+  it('merges the replies of two nodes, and ignores nodes that fail', async () => {
     expect(await told(['a:1', 'b:2'], ['b:2', 'c:3'])).to.have.members(['a:1', 'b:2', 'c:3']);
     expect(await told(RpcError.of('DEADLINE', 'no answer'), ['a:1'])).to.deep.equal(['a:1']);
     expect(await told()).to.deep.equal([]);
   });
 
-  it('takes few addresses from one node, and nothing but texts', async () => {
+  it('accepts few addresses from one node, and only strings', async () => {
     expect(await told(Array.from({ length: 10_000 }, (_, at) => `10.0.0.1:${at + 1}`))).to.have.length(16);
     expect(await told([7, 'a:1', null])).to.deep.equal(['a:1']);
     expect(await told('a:1')).to.deep.equal([]);

@@ -73,7 +73,7 @@ describe('WorkerTable', () => {
     expect(changes).to.deep.equal(['updated w2', 'added w3', 'removed w1 expired']);
   });
 
-  it('tells nothing of workers that a snapshot repeats', () => {
+  it('emits no event for workers that a snapshot repeats', () => {
     const { table, changes } = tableOf(worker('w1'), worker('w2'));
     const workers = [worker('w1'), worker('w2', { revision: 7, state: 'draining' })];
     table.reset({ epoch: 'e', revision: 9, workers }, 0, 0);

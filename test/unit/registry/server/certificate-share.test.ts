@@ -30,7 +30,7 @@ describe('workers that share a certificate', () => {
     expect([reasonOf('thumbs-new', long.slice(1)), reasonOf('thumbs-new', long)]).to.deep.equal(['none', 'OVERLOADED']);
   });
 
-  it('cannot fill the memory of all nodes with long records', () => {
+  it('cannot fill the memory of all nodes with large records', () => {
     const long = Array.from({ length: 97 }, (_, at) => worker(`thumbs-${at}`, 1_024));
     const others = [...long, ...Array.from({ length: 97 }, (_, at) => worker(`other-${at}`, 1_024))];
     expect(reasonOf('thumbs-new', others, 600)).to.equal('none');

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { leaseFor } from '../../../../src/registry/server/handlers.js';
 
 describe('the lease of a worker whose timers are late', () => {
-  it('is as long as usual for one that is hardly late', () => {
+  it('has the usual length for a worker that is barely late', () => {
     for (const lateMs of [undefined, 0, 50, 750]) expect(leaseFor(3_000, lateMs)).to.equal(3_000);
   });
 

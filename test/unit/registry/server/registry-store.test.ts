@@ -151,7 +151,7 @@ describe('the registry in the metadata', () => {
     expect(first.member.machine.leaseCount, 'the old lease is gone').to.equal(1);
   });
 
-  it('refuses a second worker behind an address translation that claims the address of the first', async () => {
+  it('rejects a second worker behind a NAT that claims the address of the first', async () => {
     const { cluster, first, run, reasonOf } = start();
     const answering = (instance: string | undefined) =>
       new RegistryStore({
@@ -318,7 +318,7 @@ describe('the registry in the metadata', () => {
     expect(late.ids).to.have.lengthOf(300);
   });
 
-  it('proposes renewals together that arrive within a short time', async () => {
+  it('batches renewals that arrive within a short time', async () => {
     const { clock, first, run } = start();
     for (let port = 1; port <= 100; port += 1)
       await run(first.store.register(registration(`w${port}`, port), LEASE_MS, true));

@@ -200,7 +200,7 @@ describe('a registry watch', () => {
     fixture.cluster.lead(fixture.member);
     await fixture.clock.advance(100);
     expect(await waiting, 'a short absence does not matter').to.equal('message heartbeat');
-    // The watch has to end at once, not with the next heartbeat.
+    // The watch has to end immediately, not with the next heartbeat.
     await fixture.clock.advance(200);
     fixture.cluster.lead(undefined);
     const ends = (async () => {
@@ -212,7 +212,7 @@ describe('a registry watch', () => {
     expect(fixture.watchers.count).to.equal(0);
   });
 
-  it('refuses a client with a copy while there is no leader, and sends the present state to a new client', async () => {
+  it('rejects a client with a copy while there is no leader, and sends the current state to a new client', async () => {
     const fixture = new Fixture();
     await fixture.register('w1');
     fixture.cluster.lead(undefined);
@@ -248,7 +248,7 @@ describe('a registry watch', () => {
   });
 });
 
-describe('a watch of a registry with more bytes than a message may have', () => {
+describe('a watch of a registry that exceeds the message size limit', () => {
   const WORKERS = 100;
   const tags = Object.fromEntries(Array.from({ length: 64 }, (_, at) => [`t${at}`, '字'.repeat(256)]));
 

@@ -25,7 +25,7 @@ function deadlines(): fc.Arbitrary<number> {
   return fc.oneof(fc.nat(100), fc.constant(Number.POSITIVE_INFINITY));
 }
 
-/** The table beside a model of it: a map of calls in progress and a set of ids whose answer is still to come. */
+/** The table and a model of it: a map of in-flight calls, and a set of ids whose reply is still to come. */
 class Pair {
   readonly table = new CallTable<Call>();
   readonly waiting = new Map<number, Call>();
@@ -113,7 +113,7 @@ function byId([a]: [number, Call], [b]: [number, Call]): number {
 describe('CallTable', () => {
   const call = (name: number, deadlineMs = Number.POSITIVE_INFINITY): Call => ({ name, deadlineMs });
 
-  it('behaves as a map whose ids are not given again while an answer may come', () => {
+  it('behaves as a map whose ids are not reused while a reply may still come', () => {
     fc.assert(
       fc.property(fc.array(steps, { maxLength: 200 }), (list) => {
         const pair = new Pair();
@@ -125,7 +125,7 @@ describe('CallTable', () => {
     );
   });
 
-  it('never gives the id of a call that was given up, however often generations go round', () => {
+  it('never reuses the id of an abandoned call, however often generations wrap around', () => {
     const table = new CallTable<Call>();
     const abandoned = table.add(call(0));
     table.abandon(abandoned);
@@ -137,7 +137,7 @@ describe('CallTable', () => {
     expect(table.remove(abandoned)).to.equal(undefined);
   });
 
-  it('never gives the id 0, for which a server closes the connection', () => {
+  it('never allocates the id 0, for which a server closes the connection', () => {
     const table = new CallTable<Call>();
     for (let i = 0; i < 3 * 65_536; i++) {
       const id = table.add(call(i));
@@ -146,7 +146,7 @@ describe('CallTable', () => {
     }
   });
 
-  it('gives a late answer to nobody', () => {
+  it('discards a late reply', () => {
     const table = new CallTable<Call>();
     const first = table.add(call(1));
     expect(table.remove(first)?.name).to.equal(1);
@@ -156,7 +156,7 @@ describe('CallTable', () => {
     expect(table.get(second)?.name).to.equal(2);
   });
 
-  it('gives -1 when all ids are taken, reserved ones included, and goes on when an answer has come', () => {
+  it('returns -1 when all ids are taken, including reserved ones, and recovers when a reply arrives', () => {
     const table = new CallTable<Call>();
     const ids = Array.from({ length: LIMITS.outstandingCallsMax }, (_, i) => table.add(call(i)));
     expect(new Set(ids).size).to.equal(LIMITS.outstandingCallsMax);
@@ -168,7 +168,7 @@ describe('CallTable', () => {
     expect(table.add(call(1))).to.be.at.least(0);
   });
 
-  it('takes calls that are added while it expires or clears others', () => {
+  it('accepts calls that are added while it expires or clears others', () => {
     const table = new CallTable<Call>();
     for (let i = 0; i < 5; i++) table.add(call(i, 10));
     table.expire(10, ({ name }) => table.add(call(name + 100, 5 + name)));

@@ -11,7 +11,7 @@ const NEVER = { name: 'echo.never', definition: Echo.methods.never };
 /** A node with a pool, and others that it calls, in virtual time. */
 class World {
   readonly clock = new SimulatedClock();
-  /** Nobody tells that a node was restarted, as in networks that lose such answers. */
+  /** No reset reveals that a node was restarted, as in networks that drop such replies. */
   readonly network = createMemoryNetwork({ clock: this.clock, latencyMs: 1, resets: false });
   readonly opened: RpcChannel[] = [];
   readonly identity = testIdentity('client', 'c1');
@@ -97,7 +97,7 @@ describe('a pool of channels', () => {
     expect(channel.state).to.equal('closed');
   });
 
-  it('dials a node that refuses us as seldom for many users as for one', async () => {
+  it('dials a node that refuses connections no more often for many users than for one', async () => {
     const world = new World();
     const { server, target } = world.node('d1', 0);
     const lease = world.pool.acquire(target);
@@ -129,7 +129,7 @@ describe('a pool of channels', () => {
     expect(world.opened[0]?.counters.connects).to.equal(2);
   });
 
-  it('keeps a connection over which another user hears of the node', async () => {
+  it('keeps a connection over which another user receives from the node', async () => {
     const world = new World();
     const { target } = world.node('d1');
     const { channel } = world.pool.acquire(target);
@@ -143,7 +143,7 @@ describe('a pool of channels', () => {
     expect(world.opened[0]?.counters.connects).to.equal(1);
   });
 
-  it('asks a node that was restarted over a new connection, when the old one stays silent', async () => {
+  it('calls a restarted node over a new connection when the old one stays silent', async () => {
     const world = new World();
     const { endpoint, target } = world.node('d1');
     const ask = () => world.pool.ask(target, SAY, 'a', { timeoutMs: 2_000 });
@@ -154,7 +154,7 @@ describe('a pool of channels', () => {
     expect(await world.run(ask())).to.equal('a');
   });
 
-  it('asks a node that was restarted while the connection was idle without waiting for the end of the call', async () => {
+  it('calls a node that restarted while the connection was idle, without waiting for the call to time out', async () => {
     const world = new World();
     const { endpoint, target } = world.node('d1');
     const ask = () => world.pool.ask(target, SAY, 'a', { timeoutMs: 2_000, idempotent: true });
@@ -167,7 +167,7 @@ describe('a pool of channels', () => {
     expect(world.clock.nowMs() - askedMs).to.be.within(250, 500);
   });
 
-  it('gives channels that are closed once it is', async () => {
+  it('returns closed channels once it is closed', async () => {
     const world = new World();
     const { target } = world.node('d1');
     const { channel, release } = world.pool.acquire(target);

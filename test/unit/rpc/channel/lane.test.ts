@@ -3,33 +3,33 @@ import { SendBuffer } from '../../../../src/base/index.js';
 import { ClientLane, type LaneOwner } from '../../../../src/rpc/channel/lane.js';
 import type { Stream } from '../../../../src/transport/index.js';
 
-describe('the requests of one turn on a lane', () => {
-  it('leave at once when a call is alone', () => {
+describe('the requests of one event-loop iteration on a lane', () => {
+  it('are sent immediately when a call is alone', () => {
     expect(sentAtOnce({ requests: 1, underWay: 0 })).to.deep.equal([1]);
   });
 
-  it('wait for the end of the turn when they are few', () => {
+  it('wait for the end of the iteration when they are few', () => {
     expect(sentAtOnce({ requests: 15, underWay: 1 })).to.deep.equal([]);
   });
 
-  it('wait for the end of the turn while the peer has more than them to work on', () => {
+  it('wait for the end of the iteration while the peer has more requests than these to work on', () => {
     expect(sentAtOnce({ requests: 99, underWay: 100 })).to.deep.equal([]);
   });
 
-  it('leave when they are as many as those under way', () => {
+  it('are sent when they are as many as those in flight', () => {
     expect(sentAtOnce({ requests: 350, underWay: 100 })).to.deep.equal([100, 300]);
   });
 
-  it('wait while other servers have more than them to work on, unless a call is alone on its connection', () => {
+  it('wait while other servers have more requests than these to work on, unless a call is alone on its connection', () => {
     expect(sentAtOnce({ requests: 85, underWay: 0, elsewhere: 170 })).to.deep.equal([1]);
   });
 
-  it('cause few attempts to send when the connection takes no bytes', () => {
+  it('cause few send attempts when the connection accepts no bytes', () => {
     expect(sentAtOnce({ requests: 1_000, underWay: 100, isBlocked: true })).to.deep.equal([100, 300, 700]);
   });
 });
 
-/** Returns the numbers of the requests after which the lane did not wait for the end of the turn. */
+/** Reiterations the numbers of the requests after which the lane did not wait for the end of the turn. */
 function sentAtOnce(turn: { requests: number; underWay: number; elsewhere?: number; isBlocked?: boolean }): number[] {
   const out = new SendBuffer();
   const sent: number[] = [];

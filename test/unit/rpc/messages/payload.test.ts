@@ -4,11 +4,11 @@ import { BackgroundCompressor, compressMessage, readPayload } from '../../../../
 import { FLAG } from '../../../../src/rpc/wire/frame.js';
 import { decodeMessage, encodeMessage, joinedMessage } from '../../../../src/rpc/wire/message.js';
 
-describe('a long message', () => {
+describe('a large message', () => {
   const packedBytes = (message: unknown): number | undefined =>
     compressMessage(encodeMessage(message), 'deflate-raw')?.length;
 
-  it('is compressed when that makes it much shorter', () => {
+  it('is compressed when that makes it much smaller', () => {
     expect(packedBytes('a text with many words that come again. '.repeat(25_000))).to.be.below(100_000);
   });
 

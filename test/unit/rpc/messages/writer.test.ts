@@ -29,7 +29,7 @@ function fakeClock(): Clock & { now: number; fire: (() => void)[] } {
 }
 
 describe('a message writer', () => {
-  it('asks a producer that never waits to pause once it has held the event loop for long', () => {
+  it('pauses a producer that never waits once it has blocked the event loop for too long', () => {
     const clock = fakeClock();
     const writer = new MessageWriter('output', fakeStream(), 1, RECEIVER, undefined, clock);
     const pauses: number[] = [];
@@ -51,7 +51,7 @@ describe('a message writer', () => {
     }
   });
 
-  it('does not pause one that writes a message per turn of the event loop, however long it goes on', () => {
+  it('does not pause one that writes a message per event-loop iteration, however long it continues', () => {
     const clock = fakeClock();
     const stream = fakeStream();
     const writer = new MessageWriter('output', stream, 1, RECEIVER, undefined, clock);
@@ -59,11 +59,11 @@ describe('a message writer', () => {
       clock.now += 1;
       writer.write(message);
       expect(writer.pause()).to.equal(undefined);
-      stream.out.clear(); // as the transport does at the end of the turn
+      stream.out.clear(); // as the transport does at the end of the iteration
     }
   });
 
-  it('waits for a peer that takes less than is written, until it has taken enough', async () => {
+  it('waits for a peer that reads more slowly than the writer, until it has read enough', async () => {
     const writer = new MessageWriter('output', fakeStream(), 1, RECEIVER, undefined, fakeClock());
     writer.write('x'.repeat(2_000_000));
     const pause = writer.pause();

@@ -4,7 +4,7 @@ import { CallStopper } from '../../../../src/rpc/server/call-stopper.js';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
 describe('the calls of connections that have ended', () => {
-  it('are stopped at once if they are few, and otherwise in several turns of the event loop', async () => {
+  it('are stopped immediately if they are few, and otherwise over several event-loop iterations', async () => {
     const clock = new SimulatedClock();
     const stopper = new CallStopper(clock);
     const stopped: string[] = [];

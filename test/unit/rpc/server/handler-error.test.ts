@@ -7,7 +7,7 @@ function told(thrown: unknown, method = 'demo.run'): RpcError {
 }
 
 describe('the error of a handler', () => {
-  it('does not carry the text of what is not an RpcError', () => {
+  it('does not expose the message of an error that is not an RpcError', () => {
     expect(told(new Error('secret'))).to.include({ reason: 'HANDLER_FAILED', maybeExecuted: true });
     expect(told(new Error('secret')).message).to.not.include('secret');
   });
@@ -26,21 +26,21 @@ describe('the error of a handler', () => {
     }
   });
 
-  it('that a worker met at the metadata does not say that the call was not executed', () => {
-    // Else the client would repeat a call whose handler may have done something before it asked a director.
+  it('that a worker got from the metadata does not claim that the call was not executed', () => {
+    // Otherwise the client would retry a call whose handler may have had effects before it called a director.
     const thrown = RpcError.of('NO_LEADER', 'one is being elected');
     expect(thrown.maybeExecuted).to.equal(false);
     expect(told(thrown)).to.include({ reason: 'NO_LEADER', retryable: true, maybeExecuted: true });
   });
 
-  it('of a node that the handler called does not speak against the node that it runs on', () => {
+  it('from a node that the handler called does not count against the node that it runs on', () => {
     const thrown = RpcError.of('HANDLER_FAILED', 'the handler of db.get failed');
     expect(told(thrown)).to.include({ reason: 'APPLICATION', code: 'INTERNAL', message: thrown.message });
     const refused = RpcError.of('UNAUTHENTICATED', 'the certificate has expired');
     expect(told(refused)).to.include({ reason: 'APPLICATION', code: 'UNAUTHENTICATED', maybeExecuted: true });
   });
 
-  it('of a nested call speaks of no connection of the caller: its worker is not to blame', () => {
+  it('of a nested call does not refer to the caller’s connection: its worker is not to blame', () => {
     for (const reason of ['CONNECTION_LOST', 'NOT_CONNECTED', 'DRAINING', 'NO_WORKER', 'CLOSED'] as const) {
       const thrown = RpcError.of(reason, 'the database is away', { details: { shard: 1 }, retryAfterMs: 5 });
       const { code, retryable } = thrown;
@@ -50,7 +50,7 @@ describe('the error of a handler', () => {
     }
   });
 
-  it('says that the call was executed when a nested one was late, cancelled or refused', () => {
+  it('reports that the call was executed when a nested one timed out, or was cancelled or rejected', () => {
     for (const reason of ['DEADLINE', 'CANCELLED_BY_CALLER', 'OVERLOADED'] as const) {
       const thrown = RpcError.of(reason, 'too late', { maybeExecuted: false });
       expect(told(thrown), reason).to.include({ reason, maybeExecuted: true, message: 'too late' });

@@ -5,16 +5,16 @@ import { beginFrame, endFrame, FRAME } from '../../../../src/rpc/wire/frame.js';
 import type { Stream } from '../../../../src/transport/index.js';
 
 describe('the replies to requests that arrive together', () => {
-  it('leave at once, and together, when they are short', () => {
+  it('are sent immediately, and together, when they are small', () => {
     expect(flushes({ requests: 256, replyBytes: 64 })).to.deep.equal([true]);
   });
 
-  it('wait for the end of the turn when they are long', () => {
+  it('wait for the end of the event-loop iteration when they are large', () => {
     expect(flushes({ requests: 4, replyBytes: 10_000 })).to.deep.equal([false]);
   });
 });
 
-/** Returns for each flush of the lane whether it was to happen at once. */
+/** Returns for each flush of the lane whether it was to happen immediately. */
 function flushes({ requests, replyBytes }: { requests: number; replyBytes: number }): boolean[] {
   const made: boolean[] = [];
   const flush = (now: boolean) => made.push(now);

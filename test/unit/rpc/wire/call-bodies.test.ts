@@ -55,7 +55,7 @@ function onlyThrows(reason: RpcReason, act: () => unknown): boolean {
 }
 
 describe('the head of a call', () => {
-  it('comes back as it was written, between other bytes', () => {
+  it('round-trips, between other bytes', () => {
     fc.assert(
       fc.property(heads, fc.uint8Array({ maxLength: 9 }), fc.uint8Array({ maxLength: 9 }), (head, before, payload) => {
         const { flags, bytes } = headBytes(head);
@@ -131,7 +131,7 @@ describe('the head of a call', () => {
     expect(onlyThrows('MESSAGE_UNDECODABLE', () => readCallHead(FLAG.HEADERS, long, 0, long.length))).to.equal(true);
   });
 
-  it('takes no method name that is longer than its length byte can say', () => {
+  it('rejects a method name that is longer than its length byte can encode', () => {
     expect(encodeMethodName('a'.repeat(255))).to.have.length(255);
     expect(() => encodeMethodName('ä'.repeat(128)))
       .to.throw(RpcError)
@@ -163,7 +163,7 @@ describe('the body of an ERROR frame', () => {
     return JSON.stringify({ code, reason, message, details, retryable, maybeExecuted, retryAfterMs });
   }
 
-  it('comes back as it was written', () => {
+  it('round-trips', () => {
     fc.assert(
       fc.property(errors, fc.nat(0xffff), (error, load) => {
         const bytes = written((out) => writeErrorBody(out, load, error));
@@ -192,7 +192,7 @@ describe('the body of an ERROR frame', () => {
     );
   });
 
-  it('says how long to wait in a number of milliseconds that a timer can take', () => {
+  it('gives the retry delay as a number of milliseconds that a timer accepts', () => {
     for (const retryAfterMs of [Number.POSITIVE_INFINITY, Number.NaN, -1, 1e300, '5', null]) {
       const { bytes, start, end } = encodeMessage({ message: 'm', retryAfterMs });
       const body = Buffer.concat([Buffer.of(0, 0, 8), bytes.subarray(start, end)]);
@@ -201,7 +201,7 @@ describe('the body of an ERROR frame', () => {
     }
   });
 
-  it('never carries a stack, a cause, or details that make it too long for a lane', () => {
+  it('never carries a stack, a cause, or details that make it too large for a lane', () => {
     const cause = new Error('secret cause');
     const bytes = written((out) =>
       writeErrorBody(out, 0, RpcError.of('APPLICATION', 'm'.repeat(100_000), { cause, details: 'd'.repeat(100_000) })),
@@ -229,7 +229,7 @@ describe('the hello', () => {
     return decodeMessage(bytes, start, end);
   }
 
-  it('comes back as it was written, with keys of later versions left out', () => {
+  it('round-trips, omitting keys of later versions', () => {
     expect(parseHello(overWire({ ...hello, later: { a: 1 } }))).to.deep.equal(hello);
     expect(parseHelloAck(overWire({ ...ack, later: [1] }))).to.deep.equal({
       ...ack,
@@ -271,7 +271,7 @@ describe('the hello', () => {
     );
   });
 
-  it('settles on a version that both speak', () => {
+  it('negotiates a version that both sides support', () => {
     expect(chooseVersion([1])).to.equal(1);
     expect(chooseVersion([7, 1])).to.equal(1);
     expect(chooseVersion([2, 3])).to.equal(undefined);

@@ -12,10 +12,10 @@ interface Frame {
 }
 
 const LENGTH_MAX = 1_000;
-/** A source whose turns are never over. */
+/** A source whose time slice never ends. */
 const EAGER = { isTurnOver: () => false, putBack: () => {}, keep: () => true };
 
-/** A reader that keeps copies of its frames; `stopAt` makes the sink refuse that frame. */
+/** A reader that keeps copies of its frames; `stopAt` makes the sink reject that frame. */
 function reading(lengthMax = LENGTH_MAX, stopAt = Number.POSITIVE_INFINITY) {
   const frames: Frame[] = [];
   const reader = new FrameReader(
@@ -58,7 +58,7 @@ describe('FrameReader', () => {
     { type: 0x11, flags: 0, callId: 2, body: Buffer.alloc(400, 7) },
   ];
 
-  it('leaves the frames after a compressed one for later when the turn is over', () => {
+  it('defers the frames after a compressed one when the time slice is over', () => {
     const packed = { type: 0x10, flags: FLAG.COMPRESSED, callId: 1, body: Buffer.alloc(300) };
     const bytes = bytesOf([...sample, packed, packed, ...sample]);
     const got: number[] = [];
@@ -75,7 +75,7 @@ describe('FrameReader', () => {
     const reader = new FrameReader(source, sink, LENGTH_MAX);
     const counts: number[] = [];
     while (reader.push(rest, true) === 'later') counts.push(got.length);
-    // Once a turn was used up, short frames may be slow too.
+    // Once a time slice has been used up, small frames may be slow too.
     expect(counts).to.deep.equal([4, 5, 6, 7]);
     expect(got).to.deep.equal([...sample, packed, packed, ...sample].map(({ callId }) => callId));
   });
@@ -115,7 +115,7 @@ describe('FrameReader', () => {
     );
   });
 
-  it('refuses a length above its bound before the frame arrives, whole or in pieces', () => {
+  it('rejects a length above its bound before the frame arrives, whole or in pieces', () => {
     const head = Buffer.alloc(4);
     head.writeUInt32BE(LENGTH_MAX + 1);
     expect(reading().reader.push(head, false)).to.equal('tooLong');
@@ -128,7 +128,7 @@ describe('FrameReader', () => {
     expect(reading().reader.push(head, false)).to.equal(undefined);
   });
 
-  it('refuses a length that has no room for the header', () => {
+  it('rejects a length that is too small for the header', () => {
     for (let length = 0; length < 6; length++) {
       const head = Buffer.alloc(16);
       head.writeUInt32BE(length);
@@ -150,7 +150,7 @@ describe('FrameReader', () => {
     expect(reading().reader.push(Buffer.alloc(0), true)).to.equal(undefined);
   });
 
-  it('stops at the frame that its sink refuses, also when that one came in pieces', () => {
+  it('stops at the frame that its sink rejects, also when that one came in pieces', () => {
     const bytes = bytesOf(sample);
     for (let cut = 0; cut <= bytes.length; cut++) {
       const { frames: got, reader } = reading(LENGTH_MAX, 2);
@@ -247,10 +247,10 @@ describe('frames in a SendBuffer', () => {
   });
 });
 
-describe('FrameReader and long messages', () => {
+describe('FrameReader and large messages', () => {
   const frameOf = (size: number): Frame => ({ type: 1, flags: 0, callId: 1, body: Buffer.alloc(size) });
 
-  /** Whether the source is told of the end of a long message, for each piece. */
+  /** For each piece, whether the source is notified of the end of a large message. */
   function toldAfter(sizes: readonly number[], cuts: readonly number[]): boolean[] {
     let isTold = false;
     const longMessageEnded = () => {
@@ -265,7 +265,7 @@ describe('FrameReader and long messages', () => {
     });
   }
 
-  it('tells its source when a long frame is complete and no other one has begun', () => {
+  it('notifies its source when a large frame is complete and no other has started', () => {
     expect(toldAfter([10_000], [])).to.deep.equal([true]);
     expect(toldAfter([10_000, 10], [5_000])).to.deep.equal([false, true]);
     expect(toldAfter([10_000, 100], [10_050])).to.deep.equal([false, false]);

@@ -34,7 +34,7 @@ describe('a message encoder', () => {
     }
   });
 
-  it('encodes on after a value that has no encoding, and after one longer than its buffer', () => {
+  it('keeps working after a value that has no encoding, and after one larger than its buffer', () => {
     const encoder = new MessageEncoder();
     expect(() => encoder.encode(Symbol('none'))).to.throw();
     expect(decode(encoder.encode([1]))).to.deep.equal([1]);

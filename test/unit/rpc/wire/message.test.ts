@@ -69,7 +69,7 @@ describe('messages', () => {
     }
   });
 
-  it('come back as they were sent', () => {
+  it('round-trip', () => {
     fc.assert(
       fc.property(values, (value) => {
         const bytes = encoded(value);
@@ -80,7 +80,7 @@ describe('messages', () => {
     );
   });
 
-  it('are refused when anything is missing or follows', () => {
+  it('are rejected when anything is missing or follows', () => {
     fc.assert(
       fc.property(values, (value) => {
         const bytes = encoded(value);
@@ -167,7 +167,7 @@ describe('messages', () => {
     expect(decoded(encoded(new Map([['a', 1]])))).to.deep.equal(new Map([['a', 1]]));
   });
 
-  it('that cannot be sent are refused with the path to the reason, and the next one is encoded well', () => {
+  it('that cannot be sent are rejected with the path to the cause, and the next one is encoded correctly', () => {
     const cycle: unknown[] = [];
     cycle.push(cycle);
     const refused: [unknown, string][] = [
@@ -220,7 +220,7 @@ describe('messages', () => {
 });
 
 describe('the check of messages', () => {
-  it('refuses nesting beyond its bound without recursing', () => {
+  it('rejects nesting beyond its bound without recursing', () => {
     const nested = (depth: number) => Buffer.concat([Buffer.alloc(depth, 0x91), Buffer.of(0xc0)]);
     expect(faultOf(nested(LIMITS.messageDepthMax))).to.equal(undefined);
     expect(faultOf(nested(LIMITS.messageDepthMax + 1))).to.equal('tooDeep');
@@ -229,19 +229,19 @@ describe('the check of messages', () => {
     expect(faultOf(maps)).to.equal('tooDeep');
   });
 
-  it('refuses counts that the bytes cannot hold', () => {
+  it('rejects counts that the bytes cannot hold', () => {
     for (const bomb of ['dc ffff', 'dd ffffffff', 'de ffff', 'df ffffffff', 'df 80000000 01', '9f', '8f 01 01']) {
       expect(faultOf(hex(bomb)), bomb).to.equal('truncated');
     }
   });
 
-  it('refuses lengths that the bytes cannot hold', () => {
+  it('rejects lengths that the bytes cannot hold', () => {
     for (const bomb of ['d9 ff 61', 'da ffff 61', 'db ffffffff 61', 'c4 ff', 'c5 ffff', 'c6 ffffffff 00', 'bf 61']) {
       expect(faultOf(hex(bomb)), bomb).to.equal('truncated');
     }
   });
 
-  it('refuses more values than its bound', () => {
+  it('rejects more values than its bound', () => {
     const flat = (count: number) => {
       const bytes = Buffer.alloc(5 + count, 0xc0);
       bytes[0] = 0xdd;
@@ -274,7 +274,7 @@ describe('the check of messages', () => {
     expect(faultOf(map(60_000))).to.equal('tooMany');
   });
 
-  it('refuses extension types but timestamps and undefined', () => {
+  it('rejects extension types other than timestamps and undefined', () => {
     for (const allowed of ['d40000', `d6ff${'00'.repeat(4)}`, `d7ff${'00'.repeat(8)}`, `c70cff${'00'.repeat(12)}`]) {
       expect(faultOf(hex(allowed)), allowed).to.equal(undefined);
     }
@@ -347,13 +347,13 @@ describe('the check of messages', () => {
     expect(() => encodeMessage({ ids: new Set(numbers(max + 1)) })).to.throw(RpcError, /^input\.ids has more than/);
   });
 
-  it('refuses the reserved byte', () => {
+  it('rejects the reserved byte', () => {
     expect(faultOf(hex('c1'))).to.equal('reserved');
     expect(faultOf(hex('92 01 c1'))).to.equal('reserved');
     expect(faultOf(hex('c4 01 c1'))).to.equal(undefined);
   });
 
-  it('refuses keys that are no strings or integers', () => {
+  it('rejects keys that are not strings or integers', () => {
     for (const key of [
       'c0',
       'c3',
@@ -366,7 +366,7 @@ describe('the check of messages', () => {
       'd6ff00000000',
     ]) {
       expect(faultOf(hex(`81 ${key} 01`)), key).to.equal('key');
-      // As a value, and in an array, it may stand.
+      // It is allowed as a value, and in an array.
       expect(faultOf(hex(`81 01 ${key}`)), key).to.equal(undefined);
       expect(faultOf(hex(`92 01 ${key}`)), key).to.equal(undefined);
     }
@@ -384,7 +384,7 @@ describe('the check of messages', () => {
     }
   });
 
-  it('takes an empty range for a message that is missing', () => {
+  it('treats an empty range as a missing message', () => {
     expect(faultOf(Buffer.alloc(0))).to.equal('truncated');
     expect(checkMessage(Buffer.of(1, 2, 3), 2, 2)).to.equal('truncated');
     expect(checkMessage(Buffer.of(1, 2, 3), 3, 2)).to.equal('truncated');

@@ -1,5 +1,5 @@
 /**
- * MessagePack, read as plainly as the specification says it, to compare the production decoder with. For bytes that
+ * A literal implementation of the MessagePack specification, to compare the production decoder with. For bytes that
  * `checkMessage` accepts.
  */
 export function readReference(bytes: Buffer): unknown {

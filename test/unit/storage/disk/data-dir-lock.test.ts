@@ -67,7 +67,7 @@ describe('storage/disk: data directory lock', () => {
     await lock.release();
   });
 
-  it('is taken over from a process that does not live any more', async () => {
+  it('is taken over from a dead process', async () => {
     for (const dead of [{ pid: 2 ** 30 }, { started: 'another life' }, { boot: 'before' }]) {
       await leaveLock(dead);
       await (await acquire(directory)).release();
@@ -116,7 +116,7 @@ describe('storage/disk: data directory lock', () => {
     }
   });
 
-  it('goes to exactly one of many that find a stale one', async () => {
+  it('goes to exactly one of many contenders for a stale lock', async () => {
     await leaveLock({ pid: 2 ** 30 });
     const outcomes = await Promise.allSettled([1, 2, 3, 4].map(() => acquire(directory)));
     const locks = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));

@@ -10,7 +10,7 @@ const RECORDS = [1, 400, 7, 90, 3].map((names, number) => ({
 }));
 
 describe('a record in a JSON file', () => {
-  it('is the last one that was written, however many are written at once', async () => {
+  it('is the last one written, however many are written concurrently', async () => {
     for (let round = 0; round < 20; round += 1) {
       const files = await NodeFileSystem.at(join(temporaryDirectory(), 'data'));
       const record = new JsonRecord(files, 'node.json');

@@ -1,4 +1,4 @@
-/** Appends to a log until it is killed; says on stdout which index is durable. */
+/** Appends to a log until it is killed; prints to stdout which index is durable. */
 
 import { silentLogger } from '../../../../src/base/index.js';
 import { DiskLogStore, NodeFileSystem } from '../../../../src/storage/disk/index.js';

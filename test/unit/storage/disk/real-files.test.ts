@@ -48,7 +48,7 @@ describe('storage/disk: real files', () => {
     return (await readdir(directory)).filter((name) => name.endsWith('.wal')).sort();
   }
 
-  it('hold a log over many segments, preallocated', async () => {
+  it('hold a log over many preallocated segments', async () => {
     const names = await written();
     expect(names.length).to.be.above(3);
     for (const name of names) expect((await stat(join(directory, name))).size).to.equal(64 * 1024);
@@ -56,7 +56,7 @@ describe('storage/disk: real files', () => {
     expect(await reopen(), 'a second time').to.have.length(40);
   });
 
-  it('lose no acknowledged entry when the writer is killed, time after time', async () => {
+  it('lose no acknowledged entry when the writer is killed, repeatedly', async () => {
     let durable = 0;
     for (let round = 0; round < 5; round += 1) {
       const outcome = await writeUntilKilled(directory, durable + 40 + round * 17);
@@ -69,7 +69,7 @@ describe('storage/disk: real files', () => {
     expect(found).to.deep.equal(Array.from({ length: found.length }, (_, i) => i + 1));
   });
 
-  it('are refused when one is shorter, flipped or missing', async () => {
+  it('are rejected when one is shorter, flipped or missing', async () => {
     const [first, second] = await written();
     const path = join(directory, first!);
     await flip(path, 10_000);
@@ -80,18 +80,18 @@ describe('storage/disk: real files', () => {
     expect(await reopen()).to.equal('LOG_CORRUPT');
   });
 
-  it('are refused when an older one was cut short', async () => {
+  it('are rejected when an older one was truncated', async () => {
     const [first] = await written();
     await truncate(join(directory, first!), 30_000);
     expect(await reopen()).to.equal('LOG_CORRUPT');
   });
 
-  it('are cut when only the last write is damaged', async () => {
+  it('are truncated when only the last write is damaged', async () => {
     const store = await makeStore();
     await store.open();
     for (let i = 1; i <= 5; i += 1) await store.append(batchOf(entryOf(i, 1, 1_000)));
     const names = (await readdir(directory)).filter((name) => name.endsWith('.wal'));
-    // No clean shutdown: nothing says that the last write was durable.
+    // No clean shutdown: nothing records that the last write was durable.
     const at = 64 + 4 * (24 + 24 + 1_000) + 500;
     await flip(join(directory, names[0]!), at);
     const again = await makeStore();
@@ -102,7 +102,7 @@ describe('storage/disk: real files', () => {
     await store.close();
   });
 
-  it('fill a buffer from any place, and less of it only at their end', async () => {
+  it('fill a buffer from any offset, and partially only at their end', async () => {
     const files = await NodeFileSystem.at(directory);
     const file = await files.create('a');
     const bytes = systemRandom.bytes(10_000);
@@ -126,7 +126,7 @@ describe('storage/disk: real files', () => {
     }
   });
 
-  it('never write to the file that has got the descriptor of a closed one', async () => {
+  it('never write to a file that reuses the descriptor of a closed one', async () => {
     const files = await NodeFileSystem.at(directory);
     const closed = await files.create('closed');
     await closed.close();
@@ -154,7 +154,7 @@ describe('storage/disk: real files', () => {
   });
 });
 
-/** Kills the writer as soon as it has said that `killAfter` is durable. */
+/** Kills the writer as soon as it has reported that `killAfter` is durable. */
 async function writeUntilKilled(directory: string, killAfter: number): Promise<{ opened: number; durable: number }> {
   const child: ChildProcess = spawn(process.execPath, [...process.execArgv, WRITER, directory], {
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -77,7 +77,7 @@ describe('storage/disk: replaying a journal', () => {
     expect(interrupted).to.be.above(SEEDS);
   });
 
-  it('fails when a record is damaged that had been durable, and keeps the journal', async () => {
+  it('fails when a record that had been durable is damaged, and keeps the journal', async () => {
     const log = await crashed();
     log.disk.corrupt('journal', FIRST_SEGMENT, 120);
     const error = await log.run(replay(log)).catch((thrown: unknown) => thrown);

@@ -21,7 +21,7 @@ import {
   snapshotMeta,
 } from './sample-log.js';
 
-/** Recovers, or says with which code it was refused. */
+/** Recovers, or returns the error code. */
 function attempt(segments: readonly Buffer[]) {
   try {
     return recover(segments);
@@ -56,7 +56,7 @@ describe('storage/wal: recovery', () => {
     );
   });
 
-  it('finds, after a cut anywhere in the last write, a prefix of it and everything before', () => {
+  it('finds, after a truncation anywhere in the last write, a prefix of it and everything before', () => {
     fc.assert(
       fc.property(batches, beginnings, fc.nat(), fc.integer({ min: 0, max: 255 }), (written, files, where, filler) => {
         const log = logOn(files, 64 * 1024, written);
@@ -108,7 +108,7 @@ describe('storage/wal: recovery', () => {
           return;
         }
         if (JSON.stringify(found.stored) === whole) return;
-        // Accepted with another content only where an unfinished write cannot be told from damage: in the last write.
+        // Different content is accepted only in the last write, where a torn write is indistinguishable from damage.
         expect(segment).to.equal(lastWrite.segment);
         expect(offset).to.be.within(lastWrite.at, before.end - 1);
         expect(found.start.segment?.end).to.be.at.least(lastWrite.at);
@@ -117,7 +117,7 @@ describe('storage/wal: recovery', () => {
     );
   });
 
-  it('refuses a flipped bit in the last write too, once a seal says that it was durable', () => {
+  it('rejects a flipped bit in the last write too, once a seal marks it durable', () => {
     const log = new BufferLog();
     log.write(batch({ entries: [entry(1, 1)] }));
     log.seal();
@@ -127,7 +127,7 @@ describe('storage/wal: recovery', () => {
       .with.property('code', 'LOG_CORRUPT');
   });
 
-  it('takes a good record behind a bad one of the same write for an unfinished write', () => {
+  it('treats a valid record after an invalid one of the same write as a torn write', () => {
     const log = new BufferLog();
     log.write(batch({ entries: [entry(1, 1)] }));
     log.write(
@@ -141,12 +141,12 @@ describe('storage/wal: recovery', () => {
     expect(tornTail?.from).to.equal(log.writes[1]!.at);
   });
 
-  it('does not take a record that a cut tail left behind for a new one', () => {
+  it('does not mistake a record left behind by a truncated tail for a new one', () => {
     const log = new BufferLog();
     log.write(batch({ entries: [entry(1, 1)] }));
     const first = recover(log.segments).start;
     log.write(batch({ entries: [entry(2, 1, 'old-a')] }), batch({ entries: [entry(3, 1, 'old-b')] }));
-    // Only the record of entry 3 stays; the writer goes on before it with a record of the same length.
+    // Only the record of entry 3 stays; the writer continues before it with a record of the same length.
     const writer = new LogWriter(first, crc32);
     writer.add(batch({ entries: [entry(2, 2, 'new-a')] }));
     const { bytes, position } = writer.nextChunk();
@@ -155,7 +155,7 @@ describe('storage/wal: recovery', () => {
     expect(stored.entries.map(({ data }) => Buffer.from(data).toString())).to.deep.equal(['e1', 'new-a']);
   });
 
-  it('does not let the same bytes, written once more, call back what a torn write left behind them', () => {
+  it('does not revive what a torn write left behind when the same bytes are written again', () => {
     const log = new BufferLog(16 * 1024);
     log.write(batch({ entries: [entry(1, 1)] }));
     const first = recover(log.segments).start;
@@ -179,7 +179,7 @@ describe('storage/wal: recovery', () => {
     expect(writeAgain(segment)).to.deep.equal([1, 2]);
   });
 
-  it('spends no checksum on what earlier lives of the file left, nor on copies of records in what users store', () => {
+  it('computes no checksum for leftovers in a recycled file, nor for copies of records in user data', () => {
     const filler = Array.from({ length: 40 }, (_, i) => batch({ entries: [entry(i + 1, 1, 1_000)] }));
     const earlier = new BufferLog(64 * 1024);
     for (const one of filler) earlier.write(one);
@@ -197,7 +197,7 @@ describe('storage/wal: recovery', () => {
     expect(checked).to.be.below(400);
   });
 
-  it('gives every segment of a log another incarnation: any of them may have had the same file', () => {
+  it('gives every segment of a log a distinct incarnation, because any of them may have used the same file', () => {
     const log = new BufferLog(1024);
     for (let i = 1; i <= 30; i += 1) log.write(batch({ entries: [entry(i, 1, 200)] }));
     const seen = log.segments.map((segment) => segment.readUInt32LE(12));
@@ -205,7 +205,7 @@ describe('storage/wal: recovery', () => {
     expect(new Set(seen).size).to.equal(seen.length);
   });
 
-  it('goes on writing where it was cut', () => {
+  it('resumes writing where it was truncated', () => {
     const log = new BufferLog();
     log.write(batch({ entries: [entry(1, 1)], hardState: hardState(1, 2, 0) }));
     log.write(batch({ entries: [entry(2, 1, 200)] }));
@@ -224,7 +224,7 @@ describe('storage/wal: recovery', () => {
     expect(stored.hardState).to.deep.equal(hardState(1, 2, 0));
   });
 
-  it('refuses a missing segment, one of another group, and one that is no segment', () => {
+  it('rejects a missing segment, one of another group, and a file that is not a segment', () => {
     const log = new BufferLog(1024);
     for (let i = 1; i <= 12; i += 1) log.write(batch({ entries: [entry(i, 1, 200)] }));
     expect(log.segments.length).to.be.above(2);
@@ -240,7 +240,7 @@ describe('storage/wal: recovery', () => {
       .with.property('code', 'LOG_CORRUPT');
   });
 
-  it('refuses a segment that lost its last records, when another one follows', () => {
+  it('rejects a segment that lost its last records, when another one follows', () => {
     const log = new BufferLog(1024);
     for (let i = 1; i <= 12; i += 1) log.write(batch({ entries: [entry(i, 1, 200)] }));
     const inFirst = log.writes.filter(({ segment }) => segment === 0).at(-1)!;
@@ -262,7 +262,7 @@ describe('storage/wal: recovery', () => {
     expect(recovery.stored.hardState).to.deep.equal(hardState(1, 1, 12));
   });
 
-  it('lets go of everything before a snapshot that replaced the log', () => {
+  it('releases everything before a snapshot that replaced the log', () => {
     const log = new BufferLog(1024);
     for (let i = 1; i <= 12; i += 1) log.write(batch({ entries: [entry(i, 1, 200)] }));
     const before = log.segments.length;
@@ -290,7 +290,7 @@ describe('storage/wal: recovery', () => {
 });
 
 describe('storage/wal: inspection', () => {
-  it('tells terms, indices and damage of a segment', () => {
+  it('reports terms, indices and damage of a segment', () => {
     const log = new BufferLog();
     log.write(batch({ entries: [entry(1, 1), entry(2, 1)], hardState: hardState(1, 2, 0) }));
     log.write(batch({ entries: [entry(2, 3)] }));

@@ -88,7 +88,7 @@ export function recover(segments: readonly Buffer[], group = GROUP): RecoveredLo
   return recovery.finish();
 }
 
-/** Files of zeros, and files that held the same records in an earlier life: the worst that can stand behind a tail. */
+/** Zeroed files, and recycled files that held the same records: the worst content that can follow a tail. */
 export const beginnings: fc.Arbitrary<'new' | 'used'> = fc.constantFrom('new', 'used');
 
 export function logOn(files: 'new' | 'used', segmentBytes: number, written: readonly LogBatch[]): BufferLog {
@@ -98,7 +98,7 @@ export function logOn(files: 'new' | 'used', segmentBytes: number, written: read
   return new BufferLog(segmentBytes, earlier.segments);
 }
 
-/** What a log should hold after some batches, the plain way. */
+/** A simple model of what a log should hold after some batches. */
 export class ModelLog {
   entries: LogEntry[] = [];
   hardState: HardState | undefined;

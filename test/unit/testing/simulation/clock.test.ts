@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { SimulatedClock } from '../../../../src/testing/index.js';
 
 describe('testing: simulated clock', () => {
-  it('stands still until it is told to move', async () => {
+  it('does not advance by itself', async () => {
     const clock = new SimulatedClock({ startMs: 5, wallStartMs: 1_000 });
     expect(clock.nowMs()).to.equal(5);
     await clock.advance(10.5);
@@ -25,7 +25,7 @@ describe('testing: simulated clock', () => {
     expect(clock.nextTimerMs()).to.equal(20);
   });
 
-  it('does not fire a cancelled timer, and takes a cancel after the firing', async () => {
+  it('does not fire a cancelled timer, and accepts a cancel after it has fired', async () => {
     const clock = new SimulatedClock();
     let fired = 0;
     const timer = clock.setTimer(1, () => {
@@ -85,7 +85,7 @@ describe('testing: simulated clock', () => {
     expect(clock.nowMs()).to.equal(37);
   });
 
-  it('hands on what a timer throws', async () => {
+  it('propagates what a timer throws', async () => {
     const clock = new SimulatedClock();
     clock.setTimer(1, () => {
       throw new Error('from the timer');

@@ -71,7 +71,7 @@ describe('testing: simulated disk', () => {
     expect(outcomeOf((done) => file.write(Buffer.alloc(1), 0, done)).code).to.equal(undefined);
   });
 
-  it('keeps, loses or tears by sector what was not', async () => {
+  it('keeps, loses or tears unsynced writes by sector', async () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 60; seed += 1) {
       const { clock, disk } = setUp(seed);
@@ -90,7 +90,7 @@ describe('testing: simulated disk', () => {
     expect([...seen].sort()).to.deep.equal(['kept', 'lost', 'torn']);
   });
 
-  it('may lose names that no directory sync covered, and never mixes their order', async () => {
+  it('may lose names that no directory fsync covered, and never reorders them', async () => {
     const seen = new Set<string>();
     for (let seed = 0; seed < 40; seed += 1) {
       const { clock, disk } = setUp(seed);
@@ -104,7 +104,7 @@ describe('testing: simulated disk', () => {
     expect([...seen].sort()).to.deep.equal(['a', 'b', 'b,c']);
   });
 
-  it('ends operations in their order, each after its time', async () => {
+  it('completes operations in order, each after its latency', async () => {
     const { clock, disk } = setUp(1, 5);
     const file = await durableFile(clock, disk, 'a');
     const startMs = clock.nowMs();
@@ -114,7 +114,7 @@ describe('testing: simulated disk', () => {
     expect(ends).to.deep.equal([5, 10, 15]);
   });
 
-  it('ends nothing while it is stalled, and then everything', async () => {
+  it('completes nothing while it is stalled, and then everything', async () => {
     const { clock, disk } = setUp();
     const file = await durableFile(clock, disk, 'a');
     disk.isStalled = true;
@@ -125,7 +125,7 @@ describe('testing: simulated disk', () => {
     expect(write.code).to.equal('ok');
   });
 
-  it('loses with the crash what a failed sync should have written, though a later sync succeeds', async () => {
+  it('loses in a crash what a failed fsync should have written, even if a later fsync succeeds', async () => {
     const { clock, disk } = setUp();
     const file = await durableFile(clock, disk, 'a');
     file.write(Buffer.alloc(10, 1), 0, () => undefined);
@@ -140,7 +140,7 @@ describe('testing: simulated disk', () => {
     expect((await run(clock, disk.directory('d').read('a'))).length).to.equal(0);
   });
 
-  it('has no room beyond its capacity, but for what is there already', async () => {
+  it('has no space beyond its capacity, except for overwrites', async () => {
     const { clock, disk } = setUp();
     const file = await durableFile(clock, disk, 'a');
     disk.capacityBytes = 100;
@@ -151,7 +151,7 @@ describe('testing: simulated disk', () => {
     expect([fits.code, grows.code, stays.code]).to.deep.equal(['ok', 'ENOSPC', 'ok']);
   });
 
-  it('lets nothing of a dead process act or hear', async () => {
+  it('runs no operation or callback of a dead process', async () => {
     const { clock, disk } = setUp(1, 5);
     const file = await durableFile(clock, disk, 'a');
     const files = disk.directory('d');

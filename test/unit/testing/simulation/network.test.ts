@@ -39,7 +39,7 @@ describe('testing: simulated network', () => {
     expect(payloads(received)).to.deep.equal(Array.from({ length: 100 }, (_, i) => i));
   });
 
-  it('loses, duplicates and reorders about the share it was told to', async () => {
+  it('loses, duplicates and reorders about the configured share', async () => {
     const { clock, network, received } = between({
       latency: uniformLatency(1, 50),
       lossRate: 0.3,
@@ -84,7 +84,7 @@ describe('testing: simulated network', () => {
     expect(await fate(true)).to.deep.equal(await fate(false));
   });
 
-  it('cuts one direction only, and drops what is under way when it is cut', async () => {
+  it('cuts one direction only, and drops what is in flight when it is cut', async () => {
     const { clock, network, received } = between({ latency: fixedLatency(10) });
     const back: number[] = [];
     network.onMessage('a', (payload) => back.push(payload));
@@ -103,7 +103,7 @@ describe('testing: simulated network', () => {
     expect(payloads(received)).to.deep.equal([4]);
   });
 
-  it('partitions groups of hosts from each other, not within, and heals all at once', () => {
+  it('partitions groups of hosts from each other, not within, and heals all partitions together', () => {
     const { network } = between({});
     network.partition(['a', 'b'], ['c'], ['d', 'e']);
     expect(network.isCut('a', 'c') && network.isCut('c', 'a') && network.isCut('e', 'b')).to.equal(true);

@@ -62,7 +62,7 @@ describe('SimulatedProcess', () => {
     expect(log).to.deep.equal(['timer of the next process at 30']);
   });
 
-  it('runs in its share of the time only while it is starved', async () => {
+  it('runs only in its share of the time while it is starved', async () => {
     process.starve(0.05);
     for (let atMs = 10; atMs <= 400; atMs += 10) clock.setTimer(atMs, () => process.receive(note('packet')));
     await clock.advance(300);

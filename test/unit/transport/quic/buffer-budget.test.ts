@@ -15,7 +15,7 @@ describe('the memory that the connections of a node hold for their peers', () =>
     return budget.open({ peer: { fingerprint }, refuse: () => closed.push(name) });
   }
 
-  it('is made free by closing the largest connection of the peer that holds most', () => {
+  it('is freed by closing the largest connection of the peer that holds the most', () => {
     const honest = open('honest', 'a');
     const [small, large] = [open('small', 'b'), open('large', 'b')];
     honest.change(450);
@@ -39,7 +39,7 @@ describe('the memory that the connections of a node hold for their peers', () =>
     expect(account.keep(1)).to.equal(false);
   });
 
-  it('takes at most `reassemblyBytesMax` of half-arrived messages from one connection', () => {
+  it('holds at most `reassemblyBytesMax` of partly received messages from one connection', () => {
     budget = new BufferBudget(4 * LIMITS.reassemblyBytesMax);
     const account = open('one', 'a');
     expect(account.keep(LIMITS.reassemblyBytesMax)).to.equal(true);
@@ -55,7 +55,7 @@ describe('the memory that the connections of a node hold for their peers', () =>
     expect(budget.usedBytes).to.equal(0);
   });
 
-  it('has messages of calls in progress too, of which nobody gets more than is left for others', () => {
+  it('includes the messages of in-flight calls, of which no peer gets more than is left for others', () => {
     const reader = open('reader', 'a');
     expect(budget.take('b', 375)).to.equal(true);
     expect(budget.take('b', 1), 'more than half of 750').to.equal(false);
@@ -68,7 +68,7 @@ describe('the memory that the connections of a node hold for their peers', () =>
     expect(budget.take('a', 280)).to.equal(true);
   });
 
-  it('closes connections of the peer that has most, its calls in progress included', () => {
+  it('closes connections of the peer that holds the most, counting its in-flight calls', () => {
     const [honest, greedy] = [open('honest', 'a'), open('greedy', 'b')];
     honest.change(350);
     greedy.change(280);

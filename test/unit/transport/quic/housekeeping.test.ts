@@ -3,7 +3,7 @@ import { SimulatedClock } from '../../../../src/testing/index.js';
 import { EndpointTimers, Housekeeping } from '../../../../src/transport/housekeeping.js';
 
 describe('the housekeeping of an endpoint', () => {
-  it('looks after all connections, and lets other events have their turn when that takes long', async () => {
+  it('visits all connections, and yields to the event loop when that takes long', async () => {
     const clock = new SimulatedClock();
     let usedMs = 0;
     const nowMs = clock.nowMs.bind(clock);

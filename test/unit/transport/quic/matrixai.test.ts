@@ -18,7 +18,7 @@ describe('the error of a platform without @matrixai/quic', () => {
     expect(problem('darwin', 'arm64')).to.include('@matrixai/quic-darwin-arm64 does not load');
   });
 
-  it('knows the platform of this process', () => {
+  it('recognises the platform of this process', () => {
     const { os, arch, glibc } = thisPlatform();
     expect([os, arch]).to.deep.equal([process.platform, process.arch]);
     if (os === 'linux' && glibc !== undefined) expect(glibc).to.match(/^\d+\.\d+/);

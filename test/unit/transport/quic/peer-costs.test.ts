@@ -18,7 +18,7 @@ describe('the cost of a peer’s datagrams', () => {
     costs = new PeerCosts(clock, () => ({ cpuMs, waitedMs }));
   });
 
-  /** Makes native calls until the peer has to go, and returns how many there were. */
+  /** Makes native calls until the peer must be disconnected, and returns how many there were. */
   function callsUntilRefusal(
     tookMs: number,
     tookCpuMs: number,
@@ -32,47 +32,47 @@ describe('the cost of a peer’s datagrams', () => {
       waitedMs += tookMs - tookCpuMs;
       if (account.end(startMs, bytes)) return calls;
       nowMs += 1;
-      // A datagram is followed by the question whether there is something to send, which costs next to nothing.
+      // A datagram is followed by a check for something to send, which costs almost nothing.
       if (account.end(account.begin(), 0)) return calls;
     }
     return Number.POSITIVE_INFINITY;
   }
 
-  it('ends a peer whose datagrams take 100 ms each, as with CVE-2024-1410, after a few of them', () => {
+  it('disconnects a peer whose datagrams take 100 ms each, as with CVE-2024-1410, after a few of them', () => {
     expect(callsUntilRefusal(100, 100)).to.be.within(3, 10);
   });
 
-  it('ends one whose datagrams take a millisecond each, in the long run', () => {
+  it('disconnects one whose datagrams take a millisecond each, in the long run', () => {
     expect(callsUntilRefusal(1, 1)).to.be.within(300, 1_000);
   });
 
-  it('ends such a peer also when the process has a processor for a third of the time', () => {
+  it('disconnects such a peer also when the process gets the CPU for a third of the time', () => {
     expect(callsUntilRefusal(100, 33)).to.be.within(8, 20);
   });
 
-  it('ends a peer that takes all the time in which a node on an overloaded machine has a processor', () => {
+  it('disconnects a peer that takes all the CPU time of a node on an overloaded machine', () => {
     expect(callsUntilRefusal(100, 5)).to.be.within(50, 100);
   });
 
-  it('ends nobody for usual calls, nor for those in which the process had no processor', () => {
+  it('disconnects no peer for ordinary calls, nor for those during which the process had no CPU', () => {
     expect(callsUntilRefusal(0.04, 0.04)).to.equal(Number.POSITIVE_INFINITY);
     expect(callsUntilRefusal(0.15, 0.15, { bytes: 65_000 })).to.equal(Number.POSITIVE_INFINITY);
     expect(callsUntilRefusal(20, 0.004)).to.equal(Number.POSITIVE_INFINITY);
     expect(callsUntilRefusal(2, 0.004)).to.equal(Number.POSITIVE_INFINITY);
   });
 
-  it('ends nobody because other threads of the process work while this one waits', () => {
+  it('disconnects no peer because other threads of the process work while this one waits', () => {
     expect(callsUntilRefusal(20, 0.004, { othersCpuMs: 20 })).to.equal(Number.POSITIVE_INFINITY);
   });
 
-  it('ends nobody for the garbage that is collected during his calls, 20 ms in each quarter of a second', () => {
+  it('disconnects no peer for garbage collection during its calls, 20 ms in every 250 ms', () => {
     for (let second = 0; second < 100; second += 0.25) {
       expect(callsUntilRefusal(20, 20, { callsMax: 1 })).to.equal(Number.POSITIVE_INFINITY);
       nowMs += 230;
     }
   });
 
-  it('ends nobody because the process was suspended', () => {
+  it('disconnects no peer because the process was paused', () => {
     const account = costs.accountOf('a');
     const startMs = account.begin();
     nowMs += 10_000;
@@ -119,7 +119,7 @@ describe('the cost of a peer’s datagrams', () => {
     expect(account.end(startMs, 0)).to.equal(false);
   });
 
-  it('refuses a certificate for a minute', () => {
+  it('rejects a certificate for a minute', () => {
     costs.refuse('a');
     nowMs = 59_999;
     expect(costs.isRefused('a')).to.equal(true);

@@ -37,7 +37,7 @@ describe('TurnQueue', () => {
     );
   });
 
-  it('runs a connection once per turn, however often it was added', async () => {
+  it('runs a connection once per event-loop iteration, however often it was added', async () => {
     const [a, b] = [connection(), connection()];
     for (const each of [a, b, a, a, b]) queue.add(each);
     expect(ran).to.deep.equal([]);
@@ -47,7 +47,7 @@ describe('TurnQueue', () => {
     expect(ran).to.have.length(2);
   });
 
-  it('leaves what is added during a turn to the next one', async () => {
+  it('defers what is added during an iteration to the next one', async () => {
     const a = connection();
     let left = 3;
     onRun = (each) => {
@@ -62,7 +62,7 @@ describe('TurnQueue', () => {
     expect(ran).to.have.length(3);
   });
 
-  it('runs connections that are behind last, one after the other while the turn is short enough', async () => {
+  it('runs connections that are behind last, one by one while the iteration is short enough', async () => {
     const [a, b, c] = [1, 2, 3].map(() => ({ scheduled: false, isBehind: true }) as QuicConnection);
     const honest = connection();
     let nowMs = 0;
@@ -80,7 +80,7 @@ describe('TurnQueue', () => {
     expect(ran.at(-1)).to.equal(c);
   });
 
-  it('runs nobody who is behind in a short turn', async () => {
+  it('runs no connection that is behind in a short iteration', async () => {
     const greedy = { scheduled: false, isBehind: true } as QuicConnection;
     const honest = connection();
     isShort = true;
@@ -112,7 +112,7 @@ describe('TurnQueue', () => {
     expect(ran.slice(3)).to.deep.equal(many.slice(1));
   });
 
-  it('runs blocked connections once the socket has room again', async () => {
+  it('runs blocked connections once the socket is writable again', async () => {
     const [a, b] = [connection(), connection()];
     isBlocked = true;
     queue.addBlocked(a);

@@ -5,7 +5,7 @@ import { YoungGarbage } from '../../../../src/transport/quic/young-garbage.js';
 describe('YoungGarbage', () => {
   const MiB = 2 ** 20;
 
-  /** Transfers 1 MiB in each of 100 turns, in which the memory of buffers grows by `growthBytes`. */
+  /** Transfers 1 MiB in each of 100 event-loop iterations, in which buffer memory grows by `growthBytes`. */
   function collections(afterBytes: number, growthBytes: number, isGarbage: boolean): number {
     let bytes = 0;
     let count = 0;
@@ -22,15 +22,15 @@ describe('YoungGarbage', () => {
     return count;
   }
 
-  it('is collected whenever the buffers have grown by so many bytes, also if the application keeps them', () => {
+  it('is collected whenever the buffers have grown by the threshold, even if the application keeps them', () => {
     expect([collections(9 * MiB, MiB, true), collections(9 * MiB, MiB, false)]).to.deep.equal([10, 11]);
   });
 
-  it('is left to V8 if a transfer makes no buffers', () => {
+  it('is left to V8 if a transfer allocates no buffers', () => {
     expect(collections(MiB, 0, true)).to.equal(0);
   });
 
-  it('is really collected, and the application gets no function gc by that', () => {
+  it('is really collected, without exposing a gc function to the application', () => {
     const module = new URL('../../../../src/transport/quic/young-garbage.js', import.meta.url);
     const script = `
       import { GCProfiler } from 'node:v8';

@@ -57,7 +57,7 @@ class Model {
     this.scheduler.markReady(lane.id, lane.waitingBytes);
   }
 
-  /** `accept` says how much of an offer the stream's own flow control takes. */
+  /** `accept` is how much of an offer the stream's own flow control accepts. */
   turn(onHandOver: HandOver, accept: (lane: Lane, bytes: number) => number = (_lane, bytes) => bytes): void {
     this.scheduler.beginTurn();
     for (;;) {
@@ -85,7 +85,7 @@ const options = fc.record({
 });
 const windowBytes = fc.integer({ min: 64, max: 5_000 });
 const classes = fc.array(fc.constantFrom(...TRAFFIC_CLASSES), { minLength: 1, maxLength: 12 });
-/** What happens between two turns: writes to lanes (index, bytes) and bytes acknowledged. */
+/** What happens between two iterations: writes to lanes (index, bytes) and bytes acknowledged. */
 const steps = fc.array(
   fc.record({
     writes: fc.array(fc.tuple(fc.nat(11), fc.integer({ min: 1, max: 2_000 })), { maxLength: 6 }),
@@ -120,7 +120,7 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('never lets data or bulk into the reserve, nor bulk above its quantum in a turn', () => {
+  it('never lets data or bulk into the reserve, nor bulk above its quantum in an iteration', () => {
     fc.assert(
       fc.property(options, windowBytes, classes, steps, (chosen, window, kinds, history) => {
         const model = new Model(chosen, window, kinds);
@@ -172,7 +172,7 @@ describe('transport/scheduling: class scheduler, properties', () => {
           for (const { frameBytes, drainedBytes } of pings) {
             model.write(first, 5_000);
             model.write(second, 5_000);
-            // The frame is written in the middle of a turn, after some bulk has been handed over.
+            // The frame is written in the middle of an iteration, after some bulk has been handed over.
             let writtenAt = -1;
             let passedBytes = 0;
             const capacityBefore = model.link.capacityBytes;
@@ -185,10 +185,10 @@ describe('transport/scheduling: class scheduler, properties', () => {
               }
             });
             if (writtenAt < 0) model.write(control, frameBytes);
-            // Bulk that left before it in this turn is at most a quantum, and none left after it was written.
+            // Bulk sent before it in this iteration is at most a quantum, and none is sent after it was written.
             expect(passedBytes).to.be.at.most(chosen.bulkQuantumBytes);
             if (writtenAt >= 0 && control.waitingBytes > 0) expect(passedBytes).to.equal(writtenAt);
-            // A frame that fits the reserve leaves in the turn it was written in, or in the next one.
+            // A frame that fits the reserve is sent in the iteration in which it was written, or in the next one.
             model.turn(nothing);
             if (frameBytes <= reserveBytes && capacityBefore >= reserveBytes) expect(control.waitingBytes).to.equal(0);
             // Everything handed over to control is drained before the next ping; bulk keeps the rest of the window full.
@@ -227,7 +227,7 @@ describe('transport/scheduling: class scheduler, properties', () => {
     );
   });
 
-  it('is work-conserving when only bulk is ready: no turn ends with usable capacity, bulk waiting and quantum left', () => {
+  it('is work-conserving when only bulk is ready: no iteration ends with usable capacity, bulk waiting and quantum left', () => {
     fc.assert(
       fc.property(options, windowBytes, fc.integer({ min: 1, max: 4 }), steps, (chosen, window, count, history) => {
         const model = new Model(chosen, window, new Array<TrafficClass>(count).fill('bulk'));

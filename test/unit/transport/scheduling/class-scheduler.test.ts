@@ -11,7 +11,7 @@ function scheduler(): ClassScheduler {
   return made;
 }
 
-/** Picks, hands over all that was offered and says it, for example `4:50`; `-` when nothing may leave. */
+/** Picks, hands over all that was offered, and describes it, for example `4:50`; `-` when nothing may be sent. */
 function handOver(scheduler: ClassScheduler, waiting: Map<number, number>, capacityBytes: number): string {
   const pick = scheduler.pick(capacityBytes);
   if (pick === null) return '-';
@@ -57,7 +57,7 @@ describe('transport/scheduling: class scheduler', () => {
     expect(lanes.pick(PLENTY)).to.include({ streamId: 0, bytesMax: 5 });
   });
 
-  it('lets control use the reserve, and data and bulk not', () => {
+  it('lets control use the reserve, but not data or bulk', () => {
     const lanes = scheduler();
     fill(lanes, [[4, 'data', 40]]);
     expect(lanes.pick(100)).to.equal(null);
@@ -98,7 +98,7 @@ describe('transport/scheduling: class scheduler', () => {
     expect(lanes.pick(2_400)).to.include({ bytesMax: 1_800 });
   });
 
-  it('takes streams of a class in turns of one quantum', () => {
+  it('serves the streams of a class round-robin, one quantum each', () => {
     const lanes = scheduler();
     const waiting = fill(lanes, [
       [4, 'data', 120],
@@ -120,7 +120,7 @@ describe('transport/scheduling: class scheduler', () => {
     expect(handOver(lanes, waiting, PLENTY)).to.equal('8:50');
   });
 
-  it('offers all bulk streams together one bulk quantum per turn and says that a turn is missing', () => {
+  it('offers all bulk streams together one bulk quantum per iteration, and requests another iteration', () => {
     const lanes = scheduler();
     const waiting = fill(lanes, [
       [4, 'bulk', 30],
@@ -134,14 +134,14 @@ describe('transport/scheduling: class scheduler', () => {
     expect(handOver(lanes, waiting, PLENTY)).to.equal('8:30');
   });
 
-  it('does not ask for another turn when bulk waits for capacity', () => {
+  it('does not request another iteration when bulk waits for capacity', () => {
     const lanes = scheduler();
     fill(lanes, [[4, 'bulk', 30]]);
     expect(lanes.pick(100)).to.equal(null);
     expect(lanes.turnLimited).to.equal(false);
   });
 
-  it('skips a blocked stream until the next turn, while others of its class go on', () => {
+  it('skips a blocked stream until the next iteration, while others of its class continue', () => {
     const lanes = scheduler();
     const waiting = fill(lanes, [
       [4, 'data', 10],
@@ -166,7 +166,7 @@ describe('transport/scheduling: class scheduler', () => {
     expect(lanes.pick(PLENTY)).to.include({ streamId: 4, bytesMax: 10 });
   });
 
-  it('takes a hand-over of nothing as blocked, so that a loop over pick ends', () => {
+  it('treats an empty hand-over as blocked, so that a loop over pick ends', () => {
     const lanes = scheduler();
     fill(lanes, [[0, 'control', 10]]);
     lanes.sent(0, 0, 10);
@@ -196,7 +196,7 @@ describe('transport/scheduling: class scheduler', () => {
     expect(lanes.pick(PLENTY)).to.equal(null);
   });
 
-  it('takes out a stream whose bytes were dropped', () => {
+  it('removes a stream whose bytes were dropped', () => {
     const lanes = scheduler();
     fill(lanes, [[4, 'data', 10]]);
     lanes.markReady(4, 0);
@@ -216,7 +216,7 @@ describe('transport/scheduling: class scheduler', () => {
     expect(lanes.pick(50)).to.include({ streamId: 4 });
   });
 
-  it('answers with the same object every time', () => {
+  it('returns the same object every time', () => {
     const lanes = scheduler();
     fill(lanes, [[4, 'data', 10]]);
     const first = lanes.pick(PLENTY);

@@ -21,11 +21,11 @@ describe('loadTlsMaterial', () => {
     expect([...denied]).to.deep.equal([a, b]);
   });
 
-  it('takes a deny list that is not there for an empty one', async () => {
+  it('treats a missing deny list as empty', async () => {
     expect((await withDenyFile()).denied.size).to.equal(0);
   });
 
-  it('refuses to start with a deny list that cannot be read', async () => {
+  it('fails to start with a deny list that cannot be read', async () => {
     const denyFile = join(temporaryDirectory(), 'denied.txt');
     mkdirSync(denyFile);
     const { files } = await testTls({ role: 'worker', id: 'w1' });
@@ -33,7 +33,7 @@ describe('loadTlsMaterial', () => {
     await rejects(withDenyFile(`${a}\n${a}0\n`), /denied\.txt:2: .* is not a SHA-256 fingerprint/, 'CERT_INVALID');
   });
 
-  it('says how to renew an expired certificate', async () => {
+  it('explains how to renew an expired certificate', async () => {
     const { files } = await testTls({ role: 'worker', id: 'w1', fault: 'expired' });
     await rejects(loadTlsMaterial(files, systemClock), /`flotilla certs init --renew`/, 'CERT_INVALID');
   });

@@ -38,7 +38,7 @@ describe('PeerCertificates', () => {
     );
   };
 
-  it('reads identity, fingerprint and end of validity', () => {
+  it('reads identity, fingerprint and expiry', () => {
     const result = check(der, { role: 'worker', id: 'w1' });
     if (!result.accepted) throw new Error(result.why);
     expect(result.identity).to.include({ id: 'w1', role: 'worker', fingerprint });
@@ -54,7 +54,7 @@ describe('PeerCertificates', () => {
     expect(result.accepted && result.identity.organizations).to.deep.equal(organizations);
   });
 
-  it('says why a certificate is refused', () => {
+  it('reports why a certificate is rejected', () => {
     const refused: [ReturnType<typeof check>, string][] = [
       [check(undefined), 'no certificate'],
       [check(Buffer.from('not a certificate')), 'cannot be read'],

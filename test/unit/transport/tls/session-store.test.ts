@@ -31,7 +31,7 @@ class Recorder implements Logger {
   error(): void {}
 }
 
-/** A wall clock that stands; timers never fire, so nothing is written unless `flush` is called. */
+/** A frozen wall clock; timers never fire, so nothing is written unless `flush` is called. */
 class StandingClock implements Clock {
   wall = 1_700_000_000_000;
   nowMs(): number {
@@ -87,7 +87,7 @@ describe('the file session store', () => {
 
   const open = () => createFileSessionStore(file, { clock, logger });
 
-  it('gives back after a restart what was stored, from a file with owner-only rights', () => {
+  it('returns the stored sessions after a restart, from a file with owner-only permissions', () => {
     const store = open();
     store.set('worker@127.0.0.1:1', Uint8Array.of(0, 255, 7));
     store.flush();
@@ -115,7 +115,7 @@ describe('the file session store', () => {
     expect(sessions).not.to.have.property('key 43');
   });
 
-  it('gives out nothing older than 24 hours', () => {
+  it('returns nothing older than 24 hours', () => {
     open();
     const store = open();
     store.set('key', Uint8Array.of(1));
@@ -156,7 +156,7 @@ describe('the file session store', () => {
     expect(store.get('d')).to.deep.equal(Buffer.of(1));
   });
 
-  it('goes on in memory, with one warning, when the file cannot be written', () => {
+  it('continues in memory, with one warning, when the file cannot be written', () => {
     file = join(directory, 'no', 'such', 'directory.json');
     const store = open();
     for (let i = 0; i < 3; i += 1) {

@@ -27,7 +27,7 @@ describe('the default number of threads', () => {
     expect(coresWith('0::/pod/app\n', files)).to.equal(2);
   });
 
-  it('reads version 1 of cgroups, where a container sees its own group as the root', () => {
+  it('reads cgroups v1, where a container sees its own group as the root', () => {
     const groups = '5:memory:/docker/a\n4:cpu,cpuacct:/docker/a\n';
     const period = { '/cpu/cpu.cfs_period_us': '100000\n' };
     expect(coresWith(groups, { ...period, '/cpu/cpu.cfs_quota_us': '400000\n' })).to.equal(4);

@@ -63,7 +63,7 @@ describe('the chunks of a snapshot', () => {
     );
   });
 
-  it('are refused when a byte, the size or the checksum is not that of the sender', async () => {
+  it('are rejected when a byte, the size or the checksum differs from the sender’s', async () => {
     const packer = new ChunkPacker(threadedDeflate, 0);
     for (const plain of [Buffer.alloc(500, 'text '), Buffer.from(zlib.gzipSync('noise'))]) {
       const chunk = await packer.pack(plain, 0);
@@ -84,7 +84,7 @@ describe('the chunks of a snapshot', () => {
     }
   });
 
-  it('do not unfold into more than they may', async () => {
+  it('do not decompress beyond their limit', async () => {
     const plain = Buffer.alloc(3 * 1024 * 1024);
     const bytes = zlib.deflateRawSync(plain);
     const bomb = { isCompressed: true, checksum: 0, plainBytes: plain.length, offset: 0, bytes };
@@ -101,7 +101,7 @@ describe('the chunks of a snapshot', () => {
     expect(asked).to.equal(0);
   });
 
-  it('are not tried for compression for a while after one that did not shrink', async () => {
+  it('skip compression for a while after one that did not shrink', async () => {
     let tried = 0;
     const useless: ChunkDeflate = {
       ...threadedDeflate,
@@ -120,7 +120,7 @@ describe('the chunks of a snapshot', () => {
     expect(tried).to.equal(3);
   });
 
-  it('are then tried by a sample, and compressed again when that shrinks', async () => {
+  it('are then sampled, and compressed again when the sample shrinks', async () => {
     const tried: number[] = [];
     const noting: ChunkDeflate = {
       ...threadedDeflate,
@@ -141,7 +141,7 @@ describe('the chunks of a snapshot', () => {
 });
 
 describe('a throttle', () => {
-  it('keeps all who share it to its rate together', async () => {
+  it('limits the combined rate of all its users', async () => {
     const clock = new SimulatedClock();
     const throttle = new Throttle(clock, 1_000);
     const sent: [number, number][] = [];
@@ -162,7 +162,7 @@ describe('a throttle', () => {
     expect(sent.at(-1)?.[0]).to.be.within(1_700, 2_000);
   });
 
-  it('saves no time up while nothing is sent, and does nothing without a rate', async () => {
+  it('accumulates no credit while idle, and does nothing without a rate', async () => {
     const clock = new SimulatedClock();
     const throttle = new Throttle(clock, 1_000);
     await clock.advance(60_000);

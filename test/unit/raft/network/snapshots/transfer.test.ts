@@ -102,7 +102,7 @@ class TransferWorld {
     return new SnapshotSender(host, { to: 'd2' as NodeId, group: 0 as GroupId, from: FROM, message, store });
   }
 
-  /** The sender's calls go straight to the receiver, and end when their signal says so. */
+  /** The sender's calls go straight to the receiver, and end when their signal is aborted. */
   private channel(): NodeChannel {
     const bidiStream = (_method: unknown, frames: AsyncIterable<Uint8Array>, options?: CallOptions) => {
       const line = this.lines[Math.min(this.attempts, this.lines.length - 1)] as Line;
@@ -145,7 +145,7 @@ async function* abortable(replies: AsyncIterator<Uint8Array>, signal?: AbortSign
   }
 }
 
-/** Lets the head and so many chunks through, then breaks. */
+/** Lets the head and the given number of chunks through, then breaks. */
 function cutAfter(chunks: number): Line {
   return async function* (frames) {
     let count = 0;
@@ -171,7 +171,7 @@ function flip(frameNumber: number, at: number): Line {
 }
 
 describe('a snapshot transfer', () => {
-  it('goes on behind the last good chunk after every break', async () => {
+  it('resumes after the last good chunk after every interruption', async () => {
     const world = new TransferWorld({ attemptsMax: 2 });
     const bytes = noise(95_000);
     await world.source.save(META, once(bytes));
@@ -185,7 +185,7 @@ describe('a snapshot transfer', () => {
     expect(world.counters.snapshotBytes).to.be.within(95_000, 95_000 + 3 * 10_000);
   });
 
-  it('reads only what is still missing after a break', async () => {
+  it('reads only what is still missing after an interruption', async () => {
     const world = new TransferWorld({ attemptsMax: 2 });
     await world.source.save(META, once(noise(95_000)));
     let verified = 0;
@@ -200,7 +200,7 @@ describe('a snapshot transfer', () => {
     expect(verified, 'how often the whole file was read').to.equal(1);
   });
 
-  it('goes on with what a process before the present one has received', async () => {
+  it('resumes from what a previous process received', async () => {
     const world = new TransferWorld();
     const bytes = noise(50_000);
     await world.source.save(META, once(bytes));
@@ -211,7 +211,7 @@ describe('a snapshot transfer', () => {
     expect(world.counters.snapshotBytes).to.equal(20_000);
   });
 
-  it('refuses a chunk in which one bit changed, and asks for it again', async () => {
+  it('rejects a chunk in which one bit changed, and asks for it again', async () => {
     const world = new TransferWorld();
     const bytes = noise(50_000);
     await world.source.save(META, once(bytes));
@@ -222,7 +222,7 @@ describe('a snapshot transfer', () => {
     expect(world.received).to.have.length(1);
   });
 
-  it('installs nothing whose checksum as a whole is not that of the sender, and begins again', async () => {
+  it('installs nothing whose overall checksum differs from the sender’s, and starts over', async () => {
     const world = new TransferWorld({ attemptsMax: 3 });
     const bytes = noise(50_000);
     await world.source.save(META, once(bytes));
@@ -243,14 +243,14 @@ describe('a snapshot transfer', () => {
     expect(world.counters.snapshotRetries).to.equal(0);
   });
 
-  it('is not taken for stalled by a low rate', async () => {
+  it('is not considered stalled because of a low rate', async () => {
     const world = new TransferWorld({ bytesPerSecond: 1_000, stallMs: 6_000, chunkBytes: 200_000 });
     await world.source.save(META, once(noise(60_000)));
     await world.run(world.sender().run());
     expect(world.counters.snapshotRetries).to.equal(0);
   });
 
-  it('is begun again when nothing moves, and given up when that does not help', async () => {
+  it('restarts when it makes no progress, and is abandoned when that does not help', async () => {
     const world = new TransferWorld({ stallMs: 5_000, attemptsMax: 3 });
     await world.source.save(META, once(noise(50_000)));
     world.lines = [
@@ -282,7 +282,7 @@ describe('a snapshot transfer', () => {
     expect(await world.run(running)).to.have.property('reason', 'CLOSED');
   });
 
-  it('passes on that the snapshot itself is damaged here, at once', async () => {
+  it('reports immediately that the local snapshot is damaged', async () => {
     const world = new TransferWorld();
     await world.source.save(META, once(noise(50_000)));
     const latest = world.source.latest.bind(world.source);
@@ -342,7 +342,7 @@ describe('a snapshot receiver', () => {
 
   const failureOf = (work: Promise<unknown>) => work.catch((error: Error) => error);
 
-  it('takes one transfer of a group at a time: a new one ends the old one and goes on there', async () => {
+  it('accepts one transfer per group at a time: a new one ends the old one and resumes from there', async () => {
     const world = new TransferWorld();
     const first = feed(world);
     await first.replies.next();
@@ -366,7 +366,7 @@ describe('a snapshot receiver', () => {
     expect((await newer.replies.next()).done).to.equal(false);
   });
 
-  it('takes so many at once as it is told, and more when one has ended', async () => {
+  it('accepts concurrent transfers up to its limit, and another when one has ended', async () => {
     const world = new TransferWorld({ receiversMax: 2 });
     const running = [feed(world, 1), feed(world, 2)];
     for (const { replies } of running) await replies.next();
@@ -377,7 +377,7 @@ describe('a snapshot receiver', () => {
     expect((await feed(world, 3).replies.next()).done).to.equal(false);
   });
 
-  it('refuses a chunk that is not the next one', async () => {
+  it('rejects a chunk that is not the next one', async () => {
     for (const offset of [50, 150]) {
       const world = new TransferWorld();
       const transfer = feed(world);
@@ -389,7 +389,7 @@ describe('a snapshot receiver', () => {
     }
   });
 
-  it('refuses what is no frame, at the beginning and later', async () => {
+  it('rejects invalid frames, at the start and later', async () => {
     const world = new TransferWorld();
     const garbage = world.receiver.serve(once(Buffer.from('garbage')), caller('d1'));
     expect(await failureOf(garbage.next())).to.have.property('reason', 'MESSAGE_UNDECODABLE');
@@ -400,7 +400,7 @@ describe('a snapshot receiver', () => {
     expect(world.received).to.deep.equal([]);
   });
 
-  it('refuses the end of a snapshot of which a part is missing', async () => {
+  it('rejects the end of a snapshot of which a part is missing', async () => {
     const world = new TransferWorld();
     const transfer = feed(world);
     await transfer.replies.next();
@@ -412,7 +412,7 @@ describe('a snapshot receiver', () => {
     expect(await world.store.latest()).to.equal(undefined);
   });
 
-  it('tells the sender when its disk is full, and forgets the draft whose end it does not know', async () => {
+  it('notifies the sender when its disk is full, and discards the draft whose end is unknown', async () => {
     const world = new TransferWorld();
     let discarded = 0;
     world.store = {
@@ -435,13 +435,13 @@ describe('a snapshot receiver', () => {
     expect(discarded).to.equal(1);
   });
 
-  it('refuses a caller that is no director', async () => {
+  it('rejects a caller that is not a director', async () => {
     const world = new TransferWorld();
     const replies = world.receiver.serve(once(Buffer.of(1)), caller('w1', 'worker'));
     expect(await failureOf(replies.next())).to.have.property('reason', 'FORBIDDEN');
   });
 
-  it('ends what is under way when it is closed, and takes nothing more', async () => {
+  it('ends transfers in progress when it is closed, and accepts no more', async () => {
     const world = new TransferWorld();
     const transfer = feed(world);
     await transfer.replies.next();

@@ -1,4 +1,4 @@
-/** Data directories of a director with real files, for those who look at them. */
+/** A director's data directories with real files, for the inspection tests. */
 import { cp, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,7 +13,7 @@ export interface DataDirOptions {
   readonly entries?: number;
   /** Ends without the seal of a clean shutdown. */
   readonly crashed?: boolean;
-  /** Lets go of the entries up to this one when it is written, so that segments are used again. */
+  /** Compacts the entries up to this one once it is written, so that segments are recycled. */
   readonly compacted?: number;
 }
 

@@ -33,7 +33,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     return hash.digest('hex');
   }
 
-  it('segments, entries, terms and hard state of a clean log are told, and nothing is changed', async () => {
+  it('segments, entries, terms and hard state of a clean log are reported, and nothing is changed', async () => {
     const dir = await dataDir();
     const before = await fingerprint(dir);
     const { groups, user, directory } = await inspectLog(dir);
@@ -69,7 +69,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     }
   });
 
-  it('a directory without a log is refused with the reason', async () => {
+  it('a directory without a log is rejected with the reason', async () => {
     const empty = await mkdtemp(join(tmpdir(), 'flotilla-wal-'));
     made.push(empty);
     for (const [path, what] of [
@@ -84,7 +84,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect(await readdir(empty)).to.deep.equal([]);
   });
 
-  it('an unfinished write at the end is told apart from damage, and repair cuts it as a start does', async () => {
+  it('an unfinished write at the end is distinguished from damage, and repair truncates it as startup does', async () => {
     const dir = await dataDir({ crashed: true });
     await flip(segmentOf(dir, 3), LAST_ENTRY + 500);
     const [torn] = (await inspectLog(dir)).groups;
@@ -101,7 +101,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect(await readdir(dir)).to.deep.equal(['groups']);
   });
 
-  it('segments in files that were used before are told as others are, with the spare files there are', async () => {
+  it('recycled segments are reported like others, along with the spare files', async () => {
     const dir = await dataDir({ entries: 90, compacted: 70, crashed: true });
     await addSnapshot(dir, 70);
     const before = await fingerprint(dir);
@@ -130,7 +130,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect(cut.subarray(usedBytes).equals(bytes.subarray(usedBytes)), 'no more than it must').to.equal(true);
   });
 
-  it('damage is told with file, offset and what to do, and the segments behind it are described all the same', async () => {
+  it('damage is reported with file, offset and remedy, and the following segments are still described', async () => {
     const dir = await dataDir();
     await flip(segmentOf(dir, 1), 10_000);
     await flip(segmentOf(dir, 3), 20);
@@ -146,7 +146,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect(group?.segments[1]).to.include({ firstIndex: 13, lastIndex: 24 });
   });
 
-  it('a log of another version is refused, not taken for damage, and not moved aside', async () => {
+  it('a log of another version is rejected, not mistaken for damage, and not moved aside', async () => {
     for (const sequence of [1, 2]) {
       const dir = await dataDir();
       const path = segmentOf(dir, sequence);
@@ -191,7 +191,7 @@ describe('storage/disk: inspecting and repairing a log', () => {
     expect((await inspectLog(dir)).groups[0]?.problems.map(({ kind }) => kind)).to.deep.equal(['damaged', 'damaged']);
   });
 
-  it('a log that begins behind its newest snapshot is damage', async () => {
+  it('a log that starts after its newest snapshot counts as damage', async () => {
     const dir = await dataDir();
     await rm(segmentOf(dir, 1));
     await addSnapshot(dir, 5);

@@ -18,7 +18,7 @@ import { batchOf, entryOf, indices, LogHarness, SEGMENT_BYTES } from './log-harn
 const state: HardState = { term: 4 as Term, vote: undefined, commit: 2 as LogIndex };
 
 describe('storage/disk: log store', () => {
-  it('gives back after a restart what was appended', async () => {
+  it('returns the appended entries after a restart', async () => {
     const log = new LogHarness();
     expect(await log.open()).to.deep.equal({ hardState: undefined, base: 0, entries: [] });
     await log.run(log.store.append(batchOf(entryOf(1), entryOf(2))));
@@ -40,7 +40,7 @@ describe('storage/disk: log store', () => {
     expect(answers).to.deep.equal(Array.from({ length: 50 }, (_, i) => i + 1));
   });
 
-  it('goes on over many segments and lets go of those that are compacted', async () => {
+  it('spans many segments and releases the compacted ones', async () => {
     const log = new LogHarness();
     await log.open();
     for (let i = 1; i <= 60; i += 1) await log.run(log.store.append(batchOf(entryOf(i, 1, 5_000))));
@@ -66,7 +66,7 @@ describe('storage/disk: log store', () => {
     );
   });
 
-  it('refuses everything after a failed sync', async () => {
+  it('rejects everything after a failed fsync', async () => {
     const log = new LogHarness();
     await log.open();
     log.disk.isFailing = true;
@@ -79,7 +79,7 @@ describe('storage/disk: log store', () => {
     expect(codes).to.deep.equal(['DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED', 'DISK_FAILED']);
   });
 
-  it('says early that the disk is full, waits when there is no room at all, and goes on by itself', async () => {
+  it('reports a full disk early, waits when it is out of space, and resumes automatically', async () => {
     const log = new LogHarness();
     await log.open();
     const rooms: DiskRoom[] = [];
@@ -94,7 +94,7 @@ describe('storage/disk: log store', () => {
       await log.clock.advance(10);
       if (acknowledged === i && rooms.at(-1) !== log.store.room) rooms.push(log.store.room);
     }
-    // It was said while appends still succeeded, and the last ones wait.
+    // It was reported while appends still succeeded, and the last ones wait.
     expect(rooms).to.deep.equal([DISK_ROOM.ENOUGH, DISK_ROOM.RESERVE, DISK_ROOM.NONE]);
     expect(acknowledged).to.be.within(10, 39);
     log.disk.capacityBytes = Number.POSITIVE_INFINITY;
@@ -105,7 +105,7 @@ describe('storage/disk: log store', () => {
     expect(indices(await log.open()).length).to.equal(40);
   });
 
-  it('allocates no segment ahead before half of the current one is written', async () => {
+  it('does not preallocate a segment before half of the current one is written', async () => {
     const log = new LogHarness();
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(1, 1, SEGMENT_BYTES / 4))));
@@ -120,7 +120,7 @@ describe('storage/disk: log store', () => {
     expect(await log.names(), 'opened to be looked at').to.deep.equal(['0000000000000001.wal']);
   });
 
-  it('says with the first write that the disk is full when it was opened in the second half of a segment', async () => {
+  it('reports a full disk with the first write when it was opened in the second half of a segment', async () => {
     const log = new LogHarness();
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(1, 1, (SEGMENT_BYTES * 2) / 3))));
@@ -136,7 +136,7 @@ describe('storage/disk: log store', () => {
     expect(log.store.room).to.equal(DISK_ROOM.ENOUGH);
   });
 
-  it('is closed without a seal when its segment has no room for one', async () => {
+  it('is closed without a seal when its segment has no space for one', async () => {
     for (let left = 112; left <= 200; left += 4) {
       const log = new LogHarness();
       await log.open();
@@ -156,7 +156,7 @@ describe('storage/disk: log store', () => {
     }
   });
 
-  it('refuses to open a log that is damaged before its tail, and says where', async () => {
+  it('fails to open a log that is damaged before its tail, and reports where', async () => {
     const log = new LogHarness();
     await log.open();
     for (let i = 1; i <= 3; i += 1) await log.run(log.store.append(batchOf(entryOf(i))));
@@ -172,7 +172,7 @@ describe('storage/disk: log store', () => {
     );
   });
 
-  it('says that entries may be missing, whichever byte of the last write has rotted', async () => {
+  it('reports that entries may be missing, whichever byte of the last write is corrupt', async () => {
     const recordBytes = 64;
     for (let at = HEADER_BYTES; at < HEADER_BYTES + recordBytes; at += 1) {
       const log = new LogHarness();
@@ -185,7 +185,7 @@ describe('storage/disk: log store', () => {
   });
 
   for (const isRestarted of [false, true]) {
-    it(`seals a log within a second of its ${isRestarted ? 'opening' : 'last write'}, so that rot there is damage`, async () => {
+    it(`seals a log within a second of its ${isRestarted ? 'opening' : 'last write'}, so that corruption there counts as damage`, async () => {
       const log = new LogHarness();
       await log.open();
       await log.run(log.store.append(batchOf(entryOf(1))));
@@ -213,7 +213,7 @@ describe('storage/disk: log store', () => {
     expect(log.store.counters.writes).to.equal(21);
   });
 
-  it('makes durable what it finds: a process that was killed may have left it in memory only', async () => {
+  it('fsyncs what it finds, because a killed process may have left it only in the page cache', async () => {
     for (let seed = 0; seed < 20; seed += 1) {
       const log = new LogHarness(seed);
       await log.open();
@@ -225,7 +225,7 @@ describe('storage/disk: log store', () => {
     }
   });
 
-  it('writes again what a failed sync left in the kernel for clean: a later sync would not', async () => {
+  it('rewrites the pages that a failed fsync left marked clean, which a later fsync would skip', async () => {
     const log = new LogHarness();
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(1))));
@@ -234,14 +234,14 @@ describe('storage/disk: log store', () => {
     await log.clock.advance(10);
     log.disk.isFailing = false;
     log.disk.kill();
-    // The kernel still shows it; who rests on it must know that the disk has it.
+    // The page cache still shows it; code that relies on it must know that it is on disk.
     expect(indices(await log.open())).to.deep.equal([1, 2]);
     await log.run(log.store.append(batchOf(entryOf(3))));
     log.disk.crash();
     expect(indices(await log.open())).to.deep.equal([1, 2, 3]);
   });
 
-  it('makes the name of a segment durable that a killed process had only given', async () => {
+  it('makes durable the name of a segment that a killed process had not synced', async () => {
     for (let seed = 0; seed < 60; seed += 1) {
       const afterMs = (seed % 10) * 0.1;
       const log = new LogHarness(seed);
@@ -261,7 +261,7 @@ describe('storage/disk: log store', () => {
     }
   });
 
-  it('says where the log begins', async () => {
+  it('reports where the log starts', async () => {
     const log = new LogHarness();
     await log.open();
     const snapshot: SnapshotMeta = { index: 20 as LogIndex, term: 3 as Term, config: Buffer.from('c') };
@@ -287,7 +287,7 @@ describe('storage/disk: log store', () => {
     expect(indices(await log.open())).to.deep.equal([1, 2, 3]);
   });
 
-  it('starts after a snapshot that replaced the log, and lets go of what it replaced', async () => {
+  it('starts after a snapshot that replaced the log, and releases what it replaced', async () => {
     const log = new LogHarness();
     await log.open();
     for (let i = 1; i <= 30; i += 1) await log.run(log.store.append(batchOf(entryOf(i, 1, 5_000))));
@@ -297,7 +297,7 @@ describe('storage/disk: log store', () => {
     await log.run(log.store.append(batchOf(entryOf(23, 3, SEGMENT_BYTES))));
     await log.run(log.store.compact(20 as LogIndex));
     const names = await log.run(log.disk.directory('log').list());
-    // What was written before counts for nothing, although its indices go beyond the snapshot's.
+    // What was written before is void, although its indices go beyond the snapshot's.
     expect(names.filter((name) => name.endsWith('.wal')).length).to.equal(3);
     log.disk.crash();
     expect(indices(await log.open())).to.deep.equal([21, 22, 23]);
@@ -324,7 +324,7 @@ describe('storage/disk: log store', () => {
     expect((await Promise.all(sizes)).slice(0, 4)).to.deep.equal([256, 512, 768, 768]);
   });
 
-  it('takes a batch larger than a segment', async () => {
+  it('accepts a batch larger than a segment', async () => {
     const log = new LogHarness();
     await log.open();
     await log.run(log.store.append(batchOf(entryOf(1), entryOf(2, 1, 3 * SEGMENT_BYTES))));
@@ -333,7 +333,7 @@ describe('storage/disk: log store', () => {
   });
 });
 
-/** Rounds of appends (some overwriting a suffix) that end in a crash while some of them are under way. */
+/** Rounds of appends (some overwriting a suffix) that end in a crash while some of them are in progress. */
 async function crashesLoseNothing(seed: number, rounds: readonly number[]): Promise<void> {
   const log = new LogHarness(seed);
   const random = log.random.fork('test');

@@ -6,7 +6,7 @@ import { scanSegment } from '../../../../../src/storage/wal/segment-scan.js';
 import { systemCrc32 } from '../../../../../src/system/index.js';
 import { entryOf, LogHarness } from './log-harness.js';
 
-/** What happened in histories, so that a test can see that it happened at all. */
+/** Counts the events in histories, so that a test can check that they occurred. */
 export interface HistoryCounts {
   lives: number;
   reused: number;
@@ -16,7 +16,7 @@ export interface HistoryCounts {
   torn: number;
 }
 
-/** A log as it must be: the place before its first entry, its entries, term and vote. */
+/** The expected log: the position before its first entry, its entries, term and vote. */
 interface LogState {
   readonly base: number;
   readonly entries: readonly string[];
@@ -24,15 +24,15 @@ interface LogState {
 }
 
 /**
- * One log under a random history of appends, truncations, votes, snapshots and compactions, of crashes and kills at any
- * moment, and of bits that turn. After each life it must hold what was acknowledged, and of what was not any first part;
- * or refuse when a bit turned that had been durable.
+ * One log under a random history of appends, truncations, votes, snapshots, compactions, crashes and kills at any
+ * moment, and bit flips. After each restart it must hold all acknowledged writes and any prefix of the others, or fail
+ * to open if a durable bit has flipped.
  */
 export class LogHistory {
   private readonly log: LogHarness;
   private readonly random: Prng;
   private readonly counts: HistoryCounts;
-  /** After each record that was given to the log, since the last start; those before `certain` are past. */
+  /** The state after each record given to the log since the last start; those before `certain` are superseded. */
   private states: LogState[] = [{ base: 0, entries: [], hardState: 'none' }];
   private certain = 0;
   private term = 1;
@@ -49,7 +49,7 @@ export class LogHistory {
       await this.begin();
       const steps = 10 + this.random.int(40);
       for (let step = 0; step < steps; step += 1) await this.step();
-      // Most ends come in the middle of a write.
+      // Most crashes and kills interrupt a write.
       for (let burst = this.random.int(4); burst > 0; burst -= 1) this.append(0);
       if (this.random.chance(0.5)) await this.log.clock.advance(this.random.float() * 0.3);
       if (this.random.chance(0.2)) await this.log.run(this.log.store.close());
@@ -66,7 +66,7 @@ export class LogHistory {
     this.counts.lives += 1;
   }
 
-  /** Does something that the log may have to do, without waiting for it. */
+  /** Starts a random log operation, without waiting for it. */
   act(): void {
     const kind = this.random.int(20);
     if (kind < 13) this.append(kind < 2 ? this.random.int(4) : 0);
@@ -105,7 +105,7 @@ export class LogHistory {
     this.write({ snapshot, entries: [entryOf(index + 1, this.term)], hardState: this.state() });
   }
 
-  /** Up to a place that is certain. */
+  /** Up to a position that is known to be durable. */
   private compact(): void {
     const { base, entries } = this.states[this.certain] as LogState;
     const index = base + entries.length - this.random.int(4);
@@ -143,7 +143,7 @@ export class LogHistory {
     this.certain = 0;
   }
 
-  /** Turns bits while nothing runs. */
+  /** Flips bits while nothing runs. */
   private async suffer(): Promise<void> {
     const kind = this.random.int(4);
     const places = await this.places();
@@ -163,7 +163,7 @@ export class LogHistory {
     }
   }
 
-  /** A bit that was durable turns: the log is refused, until it turns back. */
+  /** A durable bit flips: the log is rejected until it flips back. */
   private async damage(places: readonly Place[]): Promise<void> {
     const { name, provenTo, end } = places[this.random.int(places.length)] as Place;
     const turnBack = this.flip(name, 0, name === places.at(-1)?.name ? provenTo : end);
@@ -203,7 +203,7 @@ interface Bounds {
   readonly provenTo: number;
   readonly tornTo: number;
   readonly sizeBytes: number;
-  /** Stands in a file that was a segment before. */
+  /** Is in a recycled file. */
   readonly isUsedAgain: boolean;
 }
 
@@ -215,7 +215,7 @@ function boundsOf(segment: Buffer): Bounds | undefined {
   return { end, provenTo, tornTo, sizeBytes: segment.length, isUsedAgain };
 }
 
-/** After each of the records that a batch is written as. */
+/** The state after each of the records that make up a batch. */
 function statesAfter(before: LogState, { snapshot, entries, hardState }: LogBatch): LogState[] {
   const states: LogState[] = [];
   let state = before;

@@ -7,7 +7,7 @@ import { batchOf, entryOf, LogHarness } from './log-harness.js';
 const MIB = 1024 * 1024;
 
 describe('storage/disk: reading the segments of a log', () => {
-  it('leaves time for other work often, and logs how far it is', async () => {
+  it('yields often, and logs its progress', async () => {
     const log = new LogHarness(1, 0.2, 4 * MIB);
     await log.open();
     for (let index = 1; index <= 60; index += 1) await log.run(log.store.append(batchOf(entryOf(index, 1, 50_000))));
@@ -16,7 +16,7 @@ describe('storage/disk: reading the segments of a log', () => {
     let nowMs = 0;
     let pauses = 0;
     const clock: Clock = Object.create(log.clock, {
-      // Each look at this clock takes 100 ms, as on a machine that is very busy.
+      // Each read of this clock takes 100 ms, as on a very busy machine.
       nowMs: {
         value: () => {
           nowMs += 100;

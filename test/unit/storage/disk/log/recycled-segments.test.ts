@@ -56,8 +56,8 @@ async function openOn(log: LogHarness, files: FileSystem): Promise<void> {
   await log.run(log.store.open());
 }
 
-describe('storage/disk: segments that are used again', () => {
-  it('become the next ones: no file is made while they last', async () => {
+describe('storage/disk: recycled segments', () => {
+  it('become the next segments: no file is created while they last', async () => {
     const log = new LogHarness();
     const { files, made } = watched(log.disk.directory('log'));
     await openOn(log, files);
@@ -86,7 +86,7 @@ describe('storage/disk: segments that are used again', () => {
     expect((await log.recycled()).length).to.equal(8);
   });
 
-  it('lose nothing to a crash or a kill at any moment of their way', async () => {
+  it('lose nothing to a crash or a kill at any step of recycling', async () => {
     for (let seed = 0; seed < 60; seed += 1) {
       const log = new LogHarness(seed);
       await log.open();
@@ -111,7 +111,7 @@ describe('storage/disk: segments that are used again', () => {
     }
   });
 
-  it('have their new names durably before they are written to: no crash brings an old one back with new content', async () => {
+  it('have durable new names before they are written to: no crash restores an old name with new content', async () => {
     for (let seed = 0; seed < 40; seed += 1) {
       const log = new LogHarness(seed);
       await log.open();
@@ -168,7 +168,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(await log.recycled()).to.deep.equal([]);
   });
 
-  it('give their space back when none was needed for a while', async () => {
+  it('release their space when none was needed for a while', async () => {
     const log = new LogHarness();
     await log.open();
     await append(log, 1, 60);
@@ -182,7 +182,7 @@ describe('storage/disk: segments that are used again', () => {
     expect((await log.recycled()).length).to.be.above(0);
   });
 
-  it('give their space back when somebody else needs it', async () => {
+  it('release their space when it is needed elsewhere', async () => {
     const log = new LogHarness();
     await log.open();
     await append(log, 1, 60);
@@ -195,7 +195,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(indices(await log.open()).at(-1)).to.equal(90);
   });
 
-  it('give their space back for a segment that is larger than they are', async () => {
+  it('release their space for a larger segment', async () => {
     const log = new LogHarness();
     await log.open();
     await append(log, 1, 60);
@@ -209,7 +209,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(indices(await log.open()).at(-1)).to.equal(61);
   });
 
-  it('let a log go on over a full disk, as its own space comes back', async () => {
+  it('let a log continue on a full disk by reusing its own space', async () => {
     const log = new LogHarness();
     await log.open();
     await append(log, 1, 40);
@@ -227,7 +227,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(indices(await log.open()).at(-1)).to.equal(last);
   });
 
-  it('leave no gap among the segments when letting go of them fails part way', async () => {
+  it('leave no gap among the segments when releasing them fails midway', async () => {
     const faults: Method[][] = [
       ['open'],
       ['rename'],
@@ -260,7 +260,7 @@ describe('storage/disk: segments that are used again', () => {
     }
   });
 
-  it('are let go of by the next compaction when one failed, also when it needs no further segment', async () => {
+  it('are released by the next compaction when one failed, even if it needs no further segment', async () => {
     const log = new LogHarness();
     const files = log.disk.directory('log');
     const broken = breakable(files);
@@ -276,7 +276,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(await log.recycled()).to.have.length(2);
   });
 
-  it('are not used before a sync has made their new names durable', async () => {
+  it('are not used before an fsync has made their new names durable', async () => {
     const log = new LogHarness();
     await log.open();
     await append(log, 1, 40);
@@ -295,7 +295,7 @@ describe('storage/disk: segments that are used again', () => {
     expect((await log.run(recycled.reuse(SEGMENT_BYTES)))?.name).to.equal('recycled-0000000000000001.tmp');
   });
 
-  it('are left alone once they are closed: a clearing under way has ended, and no timer begins another', async () => {
+  it('are left alone once closed: a cleanup in progress has ended, and no timer starts another', async () => {
     const log = new LogHarness();
     await log.open();
     await append(log, 1, 60);
@@ -327,7 +327,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(await log.segments()).to.include('0000000000000004.wal');
   });
 
-  it('are not missed when they are gone before they are taken over', async () => {
+  it('cause no error when they disappear before they are taken over', async () => {
     const log = new LogHarness();
     const files = log.disk.directory('log');
     log.disk.place('log', 'recycled-0000000000000002.tmp', Buffer.alloc(SEGMENT_BYTES));
@@ -336,7 +336,7 @@ describe('storage/disk: segments that are used again', () => {
     expect(recycled.count).to.equal(1);
   });
 
-  it('are closed, as the one ahead is, when a log cannot be opened', async () => {
+  it('are closed, like the preallocated one, when a log cannot be opened', async () => {
     for (const broken of ['rename', 'syncDirectory', 'open'] as const) {
       const log = new LogHarness();
       await log.open();

@@ -27,17 +27,17 @@ async function countedFiles() {
 }
 
 describe('the spare segment of a log', () => {
-  it('is made once by those who want it in the same turn: two would write zeros into one file', async () => {
+  it('is created once for requests in the same event-loop iteration: two would write zeros into one file', async () => {
     const { files, counts, recycled } = await countedFiles();
     const spare = new SpareSegment(files, recycled);
-    // As a log does when a full disk has room again: the next segment, and one for what waits.
+    // As a log does when a full disk has space again: the next segment, and one for the pending writes.
     await Promise.all([spare.prepare(SIZE), spare.prepare(SIZE)]);
     expect(counts).to.deep.equal({ made: 1, open: 1 });
     await spare.close();
     expect(counts.open).to.equal(0);
   });
 
-  it('is made once by those who wait for one that is too small', async () => {
+  it('is created once for callers that wait for one that is too small', async () => {
     const { files, counts, recycled } = await countedFiles();
     const spare = new SpareSegment(files, recycled);
     const small = spare.prepare(1_024);

@@ -29,14 +29,14 @@ async function* chunksOf(bytes: Uint8Array, size = 50_000): AsyncGenerator<Uint8
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
 }
 
-/** Keeps the parts as they are until the end: they are the reader's own. */
+/** Keeps the parts uncopied until the end: the reader owns them. */
 async function collect(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const parts: Uint8Array[] = [];
   for await (const chunk of chunks) parts.push(chunk);
   return Buffer.concat(parts);
 }
 
-/** A snapshot file of group 1 as the format says, frame by frame. */
+/** A snapshot file of group 1 as the format specifies, frame by frame. */
 function fileOf({ index, term, config }: SnapshotMeta, payload: Uint8Array): Buffer {
   const head = Buffer.concat([Buffer.from('FLTLSNP\x01'), u32(1, config.length), f64(index, term), config]);
   const parts = [head, u32(crc32(head))];
@@ -65,7 +65,7 @@ async function codeOf(promise: Promise<unknown>): Promise<string | undefined> {
 
 describe('storage/disk: snapshot store', () => {
   for (const size of [0, 1, FRAME - 1, FRAME, FRAME + 1, 200_000, BLOCK - 1, BLOCK, BLOCK + 1, 1_500_000]) {
-    it(`gives back a snapshot of ${size} bytes, from any offset`, async () => {
+    it(`returns a snapshot of ${size} bytes, from any offset`, async () => {
       const { store } = setUp();
       const bytes = random.bytes(size);
       const stored = await store.save(meta(5), chunksOf(bytes));
@@ -78,7 +78,7 @@ describe('storage/disk: snapshot store', () => {
   }
 
   for (const size of [0, 1, FRAME, FRAME + 1, BLOCK, BLOCK + FRAME + 1, 3 * BLOCK]) {
-    it(`makes of ${size} bytes the file that the format says, saved or received in chunks of any size`, async () => {
+    it(`writes ${size} bytes in the specified file format, whether saved or received in chunks of any size`, async () => {
       const bytes = random.bytes(size);
       const file = fileOf(meta(5), bytes);
       for (const chunkBytes of [10_007, FRAME, 256 * 1024, 3 * BLOCK]) {
@@ -94,7 +94,7 @@ describe('storage/disk: snapshot store', () => {
     });
   }
 
-  it('takes a chunk that its owner writes over as soon as it is asked for the next one', async () => {
+  it('accepts a chunk that its owner overwrites as soon as the next one is requested', async () => {
     const { store } = setUp();
     const bytes = random.bytes(BLOCK + 1_000);
     async function* reused(): AsyncGenerator<Uint8Array> {
@@ -129,7 +129,7 @@ describe('storage/disk: snapshot store', () => {
     expect((await collect(open().read(meta(5)))).equals(bytes)).to.equal(true);
   });
 
-  it('falls back to the older snapshot when the newest is damaged, and refuses when none is good', async () => {
+  it('falls back to the older snapshot when the newest is damaged, and fails when none is valid', async () => {
     const { disk, store } = setUp();
     await store.save(meta(5), chunksOf(random.bytes(1_000)));
     await store.save(meta(9), chunksOf(random.bytes(100_000)));
@@ -150,14 +150,14 @@ describe('storage/disk: snapshot store', () => {
     }
   });
 
-  it('refuses a damaged frame while it is read', async () => {
+  it('rejects a damaged frame while it is read', async () => {
     const { disk, store } = setUp();
     await store.save(meta(5), chunksOf(random.bytes(200_000)));
     disk.corrupt('snap', '0000000000000005-1.snap', 140_000);
     expect(await codeOf(collect(store.read(meta(5))))).to.equal('SNAPSHOT_CORRUPT');
   });
 
-  it('gives what is good of a snapshot before it refuses the rest', async () => {
+  it('returns the valid part of a snapshot before it rejects the rest', async () => {
     for (const damagedFrame of [0, 1, 7, 8, 11]) {
       const { disk, store } = setUp();
       const bytes = random.bytes(12 * FRAME);
@@ -173,7 +173,7 @@ describe('storage/disk: snapshot store', () => {
     }
   });
 
-  it('refuses frames that are good, each for itself, and not those of the snapshot', async () => {
+  it('rejects frames that are individually valid but do not belong to the snapshot', async () => {
     const { disk, store } = setUp();
     const bytes = random.bytes(10 * FRAME + 5);
     await store.save(meta(5), chunksOf(bytes));
@@ -187,13 +187,13 @@ describe('storage/disk: snapshot store', () => {
     expect(await codeOf(store.latest())).to.equal('SNAPSHOT_CORRUPT');
   });
 
-  it('refuses a snapshot of another group', async () => {
+  it('rejects a snapshot of another group', async () => {
     const { open, store } = setUp();
     await store.save(meta(5), chunksOf(random.bytes(10)));
     expect(await codeOf(open(2).latest())).to.equal('DATA_DIR_FOREIGN');
   });
 
-  it('goes on with a draft after a restart where its last whole frame ended', async () => {
+  it('resumes a draft after a restart from its last complete frame', async () => {
     const { disk, open, store } = setUp();
     const bytes = random.bytes(300_000);
     const first = await store.draft(meta(8));
@@ -210,7 +210,7 @@ describe('storage/disk: snapshot store', () => {
     expect((await collect(open().read(meta(8)))).equals(bytes)).to.equal(true);
   });
 
-  it('goes on with a draft of any length, also where its file was cut or damaged', async () => {
+  it('resumes a draft of any length, even if its file was truncated or damaged', async () => {
     const bytes = random.bytes(3 * BLOCK);
     for (const frames of [0, 1, 7, 8, 9, 16, 20]) {
       const { disk, open, store } = setUp();
@@ -225,7 +225,7 @@ describe('storage/disk: snapshot store', () => {
     }
   });
 
-  it('goes on with a draft that the disk had no room for, from what it says it has received', async () => {
+  it('resumes a draft after the disk ran out of space, from the offset that it reports', async () => {
     for (const roomBytes of [0, 100_000, BLOCK + 100_000]) {
       const { disk, store } = setUp();
       const bytes = random.bytes(2 * BLOCK + 10);
@@ -239,7 +239,7 @@ describe('storage/disk: snapshot store', () => {
     }
   });
 
-  it('writes the frames of a draft again: a sync of them may have failed', async () => {
+  it('rewrites the frames of a draft, because their fsync may have failed', async () => {
     const { disk, open, store } = setUp();
     const bytes = random.bytes(2 * FRAME + 10);
     const first = await store.draft(meta(8));
@@ -264,7 +264,7 @@ describe('storage/disk: snapshot store', () => {
     expect((await store.draft(meta(8))).receivedBytes).to.equal(0);
   });
 
-  it('does not go on with the draft of another configuration, and forgets a discarded one', async () => {
+  it('does not resume the draft of another configuration, and forgets a discarded one', async () => {
     const { store } = setUp();
     const draft = await store.draft(meta(8));
     await draft.write(random.bytes(FRAME));
@@ -286,7 +286,7 @@ describe('storage/disk: snapshot store', () => {
     expect(await codeOf(draft.write(random.bytes(200_000)))).to.equal('DISK_FULL');
   });
 
-  it('leaves no file open when a draft cannot be begun or gone on with', async () => {
+  it('leaves no file open when a draft cannot be started or resumed', async () => {
     const { disk } = setUp();
     const files = disk.directory('snap');
     let open = 0;
@@ -317,7 +317,7 @@ describe('storage/disk: snapshot store', () => {
     expect(open).to.equal(0);
   });
 
-  it('syncs a long file while it is written, and fails if only that sync has failed', async () => {
+  it('fsyncs a large file while it is written, and fails even if only that fsync has failed', async () => {
     const files = setUp().disk.directory('snap');
     let syncs = 0;
     const create = async (name: string): Promise<DiskFile> => {
@@ -346,7 +346,7 @@ describe('storage/disk: snapshot store', () => {
     expect(await codeOf(store.latest())).to.equal('SNAPSHOT_CORRUPT');
   });
 
-  it('notices when it reads that valid frames have changed places', async () => {
+  it('detects on read that valid frames were reordered', async () => {
     const { disk, store } = setUp();
     const bytes = fileOf(meta(5), random.bytes(2 * FRAME));
     const stride = FRAME + 8;

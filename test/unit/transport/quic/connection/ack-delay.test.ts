@@ -13,14 +13,14 @@ describe('AckDelay', () => {
     ackDelay.onSent();
   });
 
-  /** Lets the time pass for which an acknowledgement may wait. Returns whether it then has to leave. */
+  /** Advances time by the maximum acknowledgement delay. Returns whether it must then be sent. */
   const passTime = (): boolean => ackDelay.isOverdue() || ackDelay.isOverdue();
 
-  it('sends in the first turn', () => {
+  it('sends in the first event-loop iteration', () => {
     expect(new AckDelay().next()).to.equal('send');
   });
 
-  it('lets the acknowledgement of a short datagram wait for something to leave with', () => {
+  it('delays the acknowledgement of a small datagram so that it can be piggybacked', () => {
     ackDelay.onDatagram(SHORT, true);
     expect([ackDelay.next(), ackDelay.next()]).to.deep.equal(['wait', 'nothing']);
     expect(ackDelay.isWaiting).to.equal(true);
@@ -29,7 +29,7 @@ describe('AckDelay', () => {
     expect(passTime()).to.equal(false);
   });
 
-  it('acknowledges long packets in the first turn that brings none, or after 256 KiB', () => {
+  it('acknowledges long packets in the first iteration that brings none, or after 256 KiB', () => {
     ackDelay.onDatagram(16_000, true);
     expect([ackDelay.next(), ackDelay.next()]).to.deep.equal(['again', 'send']);
     ackDelay.onSent();
@@ -40,7 +40,7 @@ describe('AckDelay', () => {
     expect(turns).to.deep.equal([...Array(16).fill('again'), 'send']);
   });
 
-  it('sends at once after a long packet if bytes wait, for which it may have made room', () => {
+  it('sends immediately after a long packet if bytes wait, because it may have opened the window for them', () => {
     ackDelay.onDatagram(16_000, true);
     expect(ackDelay.next(true)).to.equal('send');
   });
@@ -52,13 +52,13 @@ describe('AckDelay', () => {
     expect([ackDelay.isOverdue(), ackDelay.isWaiting]).to.deep.equal([true, false]);
   });
 
-  it('does not wait with an answer that is there', () => {
+  it('does not delay a reply that is ready', () => {
     ackDelay.onDatagram(SHORT, true);
     ackDelay.requestSend();
     expect(ackDelay.next()).to.equal('send');
   });
 
-  it('acknowledges every eighth short datagram at once', () => {
+  it('acknowledges every eighth small datagram immediately', () => {
     const next = Array.from({ length: 8 }, () => {
       ackDelay.onDatagram(SHORT, true);
       return ackDelay.next();
@@ -71,7 +71,7 @@ describe('AckDelay', () => {
     expect(ackDelay.next()).to.equal('send');
   });
 
-  it('acknowledges a transfer at once, and its short end too: the sender may wait for room in a window', () => {
+  it('acknowledges a transfer immediately, including its short tail: the sender may be waiting for window', () => {
     const isWait = [LONG, SHORT, SHORT, SHORT, SHORT, SHORT, SHORT, SHORT, SHORT, SHORT].map((bytes) => {
       ackDelay.onDatagram(bytes, true);
       const next = ackDelay.next();
@@ -81,7 +81,7 @@ describe('AckDelay', () => {
     expect(isWait).to.deep.equal([...Array.from({ length: 9 }, () => false), true]);
   });
 
-  it('does not wait after a datagram without anything for the user: it may have made room for what waits', () => {
+  it('does not wait after a datagram without user data: it may have opened the window for waiting bytes', () => {
     ackDelay.onDatagram(SHORT, true);
     ackDelay.onNothingDelivered();
     expect(ackDelay.next()).to.equal('send');
@@ -104,14 +104,14 @@ describe('AckDelay', () => {
     expect(ackDelay.next(true)).to.equal('send');
   });
 
-  describe('after a long message that has arrived whole', () => {
+  describe('after a large message that has arrived whole', () => {
     function receiveMessage(datagrams = 40) {
       for (let i = 0; i < datagrams; i += 1) ackDelay.onDatagram(LONG, true);
       ackDelay.onWholeMessage();
       return ackDelay.next();
     }
 
-    it('waits for the answer, also with a short message behind it', () => {
+    it('waits for the answer, also with a small message behind it', () => {
       expect(receiveMessage()).to.equal('wait');
       ackDelay.onDatagram(SHORT, true);
       expect([ackDelay.next(), ackDelay.isWaiting]).to.deep.equal(['nothing', true]);

@@ -21,11 +21,11 @@ describe('LongPackets', () => {
     return pauses;
   }
 
-  it('go on with the few losses that congestion control causes', () => {
+  it('continue despite the few losses that congestion control causes', () => {
     expect(pausesOf(10_000, () => 0.02)).to.deep.equal([]);
   });
 
-  it('go on when a small socket buffer drops dozens at a time', () => {
+  it('continue when a small socket buffer drops dozens at a time', () => {
     expect(pausesOf(10_000, (nowMs) => (nowMs % 200 === 199 ? 4 : 0))).to.deep.equal([]);
   });
 
@@ -38,7 +38,7 @@ describe('LongPackets', () => {
     expect(pausesOf(10_000, (nowMs) => (isBad(nowMs) ? 0.5 : 0))).to.deep.equal([250, 500, 1_000, 250]);
   });
 
-  it('ask for the losses seldom while few are sent, and not at all while none are', () => {
+  it('query the losses rarely while few are sent, and never while none are', () => {
     let asked = 0;
     const packets = new LongPackets(() => 0 * ++asked, -1);
     for (let nowMs = 0; nowMs < 2_000; nowMs += 10) {

@@ -107,7 +107,7 @@ describe('PathSize', () => {
     expect(size).to.include({ bytes: 1_350, isSettled: true });
   });
 
-  it('takes only the size that its probes had', () => {
+  it('adopts only the size that its probes had', () => {
     const { size, path, run } = setUp(1_350, 1_272);
     size.restart(0);
     path.messageBytes = 1_260;

@@ -53,7 +53,7 @@ describe('ConnectionTimer', () => {
     expect(armed).to.equal(2);
   });
 
-  it('does not fire for nothing when the deadline of a quiet connection moves far away', async () => {
+  it('does not fire needlessly when the deadline of an idle connection moves far ahead', async () => {
     let fired = 0;
     const counting = {
       nowMs: () => clock.nowMs(),
@@ -76,7 +76,7 @@ describe('ConnectionTimer', () => {
     expect(dueAt).to.deep.equal([9 * 150 + 1 + 30_000]);
   });
 
-  it('is not set anew for every message of a busy connection', async () => {
+  it('is not rearmed for every message of a busy connection', async () => {
     for (let i = 0; i < 1_000; i += 1) {
       timer.set(26);
       await clock.advance(0.1);

@@ -20,7 +20,7 @@ function mint(tokens = new RetryTokens(KEY)): Buffer {
 describe('RetryTokens', () => {
   const tokens = new RetryTokens(KEY);
 
-  it('gives the original connection id back to the client it was made for', () => {
+  it('returns the original connection id to the client it was issued to', () => {
     expect(tokens.open(mint(), '192.0.2.7', 4433, ASSIGNED, NOW + 1)).to.deep.equal(ORIGINAL);
   });
 
@@ -32,7 +32,7 @@ describe('RetryTokens', () => {
     }
   });
 
-  it('is worthless from another address or port, for another connection, under another key', () => {
+  it('is invalid from another address or port, for another connection, or under another key', () => {
     const token = mint();
     expect(tokens.open(token, '192.0.2.8', 4433, ASSIGNED, NOW)).to.equal(undefined);
     expect(tokens.open(token, '192.0.2.7', 4434, ASSIGNED, NOW)).to.equal(undefined);
@@ -48,7 +48,7 @@ describe('RetryTokens', () => {
     expect(tokens.open(token, '192.0.2.7', 4433, ASSIGNED, NOW + RETRY_TOKEN_LIFE_MS + 1)).to.equal(undefined);
   });
 
-  it('is refused when any bit of it differs', () => {
+  it('is rejected when any bit of it differs', () => {
     const token = mint();
     for (let bit = 0; bit < token.length * 8; bit += 1) {
       const changed = Buffer.from(token);
@@ -57,7 +57,7 @@ describe('RetryTokens', () => {
     }
   });
 
-  it('refuses arbitrary bytes without throwing', () => {
+  it('rejects arbitrary bytes without throwing', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
         expect(tokens.open(Buffer.from(bytes), '192.0.2.7', 4433, ASSIGNED, NOW)).to.equal(undefined);
@@ -76,7 +76,7 @@ describe('the budget for datagrams that open no connection', () => {
     return Number.POSITIVE_INFINITY;
   }
 
-  it('is limited for each source, and comes back with time', () => {
+  it('is limited for each source, and refills over time', () => {
     const budget = new SourceBudget();
     expect(attempts(budget, 'a', 0)).to.equal(SOURCE_PER_S);
     expect(budget.admits('b', 0)).to.equal(true);
@@ -94,7 +94,7 @@ describe('the budget for datagrams that open no connection', () => {
     expect(count).to.equal(ALL_PER_S);
   });
 
-  it('wants a Retry from a source that floods and from no other, until the flood is over', () => {
+  it('requires a Retry only from a source that floods, until the flood is over', () => {
     const budget = new SourceBudget();
     const wantsProof = (host: string, nowMs: number) => budget.admits(host, nowMs) && budget.wantsProof(host);
     budget.spend('a', 0);
@@ -103,7 +103,7 @@ describe('the budget for datagrams that open no connection', () => {
     expect([wantsProof('b', 0), wantsProof('a', 100), wantsProof('a', 1_100)]).to.deep.equal([false, true, false]);
   });
 
-  it('wants a Retry from everybody while many sources flood', () => {
+  it('requires a Retry from all sources while many flood', () => {
     const budget = new SourceBudget();
     for (let i = 0; i < ALL_PER_S / 2; i += 1) budget.spend(`forged ${i}`, 0);
     expect(budget.wantsProof('a')).to.equal(true);

@@ -23,7 +23,7 @@ describe('DatagramBatch', () => {
     return { sent, ports, counters, socket, batch, add };
   }
 
-  it('collects datagrams of the same length one behind the other, and ends with a shorter one', () => {
+  it('packs datagrams of the same length consecutively, and ends with a shorter one', () => {
     const { add, sent, socket, counters } = setUp();
     for (const size of [1_350, 1_350, 200]) add(size);
     expect(sent).to.deep.equal([[2_900, 1_350]]);
@@ -31,7 +31,7 @@ describe('DatagramBatch', () => {
     expect(counters.datagramsCut).to.equal(3);
   });
 
-  it('sends when a message is full, and the rest when it is told to', () => {
+  it('sends when a message is full, and the rest on request', () => {
     const { add, sent, batch } = setUp();
     for (let i = 0; i < 50; i += 1) add(1_350);
     batch.flush();
@@ -63,7 +63,7 @@ describe('DatagramBatch', () => {
     ]);
   });
 
-  it('sends each datagram by itself if the kernel cannot cut, or if they are long', () => {
+  it('sends each datagram separately if GSO is unavailable, or if they are long', () => {
     const without = setUp('turned off');
     const long = setUp();
     for (const _ of [1, 2]) {
@@ -82,7 +82,7 @@ describe('DatagramBatch', () => {
 });
 
 describe('freeMemory', () => {
-  it('takes the memory of a long message away with its last datagram', () => {
+  it('frees the memory of a large message with its last datagram', () => {
     const own = Buffer.allocUnsafeSlow(50_000);
     const [first, last] = [own.subarray(0, 30_000), own.subarray(30_000)];
     const short = Buffer.allocUnsafeSlow(1_000);

@@ -15,7 +15,7 @@ import { JoinedDatagrams } from '../../../../../src/transport/quic/socket/joined
 
 const ID = Buffer.alloc(20, 0xab);
 
-/** Returns a random packet of `size` bytes, and the datagrams in which it leaves. */
+/** Returns a random packet of `size` bytes, and the datagrams that carry it. */
 function cut(fragmenter: Fragmenter, size: number): { packet: Buffer; datagrams: Buffer[] } {
   const packet = randomBytes(size);
   packet.copy(fragmenter.packet);
@@ -46,7 +46,7 @@ function receiver() {
 }
 
 describe('fragments of long packets', () => {
-  it('give the packet once, in whatever order they come', () => {
+  it('yield the packet once, in whatever order they arrive', () => {
     const datagramBytes = fc.integer({ min: 1_200, max: FRAGMENT_BYTES_MAX });
     fc.assert(
       fc.property(datagramBytes, fc.nat(), fc.nat(), (bytes, any, seed) => {
@@ -69,7 +69,7 @@ describe('fragments of long packets', () => {
     expect(datagrams).to.deep.equal([packet]);
   });
 
-  it('have the format of the book', () => {
+  it('have the format that the book documents', () => {
     const { packet, datagrams } = cut(new Fragmenter(ID, 1_350), 2_000);
     const head = (index: number) => Buffer.of(0x3f, ...ID, 1, index, 0x07, 0xd0, 0x05, 0x2b);
     expect(datagrams).to.deep.equal([
@@ -88,7 +88,7 @@ describe('fragments of long packets', () => {
     expect(got.packets).to.deep.equal([packet]);
   });
 
-  it('that the kernel has joined stay together, up to a datagram of another kind or connection', () => {
+  it('that GRO has coalesced stay together, up to a datagram of another kind or connection', () => {
     const fragmenter = new Fragmenter(ID, 1_350);
     const sent = [1, 2].map(() => cut(fragmenter, fragmenter.packet.length));
     const own = Buffer.concat(sent.flatMap(({ datagrams }) => datagrams));
@@ -103,7 +103,7 @@ describe('fragments of long packets', () => {
     expect(got.counters.fragmentsReceived).to.equal(24);
   });
 
-  it('are refused if their numbers do not fit', () => {
+  it('are rejected if their numbers do not fit', () => {
     const [good] = cut(new Fragmenter(ID, 1_350), 2_000).datagrams as [Buffer];
     const changed = (at: number, ...bytes: number[]) =>
       Buffer.from(good).fill(Buffer.from(bytes), at, at + bytes.length);
@@ -122,7 +122,7 @@ describe('fragments of long packets', () => {
     }
   });
 
-  it('are asked for by the end of a connection id', () => {
+  it('are requested by the suffix of a connection id', () => {
     const random = new Prng(1);
     expect([true, false].map((wants) => takesFragments(newConnectionId(random, wants)))).to.deep.equal([true, false]);
     expect(takesFragments(newConnectionId(random, true).subarray(12))).to.equal(false);

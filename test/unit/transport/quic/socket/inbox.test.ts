@@ -24,7 +24,7 @@ describe('the inbox of a socket', () => {
     });
   });
 
-  /** A connection of the holder of a certificate, which sends numbered datagrams. */
+  /** A connection of a certificate holder, which sends numbered datagrams. */
   function peer(name: string): { send(count?: number): boolean } {
     const connection = { inboxPlace: inbox.placeOf(name) } as QuicConnection;
     let sent = 0;
@@ -40,7 +40,7 @@ describe('the inbox of a socket', () => {
     };
   }
 
-  it('handles datagrams at once while their peer uses little time', async () => {
+  it('handles datagrams immediately while their peer uses little time', async () => {
     const a = peer('a');
     for (let turn = 1; turn <= 3; turn += 1) {
       a.send(2);
@@ -69,7 +69,7 @@ describe('the inbox of a socket', () => {
     expect([first, shared, own].map(({ length }) => length)).to.deep.equal([0, 20_000, 0]);
   });
 
-  it('lets a peer that sends much wait, while others are handled at once', async () => {
+  it('queues the datagrams of a heavy sender, while others are handled immediately', async () => {
     const [a, b] = [peer('a'), peer('b')];
     a.send(40);
     b.send();
@@ -80,7 +80,7 @@ describe('the inbox of a socket', () => {
     );
   });
 
-  it('reads on while the socket probably has more, and handles those that wait in every eighth turn', async () => {
+  it('keeps reading while the socket probably has more, and handles queued datagrams in every eighth iteration', async () => {
     const [a, b] = [peer('a'), peer('b')];
     for (let turn = 1; turn <= 8; turn += 1) {
       a.send(31);
@@ -93,7 +93,7 @@ describe('the inbox of a socket', () => {
     while (handled.length < 8 * 32) await nextTurn();
   });
 
-  it('lets peers with datagrams that wait take turns', async () => {
+  it('serves peers with queued datagrams round-robin', async () => {
     const [a, b] = [peer('a'), peer('b')];
     a.send(9);
     b.send(9);
@@ -102,7 +102,7 @@ describe('the inbox of a socket', () => {
     expect(handled.slice(0, 8)).to.deep.equal(['a4', 'a5', 'b4', 'b5', 'a6', 'a7', 'b6', 'b7']);
   });
 
-  it('shares one place among the connections of a certificate, and among all strangers', () => {
+  it('shares one slot among the connections of a certificate, and one among all unauthenticated peers', () => {
     expect(inbox.placeOf('a')).to.equal(inbox.placeOf('a'));
     expect(inbox.placeOf('b')).not.to.equal(inbox.placeOf('a'));
     const strangers = [1, 2].map(() => ({ inboxPlace: inbox.strangers }) as QuicConnection);

@@ -39,7 +39,7 @@ describe('parseLongHeader', () => {
     }
   });
 
-  it('tells the packet types apart by their two bits', () => {
+  it('distinguishes the packet types by their two bits', () => {
     const types = [0xc0, 0xd0, 0xe0, 0xf0].map(
       (first) =>
         parseLongHeader(encode(first, 1, new Uint8Array(8), new Uint8Array(8), Buffer.concat([Buffer.of(0), PACKET])))
@@ -50,7 +50,7 @@ describe('parseLongHeader', () => {
     expect(negotiation?.type).to.equal('versionNegotiation');
   });
 
-  it('refuses an Initial whose packet does not fit the datagram, as in most random bytes', () => {
+  it('rejects an Initial whose packet does not fit the datagram, as in most random bytes', () => {
     const id = new Uint8Array(8);
     for (const rest of [[0], [0, 19], [0, 0x40], [0, 21], [0, 0x7f, 0xff], [0, 0xc0, 0, 0, 0, 0, 0, 0, 20]]) {
       const datagram = encode(0xc0, 1, id, id, Buffer.concat([Buffer.from(rest), Buffer.alloc(20)]));
@@ -58,13 +58,13 @@ describe('parseLongHeader', () => {
     }
   });
 
-  it('refuses ids longer than 20 bytes in version 1 and takes them in others, to answer with our versions', () => {
+  it('rejects ids longer than 20 bytes in version 1, and accepts them in other versions for version negotiation', () => {
     const long = new Uint8Array(21);
     expect(parseLongHeader(encode(0xc0, 1, long, long, new Uint8Array(4)))).to.equal(undefined);
     expect(parseLongHeader(encode(0xc0, 0x1a2a3a4a, long, long, new Uint8Array(4)))?.dcid).to.have.length(21);
   });
 
-  it('refuses a header without the fixed bit and one with a short form', () => {
+  it('rejects a header without the fixed bit and one with a short form', () => {
     expect(parseLongHeader(encode(0x80, 1, new Uint8Array(8), new Uint8Array(8), new Uint8Array(4)))).to.equal(
       undefined,
     );

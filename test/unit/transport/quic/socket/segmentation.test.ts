@@ -12,7 +12,7 @@ describe('Segmentation', () => {
     return { segmentation, time };
   }
 
-  it('ends only for the host whose path rejects it, also for its small datagrams', () => {
+  it('is disabled only for the host whose path rejects it, also for its small datagrams', () => {
     const { segmentation } = afterError('EIO');
     expect([segmentation.cuts('10.0.0.1', 1_350), segmentation.keepsWhole(100, '10.0.0.1')]).to.eql([false, false]);
     expect([segmentation.cuts('10.0.0.2', 1_350), segmentation.keepsWhole(100, '10.0.0.2')]).to.eql([true, true]);

@@ -22,11 +22,11 @@ describe('StallGuard', () => {
     expect([all.indexOf('probe'), all.indexOf('stalled')]).to.deep.equal([2, 31]);
   });
 
-  it('does not take the bytes of its probes for progress', () => {
+  it('does not mistake the bytes of its probes for progress', () => {
     expect(verdicts(40, 100, (at) => ({ sentBytes: at, readBytes: at }))).to.include('stalled');
   });
 
-  it('needs 8 answers, so a blocked event loop on either side is no stall', () => {
+  it('needs 8 answers, so a blocked event loop on either side is not a stall', () => {
     expect(verdicts(12, 60_000, () => ({ readBytes: 0 })).indexOf('stalled')).to.equal(8);
   });
 
@@ -47,7 +47,7 @@ describe('StallGuard', () => {
     expect(all).to.include('probe').and.not.include('stalled');
   });
 
-  it('asks nothing if no bytes have waited since the last check', () => {
+  it('sends no probe if no bytes have waited since the last check', () => {
     const guard = new StallGuard();
     guard.check(0);
     guard.onDrained();
