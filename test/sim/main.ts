@@ -1,8 +1,10 @@
 /**
- * `npm run sim -- [groups|clusters|actors|outages] [--seeds N] [--first SEED]` simulates Raft groups, whole clusters or actors, one per seed, and
- * stops at the first that breaks a promise. Without a kind it simulates all three. The same seed always gives the same run.
- * `clusters` has three more options: `--faults 0,3` lets only these faults of a seed happen, `--log` prints what the
- * nodes log, and `--all` goes on after failures, which it prints. `outages` lets each kind of fault happen alone, `--seeds` times, and prints what users notice. Exit code 0: all promises were kept, 1: one was broken, 2: usage.
+ * * `npm run sim -- [groups|clusters|actors|outages] [--seeds N] [--first SEED]` simulates Raft groups, whole clusters
+ * or actors, one per seed, and stops at the first that violates a guarantee. Without a kind it simulates all three. The
+ * same seed always gives the same run. `clusters` has three more options: `--faults 0,3` injects only these faults of a
+ * seed, `--log` prints what the nodes log, and `--all` continues after failures, which it prints. `outages` injects
+ * each kind of fault in isolation, `--seeds` times, and prints what users notice. Exit code 0: all guarantees held, 1:
+ * one was violated, 2: usage.
  */
 import { parseArgs } from 'node:util';
 import { simulateActorSeeds } from './actors/command.js';

@@ -1,4 +1,4 @@
-/** One line that is written over on a terminal, and a line now and then elsewhere. */
+/** Progress output: one line that is overwritten on a terminal, and periodic lines elsewhere. */
 export class Progress {
   private readonly total: number;
   private readonly what: string;

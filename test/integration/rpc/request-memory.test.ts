@@ -34,9 +34,9 @@ onBothTransports('the memory for messages whose calls are in progress', (world) 
 
   const reason = (error: RpcError): string => error.reason;
 
-  // Compressed requests travel on a lane, and long ones on streams of their own.
+  // Compressed requests travel on a lane, and large ones on dedicated streams.
   for (const compress of [false, true]) {
-    it(`is limited for each client${compress ? ', by what arrives compressed, too' : ''}`, async () => {
+    it(`is limited for each client${compress ? ', also for compressed requests' : ''}`, async () => {
       const channel = world().channel({ compression: { algorithm: 'gzip' } });
       channel.connect();
       await world().until('the hello', () => channel.hello !== undefined);
@@ -52,7 +52,7 @@ onBothTransports('the memory for messages whose calls are in progress', (world) 
     });
   }
 
-  it('is needed for the messages of a stream until the handler asks for the next one', async () => {
+  it('is held for a stream message until the handler requests the next one', async () => {
     const client = serviceClient(Files, world().channel());
     const call = client.storeAll([1, 2, 3].map(() => Buffer.alloc(1_000_000)));
     await world().until('two messages', () => memory.total > 1_900_000);
@@ -62,7 +62,7 @@ onBothTransports('the memory for messages whose calls are in progress', (world) 
     expect(memory.total).to.equal(0);
   });
 
-  it('is free again when a handler has ended, not when its caller has gone', async () => {
+  it('is released when the handler ends, not when its caller leaves', async () => {
     const client = serviceClient(Files, world().channel());
     const cancelling = new AbortController();
     const call = client.store(Buffer.alloc(900_000), { signal: cancelling.signal }).catch(reason);

@@ -184,7 +184,7 @@ const FAILURE_SHARE_MAX = 0.01;
 const P99_FACTOR_MAX = 3;
 /** Below this, a single scheduler or GC pause dominates the result. */
 const P99_MS_MIN = 4;
-/** Whoever has a certificate can give a node much real work, for which others wait. */
+/** A certificate holder can give a node a lot of legitimate work, which delays others. */
 const P99_MS_MAX = 250;
 const MEMORY_MIB_MAX = BUDGET_BYTES / 2 ** 20;
 const HONEST_CLIENT = fileURLToPath(new URL('./honest-client.js', import.meta.url));

@@ -10,7 +10,7 @@ import type { TlsPem } from '../../../src/transport/index.js';
 import type { QuicEndpoint } from '../../../src/transport/quic/index.js';
 import { BUILTIN_SERVICES, PUBLIC_API, Sandbox, type Started } from '../cli/flotilla.js';
 
-/** So little that the nodes have the smallest budget that there is. */
+/** Small enough that the nodes get the minimum budget. */
 const SHARE = 0.001;
 /** The memory that peers may make each node use. */
 export const BUDGET_BYTES = peerMemoryBytesMax(
@@ -18,7 +18,7 @@ export const BUDGET_BYTES = peerMemoryBytesMax(
   systemMemoryBytes(),
 );
 
-/** What the workers serve: the examples, and a method that needs its message for a while. */
+/** The services of the workers: the examples, and a method that holds its message for a while. */
 const SERVICES = `
 import { defineService, implement, unary } from '${PUBLIC_API}';
 export { BUILTIN_SERVICES } from '${BUILTIN_SERVICES}';
@@ -42,7 +42,7 @@ export interface Victim {
 /** A cluster of real processes on loopback: the director `d1` and the workers `w1` and `w2`. */
 export class Target {
   readonly sandbox = new Sandbox();
-  /** Where the director serves clients of etcd. */
+  /** Where the director serves etcd clients. */
   etcd: SocketAddress = { host: '', port: 0 };
   /** Where the director serves its dashboard and its metrics. */
   http: SocketAddress = { host: '', port: 0 };
@@ -87,14 +87,14 @@ export class Target {
     return node;
   }
 
-  /** A certificate of the cluster's authority, which an attacker has got hold of. */
+  /** A certificate from the cluster's CA that an attacker has obtained. */
   async certificate(role: 'client' | 'worker', id: string): Promise<TlsPem> {
     const files = await ensureNodeCertificate({ dir: this.certificates, role, id });
     const [ca, cert, key] = [files.caFile, files.certFile, files.keyFile].map((file) => readFileSync(file, 'utf8'));
     return { ca: ca ?? '', cert: cert ?? '', key: key ?? '' };
   }
 
-  /** A socket of an attacker with a certificate. `close` ends it. */
+  /** The socket of an attacker with a certificate. `close` closes it. */
   async endpoint(role: 'client' | 'worker', id: string, transport: TransportOptions = {}): Promise<QuicEndpoint> {
     const endpoint = await createQuicEndpoint({
       clock: systemClock,
@@ -122,7 +122,7 @@ export class Target {
     });
   }
 
-  /** The workers that clients may use without a doubt, by id. */
+  /** The ids of the workers that are not suspected, and that clients may use. */
   async aliveWorkers(): Promise<string[]> {
     const { code, stdout, stderr } = await this.sandbox.run(['members', '--json', '--connect', this.directors]);
     if (code !== 0) throw new Error(stderr);
@@ -132,7 +132,7 @@ export class Target {
       .map(({ id }) => id);
   }
 
-  /** Watches the memory of all nodes. The function that it returns ends that, and returns the largest growth in MiB. */
+  /** Samples the memory of all nodes. The returned function stops sampling and returns the largest growth in MiB. */
   watchMemory(): () => number {
     const before = [...this.nodes.values()].map((node) => ({ node, bytes: memoryOf(node) }));
     let growth = 0;
@@ -147,7 +147,7 @@ export class Target {
     };
   }
 
-  /** Ends what the last attack has left open. */
+  /** Closes everything that the last attack left open. */
   async endAttack(): Promise<void> {
     await Promise.all(this.endpoints.splice(0).map((endpoint) => endpoint.close()));
   }
@@ -166,7 +166,7 @@ export class Target {
   }
 }
 
-/** Memory of a node that it does not share with others, in bytes. */
+/** The private (unshared) memory of a node, in bytes. */
 function memoryOf({ process }: Victim): number {
   if (process.child.exitCode !== null || process.child.signalCode !== null) return 0; // The honest client reports that.
   const status = readFileSync(`/proc/${process.child.pid}/status`, 'utf8');

@@ -38,7 +38,7 @@ describe('npm run bench -- cluster', () => {
 });
 
 describe('npm run bench -- memory', () => {
-  it('the smoke size yields the memory of the worker after a tenth, half and all of the calls, and its slope', async () => {
+  it('the smoke size yields the memory of the worker after 10 %, 50 % and 100 % of the calls, and its slope', async () => {
     const { rows } = await smokeRows('memory');
     expect(rows.map((row) => row.case)).to.deep.equal(['after-10%', 'after-50%', 'after-100%', 'slope']);
     for (const row of rows.slice(0, 3)) expect(row).to.include({ metric: 'rssMb' }).and.have.property('value').above(1);

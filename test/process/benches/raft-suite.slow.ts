@@ -4,7 +4,7 @@ import { smokeRows } from './run-bench.js';
 describe('npm run bench -- raft', function () {
   this.timeout(240_000);
 
-  it('the smoke size yields every case of our own system and of the disk, all positive', async () => {
+  it('the smoke size yields every case of Flotilla and of the disk, all positive', async () => {
     const { rows, outcome } = await smokeRows('raft');
     const values = new Map(rows.map((row) => [`${row.case} ${row.system} ${row.metric}`, row.value]));
     for (const name of [

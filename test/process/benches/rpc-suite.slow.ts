@@ -11,7 +11,7 @@ const METRICS: Readonly<Record<string, readonly string[]>> = {
   'one-call-client': ['wallMs', 'clientCpuMs', 'clientRssMiB'],
 };
 
-/** Runs cases, and checks that each system that takes part has every metric. */
+/** Runs cases, and checks that each participating system reports every metric. */
 async function expectRows(test: Mocha.Context, cases: readonly string[], systems: readonly string[]): Promise<void> {
   const selection = ['--case', cases.join(), '--system', systems.join()];
   const { rows, outcome } = await smokeRows('rpc', '--seconds', '0.05', '--warmup', '0', ...selection);
@@ -92,7 +92,7 @@ describe('npm run bench -- rpc', () => {
     expect(metrics('directors-snapshot-100MB')).to.include('snapshotSeconds');
   }).timeout(300_000);
 
-  it('an unknown suite and a wrong flag exit with 2 and say what is allowed', async () => {
+  it('an unknown suite and an invalid flag exit with 2 and list the valid choices', async () => {
     const suite = await runBench('raft9');
     expect(suite.exitCode).to.equal(2);
     expect(suite.stderr).to.match(/unknown suite "raft9"; the suites are: rpc/);

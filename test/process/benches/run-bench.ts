@@ -36,7 +36,7 @@ export async function runBenchIn(variables: NodeJS.ProcessEnv, ...args: string[]
   return { exitCode, stdout, stderr };
 }
 
-/** Runs the smoke size of a suite; throws with what it printed when it fails. */
+/** Runs the smoke size of a suite. Throws with its output if it fails. */
 export async function smokeRows(suite: string, ...args: string[]): Promise<{ rows: Row[]; outcome: BenchOutcome }> {
   const dir = await mkdtemp(join(tmpdir(), 'flotilla-bench-'));
   try {

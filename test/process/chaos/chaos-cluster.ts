@@ -13,19 +13,19 @@ export interface ChaosClusterOptions {
   readonly workers: number;
   readonly seed: string;
   readonly transport: ChaosTransport;
-  /** Where the data, the logs and the lists of executed calls go. */
+  /** The directory for data, logs and the lists of executed calls. */
   readonly dir: string;
-  /** The disks of the directors say that writes are durable when they are not. */
+  /** The directors' disks report writes as durable when they are not. */
   readonly hasLyingDisks?: boolean | undefined;
   readonly onWrong: (message: string) => void;
 }
 
-/** Directors and workers in processes of their own, which reach each other only through the proxies of `network`. */
+/** Directors and workers in separate processes, which reach each other only through the proxies of `network`. */
 export class ChaosCluster {
   readonly network: Network;
   readonly directors: readonly ChaosNode[];
   readonly workers: readonly ChaosNode[];
-  /** Where the directors serve clients of etcd. */
+  /** Where the directors serve etcd clients. */
   readonly etcdAddresses: readonly string[];
   private readonly addresses: readonly string[];
   private readonly logDir: string;
@@ -48,7 +48,7 @@ export class ChaosCluster {
     this.tls = tls;
   }
 
-  /** Resolves when all nodes serve. */
+  /** Resolves when all nodes are ready. */
   static async start(options: ChaosClusterOptions): Promise<ChaosCluster> {
     const { directors, workers, seed, transport, dir, hasLyingDisks: hasLyingDisk, onWrong } = options;
     const ca = await DevelopmentCa.ephemeral();
@@ -138,10 +138,10 @@ function idsOf(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}${index + 1}`);
 }
 
-/** Small, so that new segments, snapshots and compaction take part. */
+/** Small, so that segment rollover, snapshots and compaction are exercised. */
 const DIRECTOR: Options = {
   raft: { persistence: { segmentBytes: 2 ** 20 }, snapshot: { logEntries: 2_000, keepEntries: 500 } },
 };
 
-/** The datagrams of a network, with which directors and transfers use long packets on `@matrixai/quic`. */
+/** Network-sized datagrams, with which directors and transfers use long packets on `@matrixai/quic`. */
 const TRANSPORT = { datagramBytesMax: 1_350 };

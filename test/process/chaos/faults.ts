@@ -9,8 +9,8 @@ import { CLIENTS } from './network.js';
 import type { ChaosNode } from './node.js';
 
 /**
- * What can go wrong: a process is killed, told to end, paused, or starved of processor time. A director loses power, or all
- * do at once, and only synced bytes remain. Links are cut, lose datagrams or delay them. The disk of a director is full.
+ * The kinds of faults. A process is killed, terminated, paused or starved of CPU. One director loses power, or all do
+ * together, and only synced bytes remain. Links are cut, drop datagrams or delay them. A director's disk is full.
  */
 export const FAULT_KINDS = [
   'kill',
@@ -27,7 +27,7 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** Makes things go wrong for a while, by the seed of `random`. */
+/** Injects faults for a while, determined by the seed of `random`. */
 export class Faults {
   readonly counts = new Map<FaultKind, number>();
   private readonly kinds: readonly FaultKind[];
@@ -50,10 +50,10 @@ export class Faults {
     return [...this.counts.values()].reduce((sum, count) => sum + count, 0);
   }
 
-  /** Begins one fault after the other for so long. Some of them may still last then. */
+  /** Starts one fault after another for the given time. Some may still be active afterwards. */
   async storm(round: number, forMs: number): Promise<void> {
     const random = this.random.fork(`storm ${round}`);
-    // In each storm, some kinds do not happen: they could hide what the others do.
+    // Each storm omits some kinds of faults, because they could mask the effects of others.
     const kinds = random.shuffle([...this.kinds]).slice(random.int((this.kinds.length >> 1) + 1));
     this.ending = new AbortController();
     setMaxListeners(0, this.ending.signal);
@@ -156,9 +156,9 @@ export class Faults {
 }
 
 interface Fault {
-  /** Those whose process or disk it harms. */
+  /** The nodes whose process or disk it affects. */
   readonly nodes?: readonly ChaosNode[];
-  /** Default: it concerns `nodes`. */
+  /** Default: it affects `nodes`. */
   readonly touches?: Touches;
   begin(): Promise<void> | void;
   end(): Promise<void> | void;

@@ -1,9 +1,9 @@
 import type { PatientClock } from './patient-clock.js';
 
-/** Whether something that is wrong concerns any of these nodes, or a link between two of them. */
+/** Whether a fault affects any of these nodes, or a link between two of them. */
 export type Touches = (nodes: readonly string[]) => boolean;
 
-/** When something was wrong with which nodes and links. */
+/** Records which nodes and links had faults, and when. */
 export class Health {
   private readonly clock: PatientClock;
   private harms: { readonly touches: Touches; endMs: number }[] = [];
@@ -12,7 +12,7 @@ export class Health {
     this.clock = clock;
   }
 
-  /** Notes that something goes wrong. Returns what to call when it is over. */
+  /** Records the start of a fault. Returns a callback to call when it ends. */
   begin(touches: Touches): () => void {
     const harm = { touches, endMs: Number.POSITIVE_INFINITY };
     this.harms.push(harm);
@@ -21,12 +21,12 @@ export class Health {
     };
   }
 
-  /** The time since which nothing has been wrong with these nodes and the links between them. */
+  /** The time since which these nodes and the links between them have been free of faults. */
   wellSinceMs(nodes: readonly string[]): number {
     return this.harms.reduce((sinceMs, { touches, endMs }) => Math.max(sinceMs, touches(nodes) ? endMs : 0), 0);
   }
 
-  /** Forgets what is over. */
+  /** Forgets faults that have ended. */
   clear(): void {
     this.harms = this.harms.filter(({ endMs }) => endMs === Number.POSITIVE_INFINITY);
   }

@@ -1,6 +1,6 @@
 /**
- * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--transport NAME] [--json]`: a cluster of real
- * processes under faults. Exits with 1 when a promise was broken, and prints how to repeat the run.
+ * * `npm run chaos -- [--seed S] [--minutes M] [--faults KIND,...] [--transport NAME] [--json]`: a cluster of real
+ * processes under faults. Exits with 1 when a guarantee was violated, and prints how to reproduce the run.
  */
 import { parseArgs } from 'node:util';
 import { FAULT_KINDS, type FaultKind } from './faults.js';

@@ -3,16 +3,16 @@ import { type ProxyDirection, type ProxyPath, UdpProxy } from '../../../src/test
 import { TcpProxy } from './tcp-proxy.js';
 import { type ChaosTransport, usesTcp } from './transports.js';
 
-/** Something that is wrong with the links between some nodes. */
+/** A fault on the links between some nodes. */
 export interface LinkFault {
   readonly path: Partial<ProxyPath>;
   affects(from: string, to: string): boolean;
 }
 
 /**
- * The network between the nodes: each socket of a node is reached through a proxy of its own, whose address the node
- * advertises. A node sends from the port on which it listens, which tells the proxies whose datagrams they are. Those of an
- * unknown port are from clients. With TCP, each node has a loopback address of its own for that purpose, which needs Linux.
+ * The network between the nodes. Each socket of a node is reached through a dedicated proxy, whose address the node
+ * advertises. A node sends from its listening port, so the proxies can identify the sender. Datagrams from an unknown
+ * port are from clients. With TCP, each node has its own loopback address for this purpose, which needs Linux.
  */
 export class Network {
   readonly faults = new Set<LinkFault>();
@@ -28,7 +28,7 @@ export class Network {
     this.transport = transport;
   }
 
-  /** How many chunks the TCP proxies have carried, and how many of them met a fault. */
+  /** How many chunks the TCP proxies have carried, and how many of them hit a fault. */
   get tcpChunks(): { readonly all: number; readonly delayed: number } {
     const sum = (name: 'chunks' | 'delayed') => this.tcpProxies.reduce((all, { counters }) => all + counters[name], 0);
     return { all: sum('chunks'), delayed: sum('delayed') };
@@ -70,11 +70,11 @@ export class Network {
   private pathOf(from: string, to: string): Partial<ProxyPath> | undefined {
     const paths = [...this.faults].filter((fault) => fault.affects(from, to)).map(({ path }) => path);
     if (paths.length < 2) return paths[0];
-    // A cut stays one, whatever else happens to the link.
+    // A cut takes precedence over any other fault of the link.
     const lossRate = Math.max(...paths.map((path) => path.lossRate ?? 0));
     return Object.assign({}, ...paths, { lossRate });
   }
 }
 
-/** The name under which the network knows all clients together. */
+/** The shared name of all clients in the network. */
 export const CLIENTS = 'clients';

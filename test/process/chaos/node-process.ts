@@ -1,7 +1,7 @@
 /**
- * One director or worker in a process of its own, for tests that harm it. Its argument is a `NodePlan` as JSON. It runs as
- * `flotilla director` and `flotilla worker` do, except that others reach it through proxies, and that a director can have
- * a disk that loses power. Once it serves, it sends `ready` to its parent and answers one question at a time.
+ * One director or worker in a separate process, for fault injection. Its argument is a `NodePlan` as JSON. It runs like
+ * `flotilla director` and `flotilla worker`, except that others reach it through proxies and a director can have a disk
+ * that loses power. Once it is ready, it sends `ready` to its parent and answers one request at a time.
  */
 import { openSync, writeSync } from 'node:fs';
 import { createLogger } from '../../../src/cli/serving/logging.js';
@@ -26,7 +26,7 @@ export interface NodePlan {
   readonly options: DirectorOptions | Omit<WorkerOptions, 'services'>;
   /** How many bytes the files of a director may still grow by. */
   readonly roomBytes?: number | undefined;
-  /** The disk says that writes are durable when they are not. */
+  /** The disk reports writes as durable when they are not. */
   readonly hasLyingDisk?: boolean | undefined;
   /** The file to which a worker writes the calls that it executes. */
   readonly executedFile: string;
@@ -34,7 +34,7 @@ export interface NodePlan {
 
 export type Question = { readonly type: 'state' } | { readonly type: 'room'; readonly bytes: number | undefined };
 
-/** What a director says of itself. */
+/** The status that a director reports. */
 export interface DirectorState {
   readonly appliedIndex: number;
   readonly hash: string;
@@ -64,7 +64,7 @@ async function startDirector(): Promise<Director> {
 
 async function startWorker(): Promise<Worker> {
   const executed = openSync(plan.executedFile, 'a');
-  // Written at once, so that it outlives the process.
+  // Written synchronously, so that it survives a crash.
   const services = [jobsService(id, (call) => writeSync(executed, `${call}\n`))];
   const checked = checkWorker({ ...(plan.options as WorkerOptions), services, logger });
   const worker = Worker.assemble(checked, await openSockets(checked.node));
@@ -72,7 +72,7 @@ async function startWorker(): Promise<Worker> {
   return worker;
 }
 
-/** Opens the node's sockets. It tells others the port of a proxy instead of that of its socket for bulk traffic. */
+/** Opens the node's sockets. For bulk traffic, it advertises the port of a proxy instead of its own. */
 async function openSockets(options: NodeOptions): Promise<NodeRuntime> {
   const runtime = await openNode(options);
   const { bulkEndpoint } = runtime;

@@ -4,7 +4,7 @@ import { openSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { NodePlan, Question } from './node-process.js';
 
-/** A director or worker as a process that can be harmed. When it ends by itself, it is started again. */
+/** A director or worker process into which faults can be injected. It is restarted when it exits on its own. */
 export class ChaosNode {
   readonly id: string;
   readonly role: NodePlan['role'];
@@ -16,7 +16,7 @@ export class ChaosNode {
   private starving: NodeJS.Timeout | undefined;
   private becomesReady: (() => void)[] = [];
 
-  /** @param onWrong is told what a process must not do, whatever happens to it */
+  /** @param onWrong called for behaviour that no fault excuses */
   constructor(plan: NodePlan, logFile: string, onWrong: (message: string) => void) {
     this.id = plan.id;
     this.role = plan.role;
@@ -45,7 +45,7 @@ export class ChaosNode {
     child.on('exit', (code, signal) => {
       if (this.child !== child) return;
       this.isReady = false;
-      // Only a full disk may end it, with an error that says so.
+      // Only a full disk may make it exit, with an error that reports this.
       if (code !== 1 || this.plan.roomBytes === undefined) {
         this.onWrong(`${this.id} ended by itself with ${signal ?? code}; see ${this.logFile}`);
         for (const resolve of this.becomesReady.splice(0)) resolve();
@@ -54,7 +54,7 @@ export class ChaosNode {
     });
   }
 
-  /** Resolves when the process serves, or has ended and may never do so. */
+  /** Resolves when the process is ready, or has exited and may never be. */
   async ready(): Promise<void> {
     if (!this.isReady) await new Promise<void>((resolve) => this.becomesReady.push(resolve));
   }
@@ -67,7 +67,7 @@ export class ChaosNode {
     await ended;
   }
 
-  /** Tells it to drain and end. It must do so in time, whatever the others do. */
+  /** Asks it to drain and exit. It must do so in time, regardless of the other nodes. */
   async terminate(): Promise<void> {
     const child = this.release();
     if (child === undefined || hasEnded(child)) return;
@@ -90,7 +90,7 @@ export class ChaosNode {
     this.child?.kill('SIGCONT');
   }
 
-  /** Lets it run for a twentieth of each period, until `resume`. */
+  /** Lets it run for 5 % of each period, until `resume`. */
   starve(periodMs: number): void {
     const rest = (): void => {
       this.pause();
@@ -103,13 +103,13 @@ export class ChaosNode {
     rest();
   }
 
-  /** Lets the files of a director grow by so many bytes more; `undefined` ends the limit. */
+  /** Lets the files of a director grow by this many more bytes. `undefined` removes the limit. */
   async setRoom(roomBytes: number | undefined): Promise<void> {
     this.plan = { ...this.plan, roomBytes };
     if (this.isReady) await this.ask({ type: 'room', bytes: roomBytes });
   }
 
-  /** The answer of the process, or `undefined` when it ends before. Ask one question at a time. */
+  /** The reply of the process, or `undefined` if it exits first. Send one request at a time. */
   async ask<Answer>(question: Question): Promise<Answer | undefined> {
     const { child } = this;
     if (child === undefined || !child.connected) return undefined;

@@ -1,5 +1,5 @@
 /**
- * A clock that stands still while this process does not get to run. On a busy machine, the cluster needs more time for
+ * A clock that pauses while this process is not scheduled. On a busy machine, the cluster needs more time for
  * everything, and so do the proxies and the clients in this process.
  */
 export class PatientClock {
@@ -16,7 +16,7 @@ export class PatientClock {
     }, TICK_MS);
   }
 
-  /** How long it has stood still. */
+  /** The total paused time. */
   get lostMs(): number {
     return this.lastMs - this.startedMs - this.nowMs;
   }
@@ -27,5 +27,5 @@ export class PatientClock {
 }
 
 const TICK_MS = 20;
-/** A tick may be late by as much without a meaning. */
+/** A tick may be this late without counting as a pause. */
 const PASSED_MS_MAX = 40;

@@ -23,15 +23,15 @@ export interface ChaosOptions {
   readonly directors: number;
   readonly workers: number;
   readonly clients: number;
-  /** Clients of etcd, which use the same keys. */
+  /** etcd clients that use the same keys. */
   readonly etcdClients: number;
   /** Default: `auto`. */
   readonly transport?: ChaosTransport;
   /** The faults that may happen. Default: all kinds. */
   readonly kinds?: readonly FaultKind[];
-  /** The disks of the directors say that writes are durable when they are not: the run must find that. */
+  /** The directors' disks report writes as durable when they are not. The run must detect that. */
   readonly hasLyingDisks?: boolean;
-  /** Gets the state of the run now and then. */
+  /** Called periodically with the state of the run. */
   readonly onProgress: (line: string) => void;
 }
 
@@ -42,28 +42,28 @@ export interface ChaosReport {
   readonly faults: Readonly<Partial<Record<FaultKind, number>>>;
   readonly operations: number;
   readonly calls: number;
-  /** How often clients got a lock that all of them want. */
+  /** How often clients acquired the contended lock. */
   readonly locks: number;
-  /** Operations and calls that failed, by code. They may fail while something is wrong. */
+  /** Operations and calls that failed, by code. They may fail during a fault. */
   readonly failures: Readonly<Record<string, number>>;
   /** Keys whose history was too long to be checked completely. */
   readonly undecided: number;
-  /** The longest time after the end of all faults until a write succeeded, and until everything was back. */
+  /** The longest time after the end of all faults until a write succeeded, and until everything had recovered. */
   readonly writeAfterMs: number;
   readonly backAfterMs: number;
-  /** Time in which the machine was too busy to run this process. It counts for nothing. */
+  /** Time in which the machine was too busy to run this process. It does not count towards any deadline. */
   readonly lostMs: number;
-  /** Chunks of TCP connections between the nodes and clients, and those of them that met a fault. */
+  /** Chunks of TCP connections between the nodes and clients, and those of them that hit a fault. */
   readonly tcpChunks: { readonly all: number; readonly delayed: number };
-  /** The first broken promise. */
+  /** The first violated guarantee. */
   readonly violation: string | undefined;
   /** Where the logs and the data of a failed run are. */
   readonly dir: string | undefined;
 }
 
 /**
- * Runs a cluster of processes. In each round, clients use it while things go wrong. Then everything is healed, must be back
- * soon, and what the clients have seen is checked.
+ * Runs a cluster of processes. In each round, clients use it while faults are injected. Then all faults end, the
+ * cluster must recover promptly, and the clients' histories are checked.
  */
 export async function runChaos(options: ChaosOptions): Promise<ChaosReport> {
   const dir = mkdtempSync(join(tmpdir(), 'flotilla-chaos-'));
@@ -94,7 +94,7 @@ class ChaosRun {
   private rounds = 0;
   private writeAfterMs = 0;
   private backAfterMs = 0;
-  /** Ends the use of the cluster. */
+  /** Stops the workload. */
   private use = new AbortController();
   private useSinceMs = 0;
 
@@ -189,7 +189,7 @@ class ChaosRun {
     this.repeat(`${user.name} keys`, (own) => this.keys.use(user, own));
   }
 
-  /** Does something again and again, until `use` is aborted. */
+  /** Runs an action in a loop until `use` is aborted. */
   private repeat(what: string, act: (random: Prng) => Promise<void>): void {
     const { signal } = this.use;
     const random = this.random.fork(`${what} ${this.rounds}`);
@@ -203,7 +203,7 @@ class ChaosRun {
     next();
   }
 
-  /** An idempotent call must not fail while a worker, the client and a majority are well and connected. */
+  /** An idempotent call must not fail while a worker, the client and a majority are healthy and connected. */
   private callFailed({ id, method, startedMs, timeoutMs, mayBeRepeated, error }: EndedCall): void {
     if (mayBeRepeated !== true || error === undefined) return;
     if (error.reason === 'DEADLINE' && (timeoutMs < PATIENT_MS || this.clock.nowMs - startedMs < timeoutMs * 0.9))
@@ -215,21 +215,21 @@ class ChaosRun {
     this.fail(`the idempotent call ${id} (${method}) failed although ${worker.id} was well: ${why}`);
   }
 
-  /** A majority that is well and connected with the clients accepts writes, whatever happens to the others. */
+  /** A majority that is healthy and connected to the clients accepts writes, whatever happens to the others. */
   private lookForLostWrites(): void {
     const sinceMs = Math.max(this.majoritySinceMs(), this.keys.lastWriteMs.flotilla, this.useSinceMs);
     if (this.use.signal.aborted || sinceMs > this.clock.nowMs - WRITE_MS) return;
     this.fail(`the clients and a majority were well and connected, but nothing was written for ${WRITE_MS} ms`);
   }
 
-  /** The time since which a majority of the directors, the clients and these nodes have been well and connected. */
+  /** The time since which a majority of the directors, the clients and these nodes have been healthy and connected. */
   private majoritySinceMs(...others: readonly string[]): number {
     const directors = (this.cluster?.directors ?? []).map(({ id }) => id);
     const times = majorities(directors).map((some) => this.health.wellSinceMs([CLIENTS, ...others, ...some]));
     return Math.min(...times);
   }
 
-  /** Ends all faults: everything must be back soon. */
+  /** Ends all faults. The cluster must recover promptly. */
   private async recover(faults: Faults, clients: readonly ClusterClient[]): Promise<void> {
     const { directors = [], workers = [], nodes = [] } = this.cluster ?? {};
     const healedMs = this.clock.nowMs;
@@ -312,12 +312,12 @@ const STORM_MS_MIN = 5_000;
 const CALM_MS = 3_000;
 const PROGRESS_MS = 10_000;
 const LOOK_MS = 50;
-/** Mean time between two uses of a client is half of it: three clients do some 100 things a second. */
+/** The mean time between a client's operations is half of this, so three clients make about 100 per second. */
 const PAUSE_MS = 120;
 /** The time in which everything settles after a fault, on a busy machine. */
 const SETTLED_MS = 12_000;
 /** Three election timeouts and a handshake, on a busy machine. */
 const WRITE_MS = 15_000;
 const BACK_MS = 30_000;
-/** The longest timeout, and some more. */
+/** The longest timeout, plus a margin. */
 const LAST_MS = PATIENT_MS + 10_000;

@@ -7,14 +7,14 @@ import type { ProxyDirection, ProxyPath } from '../../../src/testing/index.js';
 export interface TcpProxyOptions {
   readonly listen: SocketAddress;
   readonly target: SocketAddress;
-  /** The faults between the client with this IP address and the target at the moment. */
+  /** The current faults between the client with this IP address and the target. */
   readonly pathOf: (host: string, direction: ProxyDirection) => Partial<ProxyPath> | undefined;
   readonly random: Prng;
 }
 
 /**
- * Shows TCP connections what the faults of a path do to them: a lost chunk is retransmitted after pauses that double, and all that
- * follows waits for it, including the end of the connection.
+ * Simulates the effect of path faults on TCP connections: a lost chunk is retransmitted with exponential backoff and
+ * blocks everything behind it, including the end of the connection.
  */
 export class TcpProxy {
   readonly counters = { chunks: 0, delayed: 0 };
@@ -60,7 +60,7 @@ export class TcpProxy {
     });
   }
 
-  /** Resolves when one chunk has got through. */
+  /** Resolves when one chunk has been delivered. */
   private async transit(pathOf: () => Partial<ProxyPath> | undefined, to: Socket): Promise<void> {
     const { random } = this.options;
     this.counters.chunks += 1;
@@ -74,6 +74,8 @@ export class TcpProxy {
   }
 }
 
-/** The minimum of Linux. Its maximum is two minutes, but the first retransmission that gets through speeds up the others. */
+/**
+ * The Linux minimum. Its maximum is two minutes, but the first retransmission that gets through speeds up the others.
+ */
 const RTO_MS_MIN = 200;
 const RTO_MS_MAX = 3_200;

@@ -10,7 +10,7 @@ export const TRANSPORTS = ['auto', 'addon', 'matrixai', 'mixed', 'tcp', 'fallbac
 
 export type ChaosTransport = (typeof TRANSPORTS)[number];
 
-/** The options `transport` of the node or client with this number. */
+/** The `transport` options of the node or client with this number. */
 export function transportOptions(transport: ChaosTransport, index: number): NonNullable<Options['transport']> {
   if (transport === 'tcp') return { protocol: 'tcp' };
   if (transport === 'auto' || transport === 'fallback') return { protocol: 'auto' };

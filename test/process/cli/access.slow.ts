@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { type AuditEntry, ensureNodeCertificate } from '../../../src/index.js';
 import { type Outcome, Sandbox, type Started, until } from './flotilla.js';
 
-describe('rights, from the command line', () => {
+describe('permissions, from the command line', () => {
   const sandbox = new Sandbox();
   const certs = join(sandbox.dir, 'certs');
   let address = '';
@@ -23,7 +23,7 @@ describe('rights, from the command line', () => {
   const flotilla = async (args: string[], as?: string): Promise<Outcome> =>
     await sandbox.run([...args, '--connect', address, ...(as === undefined ? [] : ['--as', as])]);
 
-  it('are set by the operator only, for an organization too, and hold at directors and workers', async () => {
+  it('are set only by the operator, also for an organization, and apply at directors and workers', async () => {
     const rule = ['access', 'set', 'client:O=shop', 'read:shop/*', 'write:shop/*', 'call:echo.*'];
     const refused = await flotilla(rule, 'client');
     expect([refused.code, refused.stderr.includes('has no right "administer"')]).to.deep.equal([1, true]);
@@ -65,7 +65,7 @@ describe('rights, from the command line', () => {
     expect([wider.code, wider.stderr.includes('may override the rule for worker:guest-*')]).to.deep.equal([2, true]);
   });
 
-  it('end at a limit for the keys with a prefix', async () => {
+  it('are bounded by the quota of a key prefix', async () => {
     const limit = (...args: string[]) => flotilla(['access', 'limit', ...args]);
     expect((await limit()).stdout).to.equal('no prefix has a limit\n');
     expect((await limit('full/', '--bytes', '1KiB', '--keys', '2')).stdout).to.equal('"full/" is limited\n');
@@ -77,7 +77,7 @@ describe('rights, from the command line', () => {
     expect((await limit('full/')).code).to.equal(2);
   });
 
-  it('end when the certificate is denied, and the list of the cluster says so', async () => {
+  it('are revoked when the certificate is denied, which the cluster’s deny list shows', async () => {
     const { fingerprint256 } = new X509Certificate(readFileSync(join(certs, 'anna.crt')));
     const fingerprint = fingerprint256.replaceAll(':', '').toLowerCase();
     expect((await flotilla(['certs', 'deny', 'anna', '--note', 'lost laptop'])).code).to.equal(0);

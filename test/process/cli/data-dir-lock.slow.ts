@@ -62,7 +62,7 @@ describe('containers that share a data directory', function () {
     await ended;
   }
 
-  it('exclude each other whatever their names, and take over after a crash', async () => {
+  it('exclude each other regardless of their names, and take over after a crash', async () => {
     const first = await start(CURRENT, 'same');
     await expectLocked(CURRENT, 'same', DIRECTOR);
     await expectLocked(CURRENT, 'other', REPAIR);
@@ -75,7 +75,7 @@ describe('containers that share a data directory', function () {
       if (!hasCommit(commit)) skip(this, `the git history lacks commit ${commit}`);
       const old = buildOf(commit);
       const first = await start(old, 'same');
-      // A lock of the last seconds would count as that of a director that is starting.
+      // A lock from the last few seconds would be attributed to a director that is starting.
       utimesSync(join(dir, 'data', 'LOCK'), 0, 0);
       await expectLocked(CURRENT, 'same', DIRECTOR);
       await expectLocked(CURRENT, 'same', REPAIR);

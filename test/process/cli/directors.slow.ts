@@ -33,7 +33,7 @@ describe('three directors as processes', () => {
     return /http=(\S+)/.exec(directors.running.get(id)?.stdout ?? '')?.[1] ?? '';
   }
 
-  it('take writes and answer reads at whichever of them is asked', async () => {
+  it('accept writes and serve reads at any director', async () => {
     const asked = await follower();
     expect(await directors.run(['kv', 'put', 'a/x', '-'], [asked], 'line 1\nline 2')).to.deep.include({ code: 0 });
     const watch = directors.sandbox.start(['kv', 'watch', 'a/', '--json', '--connect', directors.address(asked)]);
@@ -52,7 +52,7 @@ describe('three directors as processes', () => {
     expect(missing).to.deep.equal({ code: 1, stdout: '', stderr: 'flotilla: KEY_MISSING: there is no key "a/x"\n' });
   });
 
-  it('say who leads, over HTTP and to status and members', async () => {
+  it('report the leader over HTTP and in status and members', async () => {
     const leading = await leader();
     expect(await (await fetch(`http://${http(leading)}/healthz`)).text()).to.equal('ok\n');
     const metrics = await (await fetch(`http://${http(leading)}/metrics`)).text();
@@ -64,7 +64,7 @@ describe('three directors as processes', () => {
     expect(members.map(({ id }) => id)).to.deep.equal(IDS);
   });
 
-  it('go on without the leader when that is killed, and take it back with its data', async () => {
+  it('continue when the leader is killed, and readmit it with its data', async () => {
     const writer = new SteadyWriter((await directors.client()).metadata);
     await writer.writes(5);
     const killed = await leader();
@@ -81,7 +81,7 @@ describe('three directors as processes', () => {
     expect(writer.failures).to.deep.equal([]);
   });
 
-  it('refuse a director that lost its data, until it is removed and added', async () => {
+  it('reject a director that lost its data, until it is removed and added', async () => {
     const lost = await follower();
     await directors.kill(lost);
     rmSync(directors.data(lost), { recursive: true });
@@ -98,7 +98,7 @@ describe('three directors as processes', () => {
     expect(await member(lost)).to.include({ role: 'voter' });
   });
 
-  it('hand leadership over when they are asked to, and when the leader is stopped', async () => {
+  it('transfer leadership on request, and when the leader is stopped', async () => {
     const next = await follower();
     expect(await directors.output(['member', 'transfer', next])).to.equal(`${next} is the leader now\n`);
     expect(await leader()).to.equal(next);
@@ -108,7 +108,7 @@ describe('three directors as processes', () => {
     await directors.start(next, ...directors.peers());
   });
 
-  it('say that there is no leader when too few are left', async () => {
+  it('report that there is no leader when too few are left', async () => {
     const left = await follower();
     await Promise.all(IDS.filter((id) => id !== left).map((id) => directors.kill(id)));
     await until(async () => (await directors.run(['status'], [left])).stdout.includes('NO LEADER'));
@@ -162,7 +162,7 @@ describe('a director that is joined by others', () => {
     expect(writer.failures).to.deep.equal([]);
   });
 
-  it('writes a backup, with which another cluster begins', async () => {
+  it('writes a backup from which another cluster is restored', async () => {
     const file = join(directors.sandbox.dir, 'metadata.backup');
     const before = await directors.run(['kv', 'range', '--json'], ['d2']);
     const backup = await directors.output(['backup', file, '--json'], ['d2']);
@@ -181,7 +181,7 @@ describe('a director that is joined by others', () => {
     await others.close();
   });
 
-  it('refuses what is no backup, and a data directory that is in use', async () => {
+  it('rejects a file that is not a backup, and a data directory that is in use', async () => {
     const damaged = join(directors.sandbox.dir, 'damaged.backup');
     const bytes = readFileSync(join(directors.sandbox.dir, 'metadata.backup'));
     bytes.writeUInt8(bytes.readUInt8(bytes.length - 40) ^ 1, bytes.length - 40);
@@ -203,8 +203,8 @@ describe('a director that is joined by others', () => {
   });
 });
 
-describe('a director that names its operators', () => {
-  it('takes orders from them alone, and calls from every client', async () => {
+describe('a director with configured operators', () => {
+  it('accepts admin requests only from them, and calls from every client', async () => {
     const directors = await Directors.prepare(['d1']);
     try {
       await directors.start('d1', '--operators', 'admin,backup');

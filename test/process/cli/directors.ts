@@ -1,4 +1,4 @@
-/** Directors as processes, and a client of them in the test's own process that writes all the time. */
+/** Director processes, and a client in the test process that writes continuously. */
 import { join } from 'node:path';
 import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 import {
@@ -10,7 +10,7 @@ import {
 } from '../../../src/index.js';
 import { type Outcome, Sandbox, type Started } from './flotilla.js';
 
-/** Directors of one cluster by id, each with an address and a data directory of its own. */
+/** The directors of one cluster by id, each with its own address and data directory. */
 export class Directors {
   readonly sandbox: Sandbox;
   readonly running = new Map<string, Started>();
@@ -63,13 +63,13 @@ export class Directors {
     await this.running.get(id)?.signal('SIGKILL');
   }
 
-  /** Runs a command that asks one of the directors, or all of them. */
+  /** Runs a command against one director, or all of them. */
   async run(args: readonly string[], ids: Iterable<string> = this.addresses.keys(), input = ''): Promise<Outcome> {
     const connect = [...ids].map((id) => this.address(id)).join(',');
     return await this.sandbox.run(args, { env: { FLOTILLA_CONNECT: connect }, input });
   }
 
-  /** The same for one that has to succeed: what it printed. */
+  /** The same for a command that must succeed. Returns its output. */
   async output(args: readonly string[], ids?: Iterable<string>): Promise<string> {
     const { code, stdout, stderr } = await this.run(args, ids);
     if (code !== 0) throw new Error(`${args.join(' ')} ended with ${code}: ${stderr}`);
@@ -95,12 +95,12 @@ export class Directors {
 
   async close(): Promise<void> {
     await this.opened?.close();
-    // Nothing is learned from draining them.
+    // Draining them would test nothing.
     await Promise.all([...this.running.keys()].map((id) => this.kill(id)));
   }
 }
 
-/** Puts one key after the other, and remembers which were acknowledged. */
+/** Puts keys sequentially, and records which were acknowledged. */
 export class SteadyWriter {
   readonly acknowledged: string[] = [];
   readonly failures: unknown[] = [];
@@ -113,13 +113,13 @@ export class SteadyWriter {
     this.writing = this.write();
   }
 
-  /** Waits until so many more writes are acknowledged. */
+  /** Waits until this many more writes are acknowledged. */
   async writes(count: number): Promise<void> {
     const goal = this.acknowledged.length + count;
     while (this.acknowledged.length < goal) await pause();
   }
 
-  /** Which of the acknowledged writes are not there. */
+  /** The acknowledged writes that are missing. */
   async missing(): Promise<string[]> {
     this.isStopping = true;
     await this.writing;

@@ -1,4 +1,4 @@
-/** Runs the compiled `flotilla` in processes of its own, as users do. */
+/** Runs the compiled `flotilla` in child processes, as users do. */
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -31,24 +31,24 @@ export class Sandbox {
   readonly dir = temporaryDirectory();
   /** The command that is run. Another build can take its place. */
   main = MAIN;
-  /** Words before the command, such as those that enter a network namespace. */
+  /** A command prefix, for example to enter a network namespace. */
   prefix: readonly string[] = [];
   private readonly running = new Set<Started>();
 
-  /** Runs a command to its end. */
+  /** Runs a command to completion. */
   async run(args: readonly string[], { input = '', env = {} }: RunOptions = {}): Promise<Outcome> {
     const started = this.start(args, env);
     started.child.stdin.end(input);
     return await started.ended;
   }
 
-  /** Starts a command that goes on. */
+  /** Starts a long-running command. */
   start(args: readonly string[], env: Readonly<Record<string, string>> = {}): Started {
     const { FLOTILLA_CONNECT: _address, FLOTILLA_LOG: _level, ...inherited } = process.env;
     const [program = '', ...words] = [...this.prefix, process.execPath, this.main, ...args];
     const child = spawn(program, words, {
       cwd: this.dir,
-      // What a killed process leaves behind goes with the sandbox.
+      // Files that a killed process leaves behind are removed with the sandbox.
       env: { ...inherited, TMPDIR: this.dir, ...env },
       // The channel closes when this process ends for any reason. A node with this option then stops.
       stdio: ['pipe', 'pipe', 'pipe', args.includes('--exit-with-parent') ? 'ipc' : 'ignore'],
@@ -66,7 +66,7 @@ export class Sandbox {
     return path;
   }
 
-  /** Ends whatever a test left running, gently first so that `up` takes its processes along. */
+  /** Stops whatever a test left running, gracefully first so that `up` stops its child processes. */
   async clean(): Promise<void> {
     const left = [...this.running];
     for (const started of left) started.child.kill('SIGTERM');
@@ -89,7 +89,7 @@ export class Started {
 
   constructor(child: ChildProcessByStdio<Writable, Readable, Readable>) {
     this.child = child;
-    // Whether the command reads its input is its own affair.
+    // The command is not required to read its input.
     child.stdin.on('error', () => undefined);
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       this.stdout += text;
@@ -106,7 +106,7 @@ export class Started {
     });
   }
 
-  /** The first match in what it has printed or will print; fails when it ends without. */
+  /** The first match in its past or future output. Fails if it exits without one. */
   async sees(pattern: RegExp, stream: 'stdout' | 'stderr' = 'stdout'): Promise<RegExpExecArray> {
     for (;;) {
       const match = pattern.exec(this[stream]);
@@ -116,7 +116,7 @@ export class Started {
     }
   }
 
-  /** Sends a signal and waits for the end. */
+  /** Sends a signal and waits for the process to exit. */
   async signal(name: NodeJS.Signals): Promise<Outcome> {
     this.child.kill(name);
     return await this.ended;

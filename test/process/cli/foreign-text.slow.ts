@@ -27,7 +27,7 @@ function expectText(output: string): void {
   expect(output).to.not.match(/^FORGED/m);
 }
 
-describe('foreign text with control characters', () => {
+describe('untrusted text with control characters', () => {
   const sandbox = new Sandbox();
   const dir = join(sandbox.dir, 'certs');
   let director: Started;
@@ -99,7 +99,7 @@ describe('foreign text with control characters', () => {
     for (const args of [['top', '--once'], ['doctor']]) await flotilla(args);
   });
 
-  it('is unchanged where it is the data, and goes into a pipe', async () => {
+  it('is unchanged when it is the requested data and goes into a pipe', async () => {
     const { stdout } = await sandbox.run(['kv', 'get', ODD, '--connect', address]);
     expect(stdout).to.equal(`${ODD}\n`);
   });

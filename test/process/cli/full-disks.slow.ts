@@ -34,7 +34,7 @@ describe('three directors as processes, each with a small disk', () => {
     for (const dir of mounted) execFileSync('umount', [dir]);
   });
 
-  it('go on when the disk of the leader is full, and say what to do', async () => {
+  it('continue when the leader’s disk is full, and report what to do', async () => {
     const { metadata } = await directors.client();
     const lock = await metadata.lock('held', { ttlMs: 3_000 });
     const full = (await directors.led())?.leader ?? '';

@@ -31,7 +31,7 @@ describe('flotilla gateway', () => {
   });
   after(() => sandbox.clean());
 
-  it('serves the named methods of `flotilla up` on loopback, and ends its streams when it drains', async () => {
+  it('serves the listed methods of `flotilla up` on loopback, and ends its streams when it drains', async () => {
     const gateway = sandbox.start(['gateway', 's.who', 's.quiet', '--listen', '0', '--drain-timeout', '50'], env);
     const url = `http://${(await gateway.sees(READY))[1]}`;
     expect(await (await post(`${url}/s/who`)).json()).to.deep.equal(['gateway', 'nobody']);

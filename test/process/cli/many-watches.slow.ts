@@ -18,7 +18,7 @@ describe('a thousand watches of twenty clients', function () {
   this.timeout(120_000 + ROUNDS * 60_000);
   let directors: Directors;
   const clients: DirectorClient[] = [];
-  /** What each watch was told last. */
+  /** The last value that each watch received. */
   const told: number[] = [];
 
   before(async () => {
@@ -35,7 +35,7 @@ describe('a thousand watches of twenty clients', function () {
     await directors.close();
   });
 
-  it('are all back after their director stood still', async () => {
+  it('all resume after their director was paused', async () => {
     const follow = async (watch: MetadataWatch, number: number): Promise<void> => {
       for await (const { entry } of watch) told[number] = Number(entry?.text());
     };

@@ -28,7 +28,7 @@ describe('a director and a worker as processes', () => {
     return await sandbox.run(['call', ...args], { env: { FLOTILLA_CONNECT: directorAddress } });
   }
 
-  it('say when they are ready, and nothing else on stdout', async () => {
+  it('print a ready line, and nothing else, on stdout', async () => {
     const worker = startWorker('--id', 'w1', '--tags', 'zone=a');
     expect((await worker.sees(READY)).slice(1, 3)).to.deep.equal(['worker', 'w1']);
     const members = await sandbox.run(['members', '--connect', directorAddress, '--json']);
@@ -48,7 +48,7 @@ describe('a director and a worker as processes', () => {
     await director.sees(/the log level is now info/, 'stderr');
   });
 
-  it('name no field twice in a line of the log, because readers keep only the last one', async () => {
+  it('repeat no field in a log line, because parsers keep only the last one', async () => {
     await director.sees(/the feature level was raised/, 'stderr');
     const lines = director.stderr.split('\n').filter((line) => /^{.*}$/.test(line));
     expect(lines.filter((line) => JSON.stringify(JSON.parse(line)) !== line)).to.deep.equal([]);
@@ -64,7 +64,7 @@ describe('a director and a worker as processes', () => {
     expect(metrics).to.match(/^flotilla_datagrams_received_total{socket="main"} [1-9]/m);
   });
 
-  it('finish the calls they have on SIGTERM and exit with 0', async () => {
+  it('finish their in-flight calls on SIGTERM and exit with 0', async () => {
     const worker = startWorker();
     await worker.sees(READY);
     const slow = call('probe.slow', '{"ms":1500}');
@@ -76,7 +76,7 @@ describe('a director and a worker as processes', () => {
     expect(JSON.parse(left.stdout)).to.have.length(1);
   });
 
-  it('exit at once with 1 on a second signal', async () => {
+  it('exit immediately with 1 on a second signal', async () => {
     const worker = startWorker('--drain-timeout', '600000');
     await worker.sees(READY);
     const slow = call('probe.slow', '{"ms":600000}', '--timeout', '600000');
@@ -87,7 +87,7 @@ describe('a director and a worker as processes', () => {
     expect((await slow).code).to.equal(1);
   });
 
-  it('end with one line and exit code 1 on a promise nobody caught', async () => {
+  it('exit with one line and code 1 on an unhandled rejection', async () => {
     const worker = startWorker('--log-level', 'silent');
     await worker.sees(READY);
     await call('probe.reject', '--timeout', '5000');
@@ -96,7 +96,7 @@ describe('a director and a worker as processes', () => {
     expect(stderr).to.equal('flotilla: nobody caught this\n');
   });
 
-  it('are ended by the watchdog when their event loop has stopped', async () => {
+  it('are killed by the watchdog when their event loop is blocked', async () => {
     const worker = startWorker('--watchdog', '1');
     await worker.sees(READY);
     await call('probe.spin', '--timeout', '60000');
@@ -105,11 +105,11 @@ describe('a director and a worker as processes', () => {
     expect(worker.stderr).to.include('the event loop has been blocked for 1 s of CPU time');
   });
 
-  it('are not ended by the watchdog for having been stopped', async () => {
+  it('are not killed by the watchdog after being paused', async () => {
     const worker = startWorker('--id', 'stopped', '--watchdog', '0.5');
     await worker.sees(READY);
     worker.child.kill('SIGSTOP');
-    // Its lease ends meanwhile, which takes far longer than the watchdog's time.
+    // Its lease expires meanwhile, which takes far longer than the watchdog timeout.
     await until(async () => !(await memberIds()).includes('stopped'));
     worker.child.kill('SIGCONT');
     await until(async () => (await memberIds()).includes('stopped'));

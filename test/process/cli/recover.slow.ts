@@ -46,7 +46,7 @@ describe('three directors of which two lose their machines under load', () => {
     expect(recovered.stdout).to.match(/last entry \d+ of term \d+/);
     await directors.start('d1', ...directors.peers());
 
-    // The client and its lease, the writer and the worker continue without being told anything.
+    // The client and its lease, the writer and the worker continue without reconfiguration.
     await writer.writes(50);
     expect(await metadata.get('leased')).to.deep.include({ modRevision: revision, lease: lease.id });
     expect(lease.isHeld).to.equal(true);
@@ -60,7 +60,7 @@ describe('three directors of which two lose their machines under load', () => {
     await worker.signal('SIGTERM');
   });
 
-  it('give their keys as JSON lines, which another cluster takes', async () => {
+  it('export their keys as JSON lines, which another cluster imports', async () => {
     const binary = Buffer.from([0, 255, 10]);
     const { metadata } = await directors.client();
     await metadata.put('t/text', 'line 1\nline 2');

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Directors, SteadyWriter } from './directors.js';
 
 /** The third of three directors is lost, and a fourth one waits. */
-describe('a director that is killed for good', () => {
+describe('a director that is killed permanently', () => {
   it('is replaced by a waiting learner, without a failed write, and waits itself when it returns', async () => {
     const directors = await Directors.prepare(['d1', 'd2', 'd3', 'd4']);
     try {
@@ -24,7 +24,7 @@ describe('a director that is killed for good', () => {
       const writer = new SteadyWriter((await directors.client()).metadata);
       await directors.kill('d3');
       await rolesUntil({ d1: 'voter', d2: 'voter', d3: 'learner', d4: 'voter' });
-      // Now the loss of another one of the founders leaves a majority.
+      // Now losing another of the original directors still leaves a majority.
       await directors.kill('d2');
       await directors.output(['kv', 'put', 'still', 'there'], ['d1', 'd4']);
       await start('d3', ...directors.peers(founders));

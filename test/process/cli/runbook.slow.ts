@@ -81,7 +81,7 @@ class Scene {
     return printed;
   }
 
-  /** Runs a command. One that only looks is repeated until the cluster has noticed what is wrong with it. */
+  /** Runs a command. A read-only one is retried until the cluster has detected the fault. */
   async check({ command, expected }: Step): Promise<void> {
     let last = '';
     for (;;) {
@@ -95,7 +95,7 @@ class Scene {
     }
   }
 
-  /** Lets the worker run only every other moment, until the returned function is called. */
+  /** Alternately pauses and resumes the worker until the returned function is called. */
   starveWorker(): () => void {
     let isStopped = false;
     const timer = setInterval(() => {
@@ -109,7 +109,7 @@ class Scene {
   }
 }
 
-/** The first of the expected lines that is not there, in their order. `...` stands for anything. */
+/** The first expected line that is missing, matching in order. `...` matches anything. */
 function firstMissing(expected: readonly string[], printed: string): string | undefined {
   const lines = printed.split('\n');
   let at = 0;
@@ -134,7 +134,7 @@ const FLAGS = [
   ...['--backup-command', 'if [ -e broken ]; then echo no such bucket >&2; exit 1; fi'],
 ];
 
-/** What breaks the cluster before the commands of a section. It returns what mends it. */
+/** Breaks the cluster before the commands of a section. Returns a function that repairs it. */
 const BREAKS: Readonly<Record<string, (scene: Scene) => Promise<() => unknown>>> = {
   FlotillaNodeDown: async ({ directors }) => {
     await directors.kill('d3');

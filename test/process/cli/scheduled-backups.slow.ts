@@ -31,7 +31,7 @@ describe('scheduled backups of real directors', () => {
     }
   }
 
-  it('are verified, and another cluster begins with one', async () => {
+  it('are verified, and another cluster is restored from one', async () => {
     await Promise.all(IDS.map((id) => launch(id)));
     const put = await directors.output(['kv', 'put', 'greeting', 'hello', '--json']);
     const { revision } = JSON.parse(put) as { revision: number };
@@ -51,7 +51,7 @@ describe('scheduled backups of real directors', () => {
     await others.close();
   });
 
-  it('go on at another director when the one that makes them is killed', async () => {
+  it('continue at another director when the one that makes them is killed', async () => {
     const before = await statusUntil(({ backups }) => backups?.last !== undefined);
     const maker = before.backups?.last?.director ?? '';
     await directors.kill(maker);
@@ -59,7 +59,7 @@ describe('scheduled backups of real directors', () => {
     expect(after.backups).to.not.have.property('failure');
   });
 
-  it('that fail are in the first lines of the status', async () => {
+  it('that fail appear in the first lines of the status', async () => {
     const lost = IDS.find((id) => !directors.running.has(id)) ?? '';
     for (const id of IDS) await directors.kill(id);
     for (const id of [lost, ...IDS.filter((each) => each !== lost)]) {

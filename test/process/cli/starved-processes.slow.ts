@@ -18,7 +18,7 @@ export const work = implement(defineService('work', { slow: unary(), ticks: serv
   ticks: async function* () { for (let tick = 0; ; tick += 1) { yield tick; await sleep(200); } },
 });`;
 
-/** Lets a process run for a twentieth of the time. Returns a function that ends that. */
+/** Lets a process run 5 % of the time. Returns a function that stops this. */
 function starve({ child }: Started, periodMs: number): () => void {
   let timer: NodeJS.Timeout;
   const rest = (): void => {
@@ -36,7 +36,7 @@ function starve({ child }: Started, periodMs: number): () => void {
   };
 }
 
-describe('a process that runs for a twentieth of the time', () => {
+describe('a process that runs 5 % of the time', () => {
   const sandbox = new Sandbox();
   after(async () => {
     await sandbox.clean();
@@ -66,7 +66,7 @@ describe('a process that runs for a twentieth of the time', () => {
         for (let call = 0; call < 3; call += 1) await slow(3_000, { timeoutMs: 60_000, waitForReady: true });
       };
       const stream = async (): Promise<void> => {
-        // A starved worker sends a tick in each of its turns, and the others at their pace.
+        // A starved worker sends a tick whenever it runs, and the others at their normal pace.
         const count = started === worker ? Math.floor(15_000 / periodMs) : 60;
         let seen = 0;
         for await (const _tick of ticks(null, { timeoutMs: 0, waitForReady: true })) if (++seen === count) return;

@@ -4,7 +4,7 @@ import { Sandbox, type Started, until } from './flotilla.js';
 
 const READY = /^flotilla: ready role=\w+ id=\S+ address=(\S+)$/m;
 
-describe('flotilla top in a process of its own', () => {
+describe('flotilla top in a separate process', () => {
   const sandbox = new Sandbox();
   let connect: string;
   let worker: Started;
@@ -25,7 +25,7 @@ describe('flotilla top in a process of its own', () => {
     await sandbox.clean();
   });
 
-  it('prints one look as JSON with --once --json, and as a table without', async () => {
+  it('prints one snapshot as JSON with --once --json, and as a table without', async () => {
     for (let call = 0; call < 3; call += 1) await sandbox.run(['call', 'echo.echo', '1', '--connect', connect]);
     const once = ['top', '--connect', connect, '--once', '--interval', '0.2'];
     const { code, stdout } = await sandbox.run([...once, '--json']);
@@ -38,7 +38,7 @@ describe('flotilla top in a process of its own', () => {
     expect(table.stdout).to.match(/^1 director, 2 workers, 0 calls in flight, 0 calls\/s\n\nID +ROLE +STATE/);
   });
 
-  it('goes on until it is told to stop, and notices a worker that is stopped', async () => {
+  it('runs until it is stopped, and detects a paused worker', async () => {
     const top = sandbox.start(['top', '--connect', connect, '--interval', '0.2', '--json']);
     await top.sees(/\n/);
     worker.child.kill('SIGSTOP');
@@ -51,7 +51,7 @@ describe('flotilla top in a process of its own', () => {
     await until(async () => (await sandbox.run(['members', '--connect', connect])).stdout.includes('w1'));
   });
 
-  it('ends with one line and exit code 1 when there is no director', async () => {
+  it('exits with one line and exit code 1 when there is no director', async () => {
     const { code, stderr } = await sandbox.run(['top', '--connect', '127.0.0.1:1', '--once']);
     expect(code).to.equal(1);
     expect(stderr).to.match(/^flotilla: UNAVAILABLE \(CONNECT_FAILED\): no director answered.*\n$/);

@@ -11,7 +11,9 @@ import { Sandbox, type Started } from './flotilla.js';
 const IDS = ['d1', 'd2', 'd3'];
 const SMALL_DISK = 'd3';
 
-/** Three directors that reach each other through proxies, and two workers. Nobody is told what is wrong with them. */
+/**
+ * Three directors that reach each other through proxies, and two workers. They are not informed of the injected faults.
+ */
 class Scene {
   readonly sandbox = new Sandbox();
   readonly network = new Network('troubles');
@@ -53,7 +55,7 @@ class Scene {
     return (await this.sandbox.run(args, { env: { FLOTILLA_CONNECT: this.listening.join() } })).stdout;
   }
 
-  /** Asks for the status until its first line is as expected. The timeout of the test tells what it was instead. */
+  /** Polls the status until its first line is as expected. On a timeout, the test reports the actual line. */
   async statusSays(expected: RegExp): Promise<void> {
     let last = '';
     while (!this.isClosed) {
@@ -123,7 +125,7 @@ describe('the first line of flotilla status', () => {
     const tls = await ensureNodeCertificate({ dir: join(scene.sandbox.dir, 'certs'), role: 'client', id: 'client' });
     await using client = await ClusterClient.connect({ directors: scene.addresses, tls });
     let isOver = false;
-    // Only who writes notices it.
+    // Only a write detects it.
     const writing = (async () => {
       for (let at = 0; !isOver; at += 1) await client.metadata.put(`bulk/${at % 100}`, Buffer.alloc(20_000));
     })();

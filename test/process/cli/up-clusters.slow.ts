@@ -51,7 +51,7 @@ describe('flotilla up with a service', () => {
     expect(await call(['echo.echo', '-', '--json'], ' {"__proto__": 1,\n "b": [true]}\n')).to.include('"b":[true]');
   });
 
-  it('calls streaming methods as their kind asks for', async () => {
+  it('calls streaming methods according to their kind', async () => {
     expect(await call(['probe.range', '{"to":3}', '--json'])).to.equal('{"n":1}\n{"n":2}\n{"n":3}\n');
     expect(await call(['probe.sum', '[1,2,3]'])).to.equal('6\n');
     expect(await call(['probe.sum', '-', '--stream'], '1\n\n2\n')).to.equal('3\n');
@@ -60,7 +60,7 @@ describe('flotilla up with a service', () => {
     expect(unary.code).to.equal(2);
   });
 
-  it('loses no idempotent call when a worker is killed under load, and starts it again', async () => {
+  it('loses no idempotent call when a worker is killed under load, and restarts it', async () => {
     const before = await pids();
     const load = sandbox.start(['loadtest', '--duration', '4', '--concurrency', '32', '--json'], env);
     await load.sees(/^1\/4 s/m, 'stderr');
@@ -78,7 +78,7 @@ describe('flotilla up with a service', () => {
     expect(ready[1], 'it is at its old address').to.equal(ready[0]);
   });
 
-  it('starts a worker again that the watchdog had to end', async () => {
+  it('restarts a worker that the watchdog killed', async () => {
     const before = await pids();
     await sandbox.run(['call', 'probe.spin', '{}', '--timeout', '30000'], { env });
     await up.sees(/the watchdog terminates the process/, 'stderr');
@@ -109,7 +109,7 @@ describe('flotilla up with three directors', () => {
     await sandbox.clean();
   });
 
-  /** The id and the process of the director that leads. */
+  /** The id and the process of the leader. */
   async function leader(): Promise<{ id: string; pid: number }> {
     for (;;) {
       const { stdout } = await sandbox.run(['status'], { env });
@@ -120,7 +120,7 @@ describe('flotilla up with three directors', () => {
     }
   }
 
-  it('starts a director that was killed again with its data, and goes on meanwhile', async () => {
+  it('restarts a killed director with its data, and keeps serving meanwhile', async () => {
     up = sandbox.start(args);
     env = { FLOTILLA_CONNECT: (await up.sees(ready))[1] ?? '' };
     const { id, pid } = await leader();
@@ -133,7 +133,7 @@ describe('flotilla up with three directors', () => {
     expect(await sandbox.run(get, { env })).to.include({ code: 0, stdout: 'yes\n' });
   });
 
-  it('finds its data and addresses again when it is started with the same directory', async () => {
+  it('reuses its data and addresses when it is started with the same directory', async () => {
     expect((await up.signal('SIGTERM')).code).to.equal(0);
     up = sandbox.start(args);
     expect((await up.sees(ready))[1]).to.equal(env.FLOTILLA_CONNECT);
@@ -164,7 +164,7 @@ describe('flotilla up that ends in other ways', () => {
     await until(() => !isRunning(worker));
   });
 
-  it('fails when a process cannot start, and takes the others down', async () => {
+  it('fails when a process cannot start, and stops the others', async () => {
     const file = sandbox.file('late.mjs', 'export const x = 1;');
     const early = await sandbox.run(['up', '--listen', '127.0.0.1:0', '--service', file]);
     expect(early.code).to.equal(1);
@@ -179,7 +179,7 @@ describe('flotilla up that ends in other ways', () => {
     expect((await first.signal('SIGINT')).code).to.equal(0);
   });
 
-  it('stops in order when it is told to while it starts', async () => {
+  it('shuts down cleanly when it is stopped during startup', async () => {
     const up = sandbox.start(['up', '--listen', '127.0.0.1:0', '--workers', '2']);
     await up.sees(/role=director/);
     const { code, stderr } = await up.signal('SIGTERM');

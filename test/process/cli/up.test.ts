@@ -36,7 +36,7 @@ describe('flotilla up', () => {
     });
   });
 
-  it('shows its members and status for people and as JSON', async () => {
+  it('shows its members and status as text and as JSON', async () => {
     const table = await sandbox.run(['members'], { env });
     expect(table.stdout).to.match(/^ID +ROLE +VERSION +ADDRESS +STATE +HEALTH +TAGS +METHODS\nd1 +director /);
     expect(table.stdout).to.match(
@@ -53,7 +53,7 @@ describe('flotilla up', () => {
     expect(stdout).to.match(new RegExp(`^datagrams .*\nlong packets +${longPackets}`, 'm'));
   });
 
-  it('says which error a call had', async () => {
+  it('reports the error of a failed call', async () => {
     const unknown = await sandbox.run(['call', 'no.such'], { env });
     expect(unknown.code).to.equal(1);
     expect(unknown.stderr).to.match(/^flotilla: UNAVAILABLE \(NO_WORKER\): [^\n]+\n$/);
@@ -62,7 +62,7 @@ describe('flotilla up', () => {
     expect(JSON.parse(json.stderr).error).to.include({ code: 'INVALID_ARGUMENT', reason: 'INPUT_INVALID' });
   });
 
-  it('measures writes of the metadata, and leaves no key behind', async () => {
+  it('measures metadata writes, and leaves no key behind', async () => {
     const test = await sandbox.run(['loadtest', 'kv.put', '--duration', '1', '--json'], { env });
     const report = JSON.parse(test.stdout) as { calls: number; failed: number };
     expect(report.calls, test.stderr).to.be.greaterThan(0);

@@ -17,14 +17,14 @@ describe('flotilla', () => {
     expect(help.stderr).to.equal('');
   });
 
-  it('explains itself with exit code 2 when it is given no command', async () => {
+  it('prints its usage with exit code 2 when it is given no command', async () => {
     const { code, stdout, stderr } = await sandbox.run([]);
     expect(code).to.equal(2);
     expect(stdout).to.equal('');
     expect(stderr).to.match(/^Usage: flotilla /);
   });
 
-  it('says in one line what is wrong with a flag, with exit code 2', async () => {
+  it('reports an invalid flag in one line, with exit code 2', async () => {
     const { code, stdout, stderr } = await sandbox.run(['up', '--workers', 'many']);
     expect(code).to.equal(2);
     expect(stdout).to.equal('');
@@ -39,26 +39,26 @@ describe('flotilla', () => {
     expect(JSON.parse(json.stderr).error).to.include({ code: 'USAGE' });
   });
 
-  it('names the file, the line and what is allowed for a wrong option in --config', async () => {
+  it('reports the file, line and allowed values for an invalid option in --config', async () => {
     const file = sandbox.file('bad.toml', '[rpc]\nlanes = 0\n');
     const { code, stderr } = await sandbox.run(['call', 'a.b', '--config', file]);
     expect(code).to.equal(2);
     expect(stderr).to.match(/^flotilla: OPTION_INVALID: .*bad\.toml:2: .*rpc\.lanes.*allowed: 1\.\.64.*\n$/);
   });
 
-  it('says in one line why a command failed, with exit code 1', async () => {
+  it('reports in one line why a command failed, with exit code 1', async () => {
     const missing = await sandbox.run(['status', '--certs', 'nowhere']);
     expect(missing.code).to.equal(1);
     expect(missing.stderr).to.match(/^flotilla: CERT_MISSING: .*flotilla certs init.*\n$/);
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '1']);
-    // The discard port of this machine: nobody speaks QUIC there.
+    // The local discard port, where no QUIC server listens.
     const alone = await sandbox.run(['call', 'a.b', '--connect', '127.0.0.1:9', '--json', '--timeout', '1000']);
     expect(alone.code).to.equal(1);
     expect(alone.stdout).to.equal('');
     expect(JSON.parse(alone.stderr).error).to.include({ code: 'UNAVAILABLE', reason: 'CONNECT_FAILED' });
   });
 
-  it('makes, shows and denies certificates', async () => {
+  it('creates, shows and denies certificates', async () => {
     const init = await sandbox.run(['certs', 'init', '--certs', 'c', '--directors', '1', '--workers', '1', '--json']);
     expect(init.code).to.equal(0);
     expect(JSON.parse(init.stdout).every((file: { action: string }) => file.action === 'created')).to.equal(true);

@@ -8,7 +8,7 @@ describe('a worker that is started before its directors', () => {
     await sandbox.clean();
   });
 
-  it('says that it waits, and is ready when a director comes', async () => {
+  it('reports that it is waiting, and becomes ready when a director starts', async () => {
     await sandbox.run(['certs', 'init', '--directors', '1', '--workers', '1']);
     const [port] = await freePorts('127.0.0.1', 1);
     const address = `127.0.0.1:${port}`;

@@ -12,7 +12,7 @@ describe('flotilla wal', () => {
   afterEach(() => rm(dir, { recursive: true, force: true }));
   after(async () => await sandbox.clean());
 
-  it('inspect prints segments, terms, indices and snapshots of a good log with exit code 0', async () => {
+  it('inspect prints segments, terms, indices and snapshots of a valid log with exit code 0', async () => {
     await addSnapshot(dir, 20);
     const { code, stdout, stderr } = await sandbox.run(['wal', 'inspect', dir]);
     expect([code, stderr]).to.deep.equal([0, '']);
@@ -26,7 +26,7 @@ describe('flotilla wal', () => {
     expect(JSON.parse(json.stdout).groups[0].entries).to.include({ firstIndex: 1, lastIndex: 30 });
   });
 
-  it('inspect and repair say which file is damaged, where, and what to do, and only a flag discards it', async () => {
+  it('inspect and repair report which file is damaged, where, and what to do, and only a flag discards it', async () => {
     await flip(segmentOf(dir, 1), 10_000);
     const inspected = await sandbox.run(['wal', 'inspect', dir]);
     expect(inspected.code).to.equal(1);
@@ -43,7 +43,7 @@ describe('flotilla wal', () => {
     expect(JSON.parse(nothing.stderr).error).to.include({ code: 'FILE_UNUSABLE' });
   });
 
-  it('repair cuts an unfinished write off and says so', async () => {
+  it('repair truncates a torn write and reports it', async () => {
     await flip(segmentOf(dir, 3), 25_400);
     const { code, stdout } = await sandbox.run(['wal', 'repair', dir]);
     expect(code).to.equal(0);

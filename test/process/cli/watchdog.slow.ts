@@ -32,7 +32,7 @@ describe('the watchdog of a worker', () => {
   const call = (id: string, ...args: string[]) =>
     sandbox.run(['call', ...args, '--filter', `n=${id}`, '--timeout', '120000'], { env });
 
-  it('spares a handler that computes for longer than the idle timeout, whose caller gets the answer', async () => {
+  it('spares a handler that computes for longer than the idle timeout, whose caller gets the reply', async () => {
     const worker = await startWorker('busy', '[transport]\nidleTimeoutMs = 6000\n');
     const { stdout, stderr } = await call('busy', 'probe.compute', '{"ms":9000}');
     expect(stdout, stderr).to.include('done');
@@ -40,14 +40,14 @@ describe('the watchdog of a worker', () => {
     expect((await worker.signal('SIGTERM')).code).to.equal(0);
   });
 
-  it('ends a loop in the transport although a handler is running', async () => {
+  it('kills a worker that loops in the transport although a handler is running', async () => {
     const worker = await startWorker('jammed', '');
     await call('jammed', 'probe.jam', '{}');
     await worker.ended;
     expect(worker.stderr).to.include('1 s of CPU time, in the transport; the watchdog terminates the process');
   });
 
-  it('ends an endless handler after lease.busyMsMax, and names its method', async () => {
+  it('kills a worker with an endless handler after lease.busyMsMax, and names the method', async () => {
     const worker = await startWorker('endless', '[lease]\nbusyMsMax = 1000\n');
     const blocked = await call('endless', 'probe.block', '{}');
     await worker.ended;
@@ -58,7 +58,7 @@ describe('the watchdog of a worker', () => {
 });
 
 describe('the watchdog of process 1', () => {
-  it('ends it', async function () {
+  it('kills it', async function () {
     const namespace = ['--pid', '--fork', '--kill-child'];
     if (spawnSync('unshare', [...namespace, 'true']).status !== 0) skip(this, 'it needs root and unshare');
     const program = `import { startWatchdog } from '${new URL('entries/system.js', PUBLIC_API).href}';

@@ -2,7 +2,7 @@ import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 
-/** A browser, and what went wrong in its pages. */
+/** A browser, and the errors of its pages. */
 export class TestBrowser {
   /** Errors in the console, and requests to other servers. */
   readonly complaints: string[] = [];

@@ -7,7 +7,7 @@ import { PUBLIC_API, type Started } from '../cli/flotilla.js';
 import { TestBrowser } from './browser.js';
 
 const IDS = ['d1', 'd2', 'd3'];
-/** A service whose calls fail by the fault of the worker. */
+/** A service whose calls fail with a server error. */
 const SICK = `
   import { defineService, implement, unary } from '${PUBLIC_API}';
   export const sick = implement(defineService('sick', { fail: unary() }), { fail: () => { throw new Error('sick'); } });
@@ -70,7 +70,7 @@ describe('the dashboard in a browser', () => {
     expect(await page.title()).to.match(/Healthy/);
   });
 
-  it('shows the tags of a worker, escaped, and each of its figures under its header', async () => {
+  it('shows the tags of a worker, escaped, and each of its values under its header', async () => {
     await text('#workers .tags', 'odd=a\\u202eb');
     const rightEdges = (selector: string) =>
       page.evaluate<number[]>(
@@ -82,7 +82,7 @@ describe('the dashboard in a browser', () => {
     for (const [at, right] of figures.entries()) expect(right).to.be.closeTo(headers[at] ?? 0, 4);
   });
 
-  it('has the round trip of each pair of nodes', async () => {
+  it('shows the round-trip time of each pair of nodes', async () => {
     const pairs = page.locator('.paths td', { hasText: /^\d/ });
     while ((await pairs.count()) < 10) await page.waitForTimeout(100);
   });
@@ -100,7 +100,7 @@ describe('the dashboard in a browser', () => {
     await page.locator('#prefix').focus();
     await page.keyboard.type('shop/');
     await text('.keys .name', 'shop/currency');
-    // Behind the field there are "Refresh", "New key" and the first key.
+    // The field is followed by "Refresh", "New key" and the first key.
     for (const _button of ['Refresh', 'New key', 'shop/currency']) await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await page.locator('.open-key textarea').waitFor();
@@ -131,7 +131,7 @@ describe('the dashboard in a browser', () => {
     await waiting;
   });
 
-  it('tells of rotated keys, and of workers that clients eject', async () => {
+  it('reports key rotations, and workers that clients eject', async () => {
     await directors.output(['keys', 'rotate', '--tickets']);
     await text('.events li', /rotated.*the TLS session ticket keys were rotated/);
     const client = await connect();
@@ -155,11 +155,11 @@ describe('the dashboard in a browser', () => {
     expect(IDS.filter((id) => id !== before)).to.include(leader);
   });
 
-  it('has no errors in the console, and asks no other server', () => {
+  it('has no errors in the console, and contacts no other server', () => {
     expect(browser.complaints).to.deep.equal([]);
   });
 
-  it('asks for the token of a director that wants one', async () => {
+  it('asks for the token if the director requires one', async () => {
     const file = directors.sandbox.file('token.txt', 'a-secret-of-this-test');
     const args = ['director', '--id', 'solo', '--listen', '127.0.0.1:0', '--http', '0', '--http-token', file];
     const solo = directors.sandbox.start(args);

@@ -5,7 +5,7 @@ import { expect } from 'chai';
 import { temporaryDirectory } from '../../support/certs.js';
 import { endPrograms, Program, ROOT } from '../examples/program.js';
 
-/** The process ids that the demo names. */
+/** The process ids that the demo prints. */
 function pidsIn(output: string): number[] {
   return [...output.matchAll(/\(pid (\d+)\)/g)].map(([, pid]) => Number(pid));
 }
@@ -19,7 +19,7 @@ function lives(pid: number): boolean {
   }
 }
 
-/** Resolves when none of the processes lives; the test's timeout is the limit. */
+/** Resolves when all of the processes have exited. The test's timeout is the limit. */
 async function allGone(pids: readonly number[]): Promise<void> {
   while (pids.some(lives)) await wait(20);
 }
@@ -48,7 +48,7 @@ describe('the demo, from beginning to end', () => {
     const pids = pidsIn(demo.stdout);
     expect(demo.stdout).to.match(/writes were interrupted for .*, until d\d led/);
     expect(demo.stdout).to.match(/all [\d,]+ acknowledged writes were found/);
-    // Six nodes, and the successors of the two that are killed.
+    // Six nodes, and the replacements of the two that are killed.
     expect(new Set(pids).size).to.equal(8);
     expect(pids.filter(lives)).to.deep.equal([]);
   });

@@ -11,7 +11,7 @@ describe('the demo', () => {
   const one = join(dir, 'one.txt');
   writeFileSync(one, 'The quick brown fox');
 
-  it('says in one line that a file cannot be read, with exit code 2', async () => {
+  it('reports in one line that a file cannot be read, with exit code 2', async () => {
     const missing = join(dir, 'missing.txt');
     for (const [file, why] of [
       [missing, `cannot read ${missing}: the file does not exist`],
@@ -24,7 +24,7 @@ describe('the demo', () => {
     }
   });
 
-  it('refuses a flag that it does not have, with exit code 2', async () => {
+  it('rejects an unknown flag with exit code 2', async () => {
     const demo = new Program('examples/demo/main', ['--fast']);
     expect((await demo.ended).code).to.equal(2);
     expect(demo.stderr).to.match(/^demo: .*'--fast'.*usage: .*\n$/);

@@ -1,4 +1,4 @@
-/** The demo's service in a worker that ends by itself after some calls. */
+/** The demo's service in a worker that exits after some calls. */
 import { countChunks } from '../../../examples/demo/service.js';
 import { Terms } from '../../../examples/demo/term-service.js';
 import { implement } from '../../../src/index.js';

@@ -1,4 +1,4 @@
-/** The demo's service, of which one call in five hundred fails. */
+/** The demo's service, with 1 call in 500 failing. */
 import { countChunks } from '../../../examples/demo/service.js';
 import { Terms } from '../../../examples/demo/term-service.js';
 import { implement } from '../../../src/index.js';

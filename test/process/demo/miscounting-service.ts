@@ -1,4 +1,4 @@
-/** The demo's service with a small mistake: it forgets one occurrence of one term in every text. */
+/** The demo's service with a small bug: it misses one occurrence of one term in every text. */
 import { countChunks } from '../../../examples/demo/service.js';
 import { Terms } from '../../../examples/demo/term-service.js';
 import { implement } from '../../../src/index.js';

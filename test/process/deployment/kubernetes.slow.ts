@@ -70,7 +70,7 @@ class Deployment {
     await ended;
   }
 
-  /** What a command prints that an operator runs in the cluster. */
+  /** The output of a command that an operator runs in the cluster. */
   async output(...args: readonly string[]): Promise<string> {
     const connect = DIRECTORS.map((pod) => `${pod}.directors:7401`).join();
     const child = this.spawn(OPERATOR, [...args, '--connect', connect, '--certs', join(this.sandbox.dir, 'certs')]);
@@ -102,7 +102,7 @@ class Deployment {
 
   private spawn(pod: string, args: readonly string[]): ChildProcess {
     const [command = '', ...before] = this.pods.within(pod);
-    // `ip` becomes the command that it runs, so signals reach that.
+    // `ip` execs the command, so signals reach the command.
     return spawn(command, [...before, process.execPath, this.sandbox.main, ...args], {
       cwd: this.sandbox.dir,
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -110,7 +110,7 @@ class Deployment {
   }
 }
 
-describe('the files for Kubernetes', () => {
+describe('the Kubernetes manifests', () => {
   let deployment: Deployment;
 
   before(async function () {
@@ -120,13 +120,13 @@ describe('the files for Kubernetes', () => {
   });
   after(() => deployment?.close());
 
-  it('found a cluster when all directors start at the same time, and workers join it by name', async () => {
+  it('bootstrap a cluster when all directors start at the same time, and workers join it by name', async () => {
     await Promise.all([...DIRECTORS, ...WORKERS].map((pod) => deployment.start(pod)));
     await deployment.statusSays(/^WELL: 3 directors and 2 workers$/);
     expect(await deployment.output('kv', 'put', 'greeting', 'hello')).to.not.include('error');
   });
 
-  it('let one director after the other come back at another address', async () => {
+  it('let directors restart one at a time at new addresses', async () => {
     for (const pod of DIRECTORS) {
       await deployment.stop(pod);
       await deployment.start(pod);
@@ -134,7 +134,7 @@ describe('the files for Kubernetes', () => {
     await deployment.statusSays(/^WELL: 3 directors and 2 workers$/);
   });
 
-  it('let all directors come back at other addresses at once', async () => {
+  it('let all directors restart together at new addresses', async () => {
     await Promise.all(DIRECTORS.map((pod) => deployment.stop(pod)));
     await Promise.all(DIRECTORS.map((pod) => deployment.start(pod)));
     await deployment.statusSays(/^WELL: 3 directors and 2 workers$/);

@@ -3,8 +3,8 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * Network namespaces in place of the pods of a Kubernetes cluster: each has an address of its own, which changes when the pod is made
- * anew, and a file `/etc/hosts` in place of the DNS of a headless service. Only root can make them.
+ * Network namespaces that stand in for Kubernetes pods. Each has its own address, which changes when the pod is
+ * recreated, and an `/etc/hosts` file in place of the DNS of a headless service. Only root can create them.
  */
 export class Pods {
   private readonly prefix = `fl${process.pid}`;
@@ -27,7 +27,7 @@ export class Pods {
     ip('-n', this.prefix, 'link', 'set', 'bridge', 'up');
   }
 
-  /** Makes a pod, or makes it anew with another address. What ran in it must have ended. */
+  /** Creates a pod, or recreates it with another address. Its previous processes must have exited. */
   make(pod: string): string {
     if (this.addresses.has(pod)) this.remove(pod);
     this.made += 1;
@@ -45,7 +45,7 @@ export class Pods {
     return address;
   }
 
-  /** What runs a command in a pod. */
+  /** The prefix that runs a command in a pod. */
   within(pod: string): readonly string[] {
     return ['ip', 'netns', 'exec', this.spaceOf(pod)];
   }
@@ -61,7 +61,7 @@ export class Pods {
     this.addresses.delete(pod);
   }
 
-  /** Running processes see the new names, because each file stays the same one. */
+  /** Running processes see the new names, because each file is rewritten in place. */
   private writeHosts(): void {
     const names = [...this.addresses].map(([pod, address]) => `${address} ${pod} ${pod}.directors`);
     const hosts = `127.0.0.1 localhost\n${names.join('\n')}\n`;

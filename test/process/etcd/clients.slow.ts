@@ -11,7 +11,7 @@ import { EtcdUp, versionOf } from './up.js';
 /** Built by `.ci/tool etcd`. */
 const RECIPES = process.env.ETCD_RECIPES ?? 'etcd-recipes';
 
-describe('public client libraries of etcd with `flotilla up --directors 3 --etcd`', () => {
+describe('public etcd client libraries with `flotilla up --directors 3 --etcd`', () => {
   const cluster = new EtcdUp();
 
   before(async () => await cluster.start());
@@ -36,7 +36,7 @@ describe('public client libraries of etcd with `flotilla up --directors 3 --etcd
       expect((await client.delete().prefix('e/')).deleted).to.equal('2');
     });
 
-    it('watches, and goes on when the leader is killed', async () => {
+    it('watches, and continues when the leader is killed', async () => {
       const watcher = await client.watch().prefix('watched/').create();
       const seen: string[] = [];
       watcher.on('put', ({ value }) => seen.push(value.toString()));
@@ -61,7 +61,7 @@ describe('public client libraries of etcd with `flotilla up --directors 3 --etcd
       expect(await client.get('leased')).to.equal(null);
     });
 
-    it('holds a lock alone, while the leader is killed', async () => {
+    it('holds a lock exclusively while the leader is killed', async () => {
       const file = join(cluster.sandbox.dir, 'held');
       let turns = 0;
       const work = async (): Promise<void> => {
@@ -101,7 +101,7 @@ describe('public client libraries of etcd with `flotilla up --directors 3 --etcd
     });
   });
 
-  describe('the client library for Go', () => {
+  describe('the Go client library', () => {
     before(function () {
       if (versionOf(RECIPES, 'version') === undefined) {
         skip(this, 'etcd-recipes is missing: export $(.ci/tool etcd)');

@@ -8,14 +8,14 @@ export class ComparedSystem {
   readonly client: EtcdClient;
   /** The revision after the last write. */
   revision = 0;
-  /** The header of the first write. Revisions count from there, and the ids and the term have to stay the same. */
+  /** The header of the first write. Revisions count from there, and the ids and the term have to stay constant. */
   private first: Header | undefined;
 
   constructor(client: EtcdClient) {
     this.client = client;
   }
 
-  /** Writes a key, and counts revisions from it on. Rejects while the system does not serve. */
+  /** Writes a key, and counts revisions from there. Rejects while the system is not ready. */
   async begin(): Promise<void> {
     this.first = (await this.client.call<{ header: Header }>('KV.Put', { key: Buffer.from('first') })).header;
     this.revision = this.first.revision;
@@ -25,11 +25,11 @@ export class ComparedSystem {
   async answer(path: string, request: object): Promise<unknown> {
     try {
       const reply = await this.call(path, this.translated(request) as object);
-      // Flotilla stores an alarm as a record of the cluster, which takes a revision.
+      // Flotilla stores an alarm as an internal record, which consumes a revision.
       const own = path === 'Maintenance.Alarm' ? reply.header.revision - this.revision : 0;
       this.first = { ...this.first!, revision: this.first!.revision + own };
       this.revision = Math.max(this.revision, reply.header.revision);
-      // Since version 3.7, etcd leaves out the lease when only keys are asked for.
+      // Since version 3.7, etcd omits the lease when only keys are requested.
       return this.comparable(reply, '', hasKeysOnly(request) ? 'lease' : undefined);
     } catch (error) {
       const { code, details } = error as ServiceError;

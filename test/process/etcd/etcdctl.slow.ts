@@ -32,7 +32,7 @@ describe('etcdctl with `flotilla up --directors 3 --etcd`', () => {
 
   it('shows events and leases', async () => {
     const watch = startEtcdctl(cluster.endpoints, 'watch', '--prefix', 'w/');
-    // The first event tells that the watch has begun.
+    // The first event shows that the watch has begun.
     await until(async () => (await etcdctl('put', 'w/first', '')) === 'OK' && watch.output().includes('w/first'));
     const lease = (await etcdctl('lease', 'grant', '60')).split(' ')[1] ?? '';
     await etcdctl('put', 'w/leased', 'v', '--lease', lease);
@@ -62,7 +62,7 @@ describe('etcdctl with `flotilla up --directors 3 --etcd`', () => {
     expect(new Set(lines.map((line) => line.split(', ')[1])).size).to.equal(1);
   });
 
-  it('saves a snapshot that begins like a database of etcd', async () => {
+  it('saves a snapshot that begins like an etcd database', async () => {
     const [first = ''] = cluster.endpoints;
     await cluster.etcdctl(['snapshot', 'save', 'saved.db'], { endpoints: [first] });
     const saved = readFileSync(join(cluster.sandbox.dir, 'saved.db'));
@@ -70,12 +70,12 @@ describe('etcdctl with `flotilla up --directors 3 --etcd`', () => {
   });
 
   it('writes for a minute to check the performance', async () => {
-    // Whether that is sufficient depends on what else this machine does. The command then ends with an error.
+    // Whether that is sufficient depends on what else this machine does. The command then exits with an error.
     const report = await etcdctl('check', 'perf').catch(({ stdout }: { stdout: string }) => stdout);
     expect(report).to.match(/(?:PASS|FAIL): .*[Tt]hroughput .*\d+ writes\/s/);
   });
 
-  it('elects one leader, and tells others who it is', async () => {
+  it('elects one leader, and reports it to observers', async () => {
     const [first, second] = ['one', 'two'].map((name) => startEtcdctl(cluster.endpoints, 'elect', 'boss', name));
     const listener = startEtcdctl(cluster.endpoints, 'elect', '--listen', 'boss');
     await until(() => /^boss\/\w+\n(?:one|two)\n/.test(listener.output()));
@@ -88,13 +88,13 @@ describe('etcdctl with `flotilla up --directors 3 --etcd`', () => {
     await Promise.all([listener.end(), other?.end()]);
   });
 
-  it('holds a lock alone, while the leader is killed', async () => {
+  it('holds a lock exclusively while the leader is killed', async () => {
     const script =
       'set -C; : > held || exit 9; until [ -e go ]; do sleep 0.05; done; sleep 0.2; rm held; echo >> turns';
     const holders = Array.from({ length: 6 }, () => etcdctl('lock', 'job', '--', 'sh', '-c', script));
     const ended = Promise.allSettled(holders);
-    // As with etcd, a write that is on its way to a leader that dies has no known outcome, and etcdctl gives up. So all
-    // six stand in line first. Only the first one's release can meet the dead leader; its lease then frees the lock.
+    // As with etcd, a write in flight to a leader that dies has an unknown outcome, and etcdctl gives up. So all six
+    // queue for the lock first. Only the first release can hit the dead leader, and its lease then frees the lock.
     await until(async () => (await etcdctl('get', '--prefix', '--keys-only', 'job/')).match(/^job/gm)?.length === 6);
     await cluster.killLeader(() => writeFileSync(join(cluster.sandbox.dir, 'go'), ''));
     const failures = (await ended).flatMap((end) => (end.status === 'rejected' ? [String(end.reason)] : []));

@@ -6,7 +6,7 @@ import { skip } from '../../support/skip.js';
 
 const H2SPEC = process.env.H2SPEC ?? 'h2spec';
 
-describe('h2spec, the conformity suite for HTTP/2', function () {
+describe('h2spec, the conformance suite for HTTP/2', function () {
   this.timeout(300_000);
 
   before(function () {
@@ -17,7 +17,7 @@ describe('h2spec, the conformity suite for HTTP/2', function () {
     }
   });
 
-  it('finds no fault in the port for clients of etcd', async () => {
+  it('finds no violation on the etcd client port', async () => {
     const gateway = await startGateway();
     try {
       const { port } = gateway.director.etcdAddress!;

@@ -88,7 +88,7 @@ describe('flotilla restore with the data of a real etcd', () => {
 
   afterEach(() => migration.close());
 
-  it('serves the same revisions, events and leases from a snapshot, and goes on from there', async () => {
+  it('serves the same revisions, events and leases from a snapshot, and continues from there', async () => {
     const filled = await fill(migration.source);
     const before = await contentOf(migration.source, filled);
     await migration.save();
@@ -99,7 +99,7 @@ describe('flotilla restore with the data of a real etcd', () => {
     expect(await contentOf(target, filled)).to.deep.equal(before);
 
     const { lease } = filled;
-    // The snapshot with which one goes back to etcd has the same ID, as the key of the lease.
+    // The snapshot for rolling back to etcd has the same ID, as the key of the lease.
     await etcdctl([target], [...PATIENT, 'snapshot', 'save', migration.snapshot]);
     expect(readFileSync(migration.snapshot).includes(BigInt(lease).toString(16).padStart(16, '0'), 0, 'hex')).to.equal(
       true,

@@ -5,7 +5,7 @@ import { temporaryDirectory } from '../../support/certs.js';
 import { PRINT_LOADED_ETCD } from './loaded-code.js';
 
 describe('the code for etcd clients', () => {
-  it('is loaded only by a director that serves them, and not by the command line', async () => {
+  it('is loaded only by a director that serves them, and not by the CLI', async () => {
     const url = (path: string): string => JSON.stringify(new URL(`../../../src/${path}.js`, import.meta.url));
     const program = `
       import { Cluster, Director } from ${url('index')};

@@ -25,7 +25,7 @@ describe('etcdctl with a process for each director', () => {
 
   const etcd = (id: string): string[] => ['--etcd', endpoints.get(id) ?? ''];
 
-  /** Runs etcdctl as the client that administers the cluster. */
+  /** Runs etcdctl as the cluster administrator. */
   async function operate(...args: string[]): Promise<string> {
     const certs = ['--cacert', 'certs/ca.crt', '--cert', 'certs/operator.crt', '--key', 'certs/operator.key'];
     const urls = founders.map((id) => `https://${endpoints.get(id)}`);
@@ -73,7 +73,7 @@ describe('etcdctl with a process for each director', () => {
     expect(await members()).to.have.length(3);
   });
 
-  it('changes members only for who administers the cluster', async () => {
+  it('changes members only for a cluster administrator', async () => {
     const refused = await etcdctl([endpoints.get('d1') ?? ''], ['member', 'remove', await idOf('d3')]).catch(String);
     expect(refused).to.include('etcdserver: permission denied');
   });

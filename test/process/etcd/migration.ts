@@ -79,5 +79,5 @@ export async function stop(child: ChildProcess | undefined, signal: NodeJS.Signa
   await once(child, 'exit');
 }
 
-/** Flags with which `etcdctl` waits for a busy machine. */
+/** Flags that make `etcdctl` tolerate a busy machine. */
 export const PATIENT = ['--dial-timeout=60s', '--command-timeout=60s'];

@@ -6,7 +6,7 @@ export interface Operation {
   readonly request: Readonly<Record<string, unknown>>;
 }
 
-/** Marks a revision in a request: so many before the latest one. A negative number is a future revision. */
+/** Marks a revision in a request as an offset back from the latest one. A negative number is a future revision. */
 export class RevisionOf {
   readonly back: number;
 
@@ -15,7 +15,7 @@ export class RevisionOf {
   }
 }
 
-/** Draws operations on a few keys with all fields that etcd has. */
+/** Generates random operations on a few keys, using all of etcd's fields. */
 export class Operations {
   private readonly random: Prng;
 
@@ -132,7 +132,7 @@ export class Operations {
       ...some(0.3, 'limit', () => random.int(4)),
       ...some(0.2, 'revision', revision),
       ...some(0.4, 'sort_order', () => random.int(3)),
-      // Which one of two equal ones is first, etcd does not promise.
+      // etcd does not guarantee the order of two equal items.
       ...some(0.3, 'sort_target', () => this.pick(0, 3)),
       ...some(0.1, 'keys_only', () => true),
       ...some(0.1, 'count_only', () => true),

@@ -4,7 +4,7 @@ import { freePorts } from '../../../src/cli/supervise/free-ports.js';
 /** `.ci/tool etcd` builds it. */
 export const ETCD = process.env.ETCD ?? 'etcd';
 
-/** Starts an etcd with one member. It may not serve yet. */
+/** Starts an etcd with one member. It may not be ready yet. */
 export async function startEtcd(data: string): Promise<{ readonly process: ChildProcess; readonly endpoint: string }> {
   const [port, peerPort] = await freePorts('127.0.0.1', 2);
   const [own, peer] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${peerPort}`];

@@ -13,7 +13,7 @@ import { Operations, RevisionOf } from './operations.js';
 import { ETCD, startEtcd } from './real-etcd.js';
 import { WatchTranscript } from './watch-transcript.js';
 
-/** Gives each request to etcd and to Flotilla, and expects the same reply. */
+/** Sends each request to etcd and to Flotilla, and expects the same reply. */
 class Comparison {
   readonly systems: readonly [ComparedSystem, ComparedSystem];
   /** The longest time that the two systems have taken for a request about a lease. */
@@ -60,7 +60,10 @@ function textOf(request: object): string {
   return inspect(request, { depth: 10, breakLength: Number.POSITIVE_INFINITY, maxArrayLength: 10 });
 }
 
-/** A new director writes records of the cluster, which share the revision. Waits until it has written nothing for a while. */
+/**
+ * A new director writes internal records, which share the revision counter. Waits until it has stopped writing for a
+ * while.
+ */
 async function untilAtRest(client: EtcdClient): Promise<void> {
   let last = 0;
   for (let rests = 0; rests < 3; ) {
@@ -156,7 +159,7 @@ async function compareAlarms(both: Comparison): Promise<void> {
   }
 }
 
-/** Earlier ones give other answers in details, such as the number of keys of an old revision. */
+/** Earlier versions differ in details, such as the key count of an old revision. */
 const FIRST_VERSION = 6;
 const WATCHES = 60;
 const IDLE_LEASE = 100;
@@ -170,7 +173,7 @@ describe('etcd and Flotilla', function () {
   let close: () => Promise<void> = async () => undefined;
   let data = '';
 
-  // The test may be tried again, with a new etcd.
+  // The test may be retried, with a new etcd.
   afterEach(async () => {
     etcd?.kill('SIGKILL');
     await close();
@@ -191,7 +194,7 @@ describe('etcd and Flotilla', function () {
     while ((await theirs.client.failure('KV.Range', { key: Buffer.from('first') })) !== 'no failure') await sleep(50);
     await untilAtRest(ours.client);
     await Promise.all(both.systems.map((system) => system.begin()));
-    // A lease gets older while nothing is written.
+    // A lease ages even while nothing is written.
     await both.call('Lease.LeaseGrant', { ID: IDLE_LEASE, TTL: 1_000 });
     await sleep(3_000);
     await both.call('Lease.LeaseTimeToLive', { ID: IDLE_LEASE });
@@ -203,7 +206,7 @@ describe('etcd and Flotilla', function () {
       await both.call(path, request);
     }
     await compareWatches(both, operations, random);
-    // Longer ranges are read in parts.
+    // Larger ranges are read in parts.
     for (let key = 0; key < LONG_KEYS; key += 1) await both.call('KV.Put', { key: Buffer.from(`long/${key}`) });
     for (let number = 0; number < LONG_RANGES; number += 1)
       await both.call('KV.Range', operations.longRange(LONG_KEYS));

@@ -9,7 +9,7 @@ import { Sandbox, type Started, until } from '../cli/flotilla.js';
 /** Built by `.ci/tool etcd`. */
 const ETCDCTL = process.env.ETCDCTL ?? 'etcdctl';
 
-/** Returns what the command prints about its version; `undefined` if there is no such command. */
+/** Returns the version output of the command, or `undefined` if it does not exist. */
 export function versionOf(command: string, ...args: readonly string[]): string | undefined {
   try {
     return execFileSync(command, args, { stdio: ['ignore', 'pipe', 'ignore'], env: environment() }).toString();
@@ -37,7 +37,7 @@ export async function etcdctl(
   return stdout.trim();
 }
 
-/** Starts an `etcdctl` that goes on. `output` returns what it has printed. */
+/** Starts a long-running `etcdctl`. `output` returns its output so far. */
 export function startEtcdctl(endpoints: readonly string[], ...args: readonly string[]) {
   const child = spawn(ETCDCTL, ['--endpoints', endpoints.join(','), ...args], { env: environment() });
   let printed = '';
@@ -51,7 +51,7 @@ export function startEtcdctl(endpoints: readonly string[], ...args: readonly str
   return { output: () => printed, end };
 }
 
-/** Three directors for clients of etcd. */
+/** Three directors that serve etcd clients. */
 export class EtcdUp {
   readonly sandbox = new Sandbox();
   endpoints: readonly string[] = [];
@@ -75,7 +75,7 @@ export class EtcdUp {
     return await etcdctl(endpoints, args, { input, cwd: this.sandbox.dir });
   }
 
-  /** The id of the director that leads. */
+  /** The id of the leader. */
   async leader(): Promise<string> {
     const client = new EtcdClient(this.endpoints[0] ?? '');
     try {
@@ -91,7 +91,7 @@ export class EtcdUp {
     }
   }
 
-  /** Kills the director that leads. Resolves when `up` has started it again. */
+  /** Kills the leader. Resolves when `up` has restarted it. */
   async killLeader(onKilled?: () => void): Promise<void> {
     const leader = await this.leader();
     const starts = (): number => this.up?.stdout.split(`ready role=director id=${leader} `).length ?? 0;

@@ -13,8 +13,9 @@ interface Response {
 }
 
 /**
- * Records what one watch receives, without what depends on timing: how events are grouped into responses, and how many progress
- * requests etcd ignores before the watch has caught up. The events of a revision are sorted by key, which is Flotilla's order.
+ * * Records what one watch receives, except for timing-dependent details: how events are grouped into responses, and
+ * how many progress requests etcd ignores before the watch has caught up. The events of a revision are sorted by key,
+ * which is Flotilla's order.
  */
 export class WatchTranscript {
   private readonly system: ComparedSystem;

@@ -45,7 +45,7 @@ describe('the chat example', () => {
     await storedBy((id) => id !== owner);
     await pidOf('w3');
 
-    // Each worker drains, and the next one only when its replacement runs.
+    // Each worker drains only after the replacement of the previous one is running.
     for (const [old, replacement] of [
       [owner === 'w1' ? 'w2' : 'w1', 'w4'],
       ['w3', 'w5'],

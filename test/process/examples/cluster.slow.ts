@@ -45,7 +45,7 @@ describe('the cluster example', () => {
     }
   });
 
-  it('loses no call of the load test when a worker is killed and started again', async () => {
+  it('loses no call of the load test when a worker is killed and restarted', async () => {
     const { startWorker, run } = await startCluster();
     const { worker, at } = await startWorker('w1');
     await startWorker('w2');
@@ -61,7 +61,7 @@ describe('the cluster example', () => {
     expect(load.output).not.to.match(/failed/);
   });
 
-  it('names a wrong flag, and what is allowed, with exit code 2', async () => {
+  it('reports an invalid flag and the valid choices, with exit code 2', async () => {
     const wrong = new Program('examples/cluster/worker', ['--lable', 'w1']);
     expect((await wrong.ended).code).to.equal(2);
     expect(wrong.stderr).to.match(/^.*'--lable'.*; allowed: --listen --director --label --certs\n$/);

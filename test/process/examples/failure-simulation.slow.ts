@@ -6,7 +6,7 @@ import { endPrograms, Program } from './program.js';
 describe('the failure simulation of the cluster example', () => {
   afterEach(endPrograms);
 
-  it('ends by itself with nothing lost, the stream having gone on at another worker after each failure', async () => {
+  it('completes without loss, with the stream resuming at another worker after each failure', async () => {
     const certs = temporaryDirectory();
     await initCertificates({ dir: certs });
     const simulation = new Program('examples/cluster/failure-simulation', ['--pause', '300', '--certs', certs]);

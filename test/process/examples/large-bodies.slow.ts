@@ -4,7 +4,7 @@ import { endPrograms, Program } from './program.js';
 describe('the large-bodies example', () => {
   afterEach(endPrograms);
 
-  it('keeps a body while one of its workers leaves, copies it again, and removes what nobody refers to', async () => {
+  it('keeps a body while one of its workers leaves, replicates it again, and removes unreferenced bodies', async () => {
     const program = new Program('examples/large-bodies/main', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.stdout.trimEnd().split('\n')).to.deep.equal([

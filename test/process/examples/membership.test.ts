@@ -4,7 +4,7 @@ import { endPrograms, Program } from './program.js';
 describe('the membership example', () => {
   afterEach(endPrograms);
 
-  it('hears of a worker that joins by another one, leaves, falls silent and comes back, and of no other change', async () => {
+  it('is notified when a worker joins through another, leaves, goes silent and returns, and of no other change', async () => {
     const program = new Program('examples/membership/main', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.stdout.trimEnd().split('\n')).to.deep.equal([

@@ -4,7 +4,7 @@ import { endPrograms, Program } from './program.js';
 describe('the metadata example', () => {
   afterEach(endPrograms);
 
-  it('stores, counts, watches, leases, locks and elects, and goes on when the leading director leaves', async () => {
+  it('stores, counts, watches, leases, locks and elects, and continues when the leader leaves', async () => {
     const program = new Program('examples/metadata/main', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.stdout.trimEnd().split('\n')).to.deep.equal([

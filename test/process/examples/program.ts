@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** The repository's top folder. */
+/** The repository root. */
 export const ROOT = findRoot(dirname(fileURLToPath(import.meta.url)));
 
 export interface Ended {
@@ -13,7 +13,7 @@ export interface Ended {
 
 /** A compiled program of the repository that a test runs. */
 export class Program {
-  /** Everything it has written so far, to both outputs and to each. */
+  /** Its output so far, combined and for each stream. */
   output = '';
   stdout = '';
   stderr = '';
@@ -49,7 +49,7 @@ export class Program {
     this.child.kill(signal);
   }
 
-  /** Resolves to the first match in what it writes; rejects with all of that when it ends without one. */
+  /** Resolves to the first match in its output. Rejects with the whole output if it exits without one. */
   async until(pattern: RegExp): Promise<RegExpExecArray> {
     for (;;) {
       const match = pattern.exec(this.output);
@@ -72,7 +72,7 @@ export class Program {
   }
 }
 
-/** For `afterEach`: whatever a failed test left running. */
+/** For `afterEach`: stops whatever a failed test left running. */
 export function endPrograms(): void {
   for (const program of running) program.kill('SIGKILL');
 }

@@ -4,7 +4,7 @@ import { endPrograms, Program } from './program.js';
 describe('the state-machine example', () => {
   afterEach(endPrograms);
 
-  it('sells nothing twice, at whichever director it is asked, and goes on without one of them', async () => {
+  it('sells nothing twice, whichever director is called, and continues without one of them', async () => {
     const program = new Program('examples/state-machine/main', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.stdout.trimEnd().split('\n')).to.deep.equal([
@@ -14,7 +14,7 @@ describe('the state-machine example', () => {
     ]);
   });
 
-  it('adds a group to a cluster that exists', async () => {
+  it('adds a group to an existing cluster', async () => {
     const program = new Program('examples/state-machine/added-group', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.stdout.trimEnd().split('\n')).to.deep.equal([

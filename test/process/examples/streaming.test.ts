@@ -4,7 +4,7 @@ import { endPrograms, Program } from './program.js';
 describe('the streaming example', () => {
   afterEach(endPrograms);
 
-  it('streams each way, holds a worker back, cancels, and goes on at another worker where it was', async () => {
+  it('streams in each direction, applies backpressure, cancels, and resumes at another worker', async () => {
     const program = new Program('examples/streaming/main', []);
     expect(await program.ended, program.output).to.deep.equal({ code: 0, signal: null });
     expect(program.output).to.include('client: read pages 1, 2, 3 and left the loop');
@@ -18,7 +18,7 @@ describe('the streaming example', () => {
       'DEADLINE',
       'CONNECTION_LOST',
     ]);
-    // Pages have 16 KiB: far fewer than a worker could make in that time were in flight.
+    // Pages are 16 KiB. Far fewer were in flight than a worker could have produced in that time.
     for (const [line, pages] of ends) expect(Number(pages), line).to.be.below(2_000);
   });
 });

@@ -122,7 +122,7 @@ class Reader {
   }
 }
 
-/** What the page says in prose, by a word of the step's heading. */
+/** The actions that the page describes in prose, keyed by a word of the step's heading. */
 const PROSE: Readonly<Record<string, (up: Started, reader: Reader) => Promise<void>>> = {
   async Kill(up) {
     const [, id] = await up.sees(/worker (w\d) .*SIGKILL/, 'stderr');

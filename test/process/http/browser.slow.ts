@@ -72,7 +72,7 @@ describe('the HTTP gateway in Chromium', () => {
     await until(() => site.calls[0]!.signal.aborted);
   });
 
-  it('lets the page of another origin call only when that is listed', async () => {
+  it('allows cross-origin calls only from listed origins', async () => {
     const closed = await site.gateway();
     const outcome = await run(`
       const reason = await web({ url: '${closed}' }).echo(1).catch((error) => error.reason);

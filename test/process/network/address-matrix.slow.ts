@@ -13,7 +13,9 @@ const LISTEN: readonly Form[] = ['any4', 'any6', 'loop4', 'loop6', 'ip4', 'ip6',
 const ADVERTISE: readonly (Form | undefined)[] = [undefined, 'loop4', 'ip4', 'ip6', 'name', 'hostname'];
 const LOCAL: readonly Form[] = ['loop4', 'loop6'];
 
-/** The forms of its host's address at which a socket receives. `name` has both families, and a socket on it takes IPv4. */
+/**
+ * The forms of its host's address at which a socket receives. `name` has both families, and a socket on it uses IPv4.
+ */
 const RECEIVES: Readonly<Record<Form, readonly Form[]>> = {
   any4: ['loop4', 'ip4', 'name', 'hostname'],
   any6: ['loop4', 'loop6', 'ip4', 'ip6', 'name', 'hostname'],
@@ -134,7 +136,7 @@ describe('addresses in network namespaces', () => {
     if (certs !== undefined) rmSync(certs, { recursive: true });
   });
 
-  describe('a director works or warns, whatever it advertises and is joined by,', () => {
+  describe('a director works or warns, for every advertised and join address,', () => {
     for (const listen of LISTEN) {
       it(`when it listens on ${listen}`, async () => {
         await Promise.all(
@@ -148,7 +150,7 @@ describe('addresses in network namespaces', () => {
     }
   });
 
-  describe('a worker is called from its own and another host, or warns, whatever it advertises and joins by,', () => {
+  describe('a worker is reachable from its own and another host, or warns, for every advertised and join address,', () => {
     const port = newPort();
     let director: HostedNode;
     let clients: HostedNode[];
@@ -213,7 +215,7 @@ describe('addresses in network namespaces', () => {
     await client.do('call', (await startWorker(hosts[1], { join })).cell);
   });
 
-  it('names a missing name and a wrong family, and connects when the name appears', async () => {
+  it('reports an unresolvable name and a wrong address family, and connects when the name resolves', async () => {
     const port = newPort();
     await startDirector(`[fd88::1]:${port}`);
     const failure = async (directors: string) => {

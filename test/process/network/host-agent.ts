@@ -1,4 +1,4 @@
-/** Runs on each host of the address matrix. It starts and uses nodes as its parent asks, and reports what they warn of. */
+/** Runs on each host of the address matrix. It starts and uses nodes as its parent asks, and reports their warnings. */
 import {
   ClusterClient,
   type ClusterClientOptions,

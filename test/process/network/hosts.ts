@@ -62,7 +62,7 @@ export class Host {
 type Arguments<Name extends keyof Commands> = Parameters<Commands[Name]> extends [string, ...infer Rest] ? Rest : never;
 
 export class HostedNode {
-  /** The warnings that name an option for addresses. */
+  /** The warnings that name an address option. */
   readonly warnings: string[] = [];
   private isClient = false;
   private readonly firstWarning = deferred<void>();

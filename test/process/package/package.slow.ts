@@ -131,7 +131,7 @@ describe('the npm package', () => {
     }
   });
 
-  it('keeps the library out of the small heap of the watchdog thread, also in its CommonJS copy', () => {
+  it('keeps the library out of the limited heap of the watchdog thread, also in its CommonJS copy', () => {
     for (const file of ['lib/watchdog-thread.js', 'lib/watchdog-thread.cjs']) {
       const code = `${installed.packageFiles().get(file)}`;
       const imported = [...code.matchAll(/\b(?:from|import|require)[\s(]*["']([^"']+)["']/g)].map(([, name]) => name);
@@ -171,7 +171,7 @@ describe('the npm package', () => {
     expect(await installed.node('gateway.mjs')).to.equal('bigint\n');
   });
 
-  it("leaves the application's msgpackr as it is", async () => {
+  it("leaves the application's msgpackr unchanged", async () => {
     installed.write(
       'msgpackr.mjs',
       `import { Packr, unpack } from 'msgpackr';
@@ -239,11 +239,11 @@ describe('the npm package', () => {
     expect(await installed.node('dashboard.mjs')).to.equal('200\n200\n200\n200\n');
   });
 
-  it('has its command', async () => {
+  it('includes its CLI', async () => {
     expect(await installed.run(...NPX, '--version')).to.match(/^\d+\.\d+\.\d+\+\w+\n$/);
   });
 
-  it('has types for modules and CommonJS, which also a strict compiler accepts', async () => {
+  it('has types for modules and CommonJS, which compile in strict mode', async () => {
     const use = `
       const S = defineService('s', { hi: unary<{ name: string }, string>() });
       export const s = implement(S, { hi: async ({ name }, { client }) => {
@@ -298,7 +298,7 @@ describe('the npm package', () => {
     });
   }
 
-  it('has traces, which say what to install where OpenTelemetry is missing', async () => {
+  it('has tracing, which reports what to install if OpenTelemetry is missing', async () => {
     const project = new Project();
     await project.run('npm', 'install', sources.tarball);
     project.write('traces.mjs', "import { tracing } from 'flotilla-rpc/tracing';console.log(typeof tracing());");
@@ -311,7 +311,7 @@ describe('the npm package', () => {
     }
   });
 
-  it('can be bundled with esbuild, and says what to do for QUIC when its addon is missing', async () => {
+  it('can be bundled with esbuild, and reports what to do for QUIC when its addon is missing', async () => {
     installed.write('required.cjs', "module.exports = require('flotilla-rpc').RpcError;");
     installed.write('app.mjs', `import required from './required.cjs';${MODULE}console.log(required === RpcError);`);
     const bundle = (outfile: string, external: string[]) =>

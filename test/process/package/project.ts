@@ -82,7 +82,7 @@ export class Project {
 
 const ANY_PORT = '127.0.0.1:0';
 
-/** The environment without what `npm run` adds for the checkout: its settings, and its programs on the path. */
+/** The environment without the settings and PATH entries that `npm run` adds for the checkout. */
 const USER_ENV: NodeJS.ProcessEnv = {
   ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('npm_'))),
   PATH: process.env.PATH?.split(delimiter)

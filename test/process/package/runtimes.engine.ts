@@ -32,7 +32,7 @@ describe('the package with the addon', () => {
     });
   }
 
-  it("runs the README's program in the thread pool of vitest, in several threads at once", async () => {
+  it("runs the README's program in the thread pool of vitest, in several threads concurrently", async () => {
     const project = await projectWith(ADDON_ONLY);
     const test = `import { isMainThread } from 'node:worker_threads';
       test('counts', async () => {

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { ROOT } from '../examples/program.js';
 import { Project } from './project.js';
 
-/** What users install from. Both have the code of the working tree, committed or not. */
+/** The sources that users install from. Both contain the working tree, committed or not. */
 export interface Sources {
   readonly tarball: string;
   readonly gitUrl: string;

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { Prng } from '../../../src/base/index.js';
 import { CrashCluster } from './crash-cluster.js';
 
-/** Each round adds one more group, so that there is one more beginning to be killed in. */
+/** Each round adds a group, which gives another bootstrap during which to kill directors. */
 async function addGroupsUnderKills(cluster: CrashCluster, random: Prng, rounds: number): Promise<void> {
   const groups: number[] = [];
   for (let round = 1; round <= rounds; round += 1) {
@@ -11,7 +11,7 @@ async function addGroupsUnderKills(cluster: CrashCluster, random: Prng, rounds: 
     for (const id of cluster.ids) {
       await starting;
       await cluster.kill(id);
-      starting = cluster.startDirector(id, groups).catch(() => undefined); // it may be killed before it serves
+      starting = cluster.startDirector(id, groups).catch(() => undefined); // it may be killed before it is ready
     }
     await untilBeginning(cluster, round, round % 2 === 0 ? ['member'] : ['stores', 'member']);
     const killed = cluster.ids.filter(() => random.float() < 0.7);
@@ -34,7 +34,7 @@ async function untilBeginning(cluster: CrashCluster, group: number, states: read
 }
 
 describe('groups that are added to three directors', () => {
-  it('begin once, whichever directors are killed in the middle of it, and keep what they acknowledged', async function () {
+  it('bootstrap once, whichever directors are killed meanwhile, and keep their acknowledged writes', async function () {
     this.timeout(240_000);
     const seed = 'added';
     const cluster = await CrashCluster.start(3);

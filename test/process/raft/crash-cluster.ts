@@ -7,7 +7,7 @@ import { DevelopmentCa, type DirectorOptions } from '../../../src/index.js';
 import { temporaryDirectory } from '../../support/certs.js';
 import type { Question } from './director-process.js';
 
-/** Directors in processes of their own, on real files, that can be killed and started again. */
+/** Directors in separate processes, on real files, that can be killed and restarted. */
 export class CrashCluster {
   readonly ids: readonly string[];
   private readonly options: ReadonlyMap<string, DirectorOptions>;
@@ -36,7 +36,7 @@ export class CrashCluster {
     return cluster;
   }
 
-  /** Resolves when it serves; waits for the others when it has to. `groups` are ids of groups of the user's own. */
+  /** Resolves when it is ready, waiting for the others if necessary. `groups` are the ids of user groups. */
   async startDirector(id: string, groups: readonly number[] = []): Promise<void> {
     const fromBuild = import.meta.url.endsWith('.js');
     const file = new URL(fromBuild ? './director-process.js' : './director-process.ts', import.meta.url);
@@ -58,17 +58,17 @@ export class CrashCluster {
     await gone;
   }
 
-  /** Has `text` committed in a group of the user's own, at `id`, when it runs there; what went wrong, or `undefined`. */
+  /** Commits `text` to a user group through `id`, once the group runs there. Returns the error, or `undefined`. */
   async propose(id: string, group: number, text: string): Promise<string | undefined> {
     return (await this.ask(id, { type: 'propose', group, text })) as string | undefined;
   }
 
-  /** What such a group holds, linearizable. */
+  /** The state of a user group, read linearizably. */
   async items(id: string, group: number): Promise<readonly string[]> {
     return (await this.ask(id, { type: 'items', group })) as readonly string[];
   }
 
-  /** How far a director is with a group: its files say so, also while it is dead. */
+  /** A director's progress with a group, read from its files, so this also works while it is down. */
   beginningOf(id: string, group: number): 'nothing' | 'stores' | 'member' {
     const dataDir = this.options.get(id)?.dataDir ?? '';
     const record = JSON.parse(readFileSync(join(dataDir, 'node.json'), 'utf8'));
@@ -90,5 +90,5 @@ export class CrashCluster {
   }
 }
 
-/** Snapshots and compaction take part, too. */
+/** Snapshots and compaction are exercised too. */
 const RAFT = { electionTimeoutMs: 300, heartbeatIntervalMs: 60, snapshot: { logEntries: 300, keepEntries: 50 } };

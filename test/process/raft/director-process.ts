@@ -1,6 +1,6 @@
 /**
- * One director with real files, for tests that kill it. Its arguments are its options and the ids of its groups, both as
- * JSON; it answers one question at a time.
+ * * One director with real files, for tests that kill it. Its arguments are its options and the ids of its groups, both
+ * as JSON; it answers one request at a time.
  */
 import { Director, type DirectorOptions, type RpcError } from '../../../src/index.js';
 import { ListMachine } from '../../support/list-machine.js';
@@ -36,6 +36,6 @@ process.on('message', (question: Question) => {
     (error: RpcError) => process.send?.({ said: `${error.reason}: ${error.message}` }),
   );
 });
-// The parent's end is the end of its directors.
+// The directors exit when their parent does.
 process.on('disconnect', () => process.exit(0));
 process.send?.('ready');

@@ -1,6 +1,6 @@
 /**
- * Steady, moderate load on a cluster, from clients that use everything: keys, watches, locks, calls and streams. Its
- * arguments are the directory of the certificates and the addresses of the directors. It ends with its parent.
+ * * Steady, moderate load on a cluster, from clients that use everything: keys, watches, locks, calls and streams. Its
+ * arguments are the directory of the certificates and the addresses of the directors. It exits with its parent.
  */
 import {
   ClusterClient,
@@ -26,7 +26,7 @@ const clients = await Promise.all([1, 2].map(() => ClusterClient.connect(options
 let [done, failed] = [0, 0];
 let lastError: string | undefined;
 
-/** Repeats something at a steady rate, however long each time takes. */
+/** Runs an action at a fixed rate, however long each run takes. */
 function every(intervalMs: number, act: (number: number) => Promise<unknown>): void {
   let number = 0;
   setInterval(() => {

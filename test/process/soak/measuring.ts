@@ -1,6 +1,6 @@
 /**
- * Loaded into a process before its program (`node --import`), to measure it from inside without changing it. Every some
- * seconds it appends a `Sample` as a line of JSON to a file. `SOAK_MEASURES` has a `MeasuringPlan`.
+ * Preloaded into a process (`node --import`) to measure it from inside without changing its program. Every few seconds
+ * it appends a `Sample` to a file as a JSON line. `SOAK_MEASURES` contains a `MeasuringPlan`.
  */
 import { createHook } from 'node:async_hooks';
 import { appendFileSync, existsSync, readdirSync, statSync } from 'node:fs';
@@ -64,8 +64,9 @@ const { file, intervalMs, dataDir } = JSON.parse(process.env.SOAK_MEASURES ?? ''
 if (isMainThread) measureLater();
 
 /**
- * Measures at random moments. A steady rhythm would drift slowly through that of the load: first no sample would see the
- * client that comes and goes every five seconds, and later each one would, as if files and timers had grown in number.
+ * Samples at random times. A fixed interval would drift slowly against the period of the load: at first no sample would
+ * see the client that reconnects every five seconds, and later every sample would, which looks like a leak of files and
+ * timers.
  */
 function measureLater(): void {
   const measureNow = (): void => {

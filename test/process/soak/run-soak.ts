@@ -13,13 +13,13 @@ export interface SoakOptions {
   readonly minutes: number;
   /** Time between two samples of each process. */
   readonly intervalMs: number;
-  /** Gets the state of the run now and then. */
+  /** Called periodically with the state of the run. */
   readonly onProgress: (line: string) => void;
 }
 
 export type Measure = Exclude<keyof Sample, 'atMs'>;
 
-/** One measure of one process over the whole run. */
+/** One metric of one process over the whole run. */
 export interface Series {
   readonly process: string;
   readonly measure: Measure;
@@ -37,8 +37,8 @@ export interface SoakReport extends LoadCounts {
 }
 
 /**
- * Runs `flotilla director` and `flotilla worker` as processes under a steady load, and measures them and the process of the
- * clients. After the first third of the run, nothing may grow any more.
+ * * Runs `flotilla director` and `flotilla worker` as processes under a steady load, and measures them and the client
+ * process. After the first third of the run, nothing may grow any more.
  */
 export async function runSoak({ minutes, intervalMs, onProgress }: SoakOptions): Promise<SoakReport> {
   const sandbox = new Sandbox();

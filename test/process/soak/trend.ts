@@ -1,4 +1,4 @@
-/** The straight line that fits a series of values best (least squares), over the time of the series. */
+/** The least-squares line through a time series. */
 export interface Trend {
   readonly mean: number;
   /** By how much the line rises from the first value to the last; negative when it falls. */
@@ -45,7 +45,7 @@ export function medians(points: readonly Point[], parts = 12): Point[] {
 }
 
 /**
- * The most that a measure has ever had until each time. The kernel takes memory from idle processes and gives it back, which looks
+ * The running maximum of a metric. The kernel reclaims memory from idle processes and later returns it, which looks
  * like growth at the end of the dip.
  */
 export function peaks(points: readonly Point[]): Point[] {
@@ -57,8 +57,8 @@ export function peaks(points: readonly Point[]): Point[] {
 }
 
 /**
- * Whether the line rises by no more than 5 % of the mean, or by no more than one `unit`, beyond what noise explains. Noise explains as
- * much again at most.
+ * * Whether the line rises by no more than 5 % of the mean, or by no more than one `unit`, beyond what noise explains.
+ * The allowance for noise is capped at the same amount.
  */
 export function isFlat({ mean, rise, error }: Trend, unit = 1): boolean {
   const riseMax = Math.max(mean * RISE_MAX, unit);

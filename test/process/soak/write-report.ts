@@ -2,7 +2,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { MEASURES, type SoakReport } from './run-soak.js';
 
-/** Writes an HTML page with one chart for each measure, which has a line for each process. It needs no other file. */
+/**
+ * Writes an HTML page with one chart for each metric, which has a line for each process. The page is self-contained.
+ */
 export function writeReport(path: string, { minutes, done, failed, series, log }: SoakReport): void {
   const charts = MEASURES.map((measure) => {
     const lines = series.filter((one) => one.measure === measure);

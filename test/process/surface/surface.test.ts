@@ -17,7 +17,7 @@ const EDITS: readonly (readonly [file: string, from: string, to: string])[] = [
   ['.js', 'keepCount', 'keptCount'],
 ];
 
-describe('the check of the public surface, on a build that has lost parts', () => {
+describe('the public API check, on a build with missing parts', () => {
   let run: { readonly status: number | null; readonly stderr: string };
   before(function () {
     this.timeout(600_000);

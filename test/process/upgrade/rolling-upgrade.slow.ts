@@ -34,7 +34,7 @@ for (const [release, commit] of Object.entries(RELEASES)) {
       const served: string[][] = [];
       for (const ids of scraped) served.push(await site.metricNames(ids));
 
-      // There is no way back from a higher feature level, which the cluster takes when its last director knows it.
+      // A higher feature level cannot be rolled back, and the cluster adopts it once its last director supports it.
       const onTrial = LEVELS[release] === COMMAND_LEVEL ? DIRECTORS : DIRECTORS.slice(1);
       for (const id of [...onTrial, ...WORKERS]) await site.replace(id, CURRENT);
       for (const id of onTrial) expect(await site.clientMayBackUp(id), id).to.equal(release === '0.1.0');
@@ -102,7 +102,7 @@ class Site {
     return await this.directors.output(args);
   }
 
-  /** Whether this director gives a backup to `client.crt`. The command line would choose the leader. */
+  /** Whether this director serves a backup to `client.crt`. The CLI would choose the leader. */
   async clientMayBackUp(id: string): Promise<boolean> {
     const admin = (await this.directors.client()).admin(this.directors.address(id));
     try {

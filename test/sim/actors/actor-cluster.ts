@@ -20,7 +20,7 @@ export class ActorCluster extends SimulatedCluster {
     await this.run(grantToWorkers(this.operator.admin, neededRights(services)));
   }
 
-  /** Ends a process as SIGKILL does. */
+  /** Kills a process as SIGKILL does. */
   crash(node: object): void {
     this.process(node).kill();
     this.kill(node);
@@ -34,7 +34,7 @@ export class ActorCluster extends SimulatedCluster {
     await this.run(this.sleep(ms), ms + 1);
   }
 
-  /** Loses the packets between a node and others. Returns a function that ends this. */
+  /** Drops the packets between a node and others. Returns a function that stops this. */
   isolate(node: object, others: readonly object[]): () => void {
     const { address } = this.endpoint(node);
     const peers = others.filter((other) => other !== node).map((other) => this.endpoint(other).address);

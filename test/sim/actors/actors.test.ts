@@ -71,7 +71,7 @@ describe('actors', () => {
     return workers.find((worker, index) => worker.stats().server.dataCallsStarted > before[index]!)!;
   };
 
-  it('run the calls of one key one at a time, whichever way they are made', async () => {
+  it('run the calls of one key one at a time, however they are made', async () => {
     await start(3);
     const byName = () => cluster.operator.callWorker('cell.add', { key: 'a', input: 1 });
     const sums = await run(Promise.all(Array.from({ length: 20 }, (_, index) => (index % 2 ? at().add(1) : byName()))));
@@ -108,7 +108,7 @@ describe('actors', () => {
     expect(cluster.clock.nowMs() - startMs).to.be.below(6_000);
   });
 
-  it('stop answering without a lease, and callers learn what they waited for', async () => {
+  it('stop answering without a lease, and callers are told what they were waiting for', async () => {
     await start(1, { leaseMs: 1_000 });
     await run(at().add(1));
     const heal = cluster.isolate(workers[0]!, cluster.nodes);
@@ -158,7 +158,7 @@ describe('actors', () => {
     expect(await run(at().relay({ keys: ['b', 'c'], waitMs: 0 }))).to.equal('c');
   });
 
-  it('do not take a call that is made after its handler has ended for a cycle', async () => {
+  it('do not mistake a call made after its handler has ended for a cycle', async () => {
     await start(1);
     for (const output of [1, Promise.resolve(1)]) {
       let later: CallContext | undefined;
@@ -241,7 +241,7 @@ describe('actors', () => {
     expect(tokens[1]).to.be.above(tokens[0]!);
   });
 
-  it('bound their mailbox, their number and the time of a handler', async () => {
+  it('bound their mailbox, their number and handler duration', async () => {
     await start(1, { mailboxMax: 2, actorsMax: 1, handlerTimeoutMs: 10_000 });
     await run(at().get());
     script = () => new Promise(() => undefined);

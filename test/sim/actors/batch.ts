@@ -1,4 +1,4 @@
-/** A process of `runSeeds`: it simulates actors for each seed that it gets. */
+/** A child process of `runSeeds` that simulates actors for each seed that it receives. */
 import type { SeedResult } from '../seeds.js';
 import { simulateActors } from './simulate.js';
 

@@ -5,7 +5,7 @@ import { type Tail, tailOf } from './journal.js';
 export type JournalOperation = Operation<number, Tail>;
 
 /**
- * Checks the calls to one key, and the ids that it has in the end. Those tell whether and where the appends with an unknown outcome
+ * Checks the calls to one key against its final ids. These show whether and where the appends with an unknown outcome
  * took effect, which keeps the search short.
  */
 export function checkHistory(key: string, operations: readonly JournalOperation[], final: readonly number[]): void {

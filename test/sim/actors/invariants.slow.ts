@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { MUTANTS } from './mutants.js';
 import { simulateActors } from './simulate.js';
 
-describe('the simulation notices actors that', () => {
+describe('the simulation detects actors that', () => {
   for (const { name, seeds, install } of MUTANTS) {
     it(name, async () => {
       const restore = install();
@@ -16,7 +16,7 @@ describe('the simulation notices actors that', () => {
       }
       restore();
       expect(String(failed?.error)).to.match(/is not linearizable|a stream of/);
-      await simulateActors(failed!.seed); // Without the mistake, the same seed has to pass.
+      await simulateActors(failed!.seed); // Without the mutation, the same seed has to pass.
     }).timeout(0);
   }
 });

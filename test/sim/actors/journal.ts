@@ -28,7 +28,7 @@ export function tailOf(ids: readonly number[]): Tail {
   return { length: ids.length, last: ids.at(-1) ?? 0 };
 }
 
-/** @param process that of the worker */
+/** @param process the worker's process */
 export function journals(process: () => SimulatedProcess, store?: ActorStore): Implementation {
   return implementActor(Journal, {
     state: (): readonly number[] => [],

@@ -3,7 +3,7 @@ import { Metadata, MetadataLease } from '../../../src/metadata/index.js';
 import type { Mutant } from '../whole/mutants.js';
 import { Database } from './journal.js';
 
-/** `seeds` are those in which the mistake can show, in the order in which they are tried. */
+/** `seeds` are those that can expose the mutation, in the order in which they are tried. */
 export const MUTANTS: readonly (Mutant & { readonly seeds: readonly number[] })[] = [
   {
     name: 'save to the metadata without fencing',

@@ -7,10 +7,11 @@ import { checkHistory, type JournalOperation } from './history.js';
 import { Database, Journal, journals, LEASE_MS } from './journal.js';
 
 /**
- * Simulates actors for one seed, and throws when a promise is broken. The seed also chooses the store and one of:
+ * * Simulates actors for one seed, and throws when a guarantee is violated. The seed also chooses the store and one of:
  *
  * - `deploys`: workers only join and drain, and no call may fail.
- * - `faults`: kills, pauses and partitions of workers and directors, with clocks that differ by up to 4 %. Every key is linearizable.
+ * - `faults`: kills, pauses and partitions of workers and directors, with clocks that differ by up to 4 %. Every key is
+ * linearizable.
  * - `clocks`: as `faults`, and workers' clocks almost stop. Reads may be stale, so only the changes are linearizable.
  */
 export async function simulateActors(seed: number): Promise<Readonly<Record<string, number>>> {

@@ -1,7 +1,7 @@
 import type { ClusterClient } from '../../../src/client/index.js';
 import { SimulatedCluster } from './simulated-cluster.js';
 
-/** Counts the watches that were told the latest value of `round`. */
+/** Counts the watches that have received the latest value of `round`. */
 class Audience {
   private readonly told: number[] = [];
 
@@ -11,7 +11,7 @@ class Audience {
     }
   }
 
-  /** Whether all watches have been told this value. */
+  /** Whether all watches have received this value. */
   knows(round: number): boolean {
     return this.told.every((latest) => latest === round);
   }

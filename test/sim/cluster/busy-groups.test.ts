@@ -6,7 +6,7 @@ import { SimulatedCluster } from './simulated-cluster.js';
 const IDS = Array.from({ length: 20 }, (_, at) => at + 1);
 const COMMANDS = ['a', 'b', 'c', 'd', 'e', 'f'];
 
-/** Turns take no virtual time by themselves, so other simulations never come to the end of a slice. */
+/** Event-loop iterations take no virtual time, so other simulations never reach the end of a time slice. */
 describe('groups whose state machines take a millisecond for each entry, in virtual time', () => {
   for (const seed of ['one', 'two', 'three']) {
     it(`run in slices, and apply every command once, also when a director is killed (seed ${seed})`, async () => {
@@ -17,7 +17,7 @@ describe('groups whose state machines take a millisecond for each entry, in virt
         machines.push(groups.map(({ machine }) => machine));
         return groups;
       });
-      /** The machines that have run since the event loop last did something else. */
+      /** The state machines that have run since the event loop last did something else. */
       const ran = new Set<ListMachine>();
       let ranMax = 0;
       for (const machine of machines.flat()) {

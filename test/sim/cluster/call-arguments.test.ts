@@ -180,7 +180,7 @@ describe('the arguments of a call', () => {
   });
 
   describe('as options', () => {
-    it('are understood as text', async () => {
+    it('are accepted as strings', async () => {
       const leftMs = (timeoutMs: unknown) => cluster.run(service.left(null, { timeoutMs } as never));
       expect(await leftMs('5s')).to.be.within(4_900, 5_000);
       expect(await leftMs('5000')).to.be.within(4_900, 5_000);

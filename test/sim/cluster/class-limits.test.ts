@@ -6,8 +6,8 @@ import { ids, SimulatedCluster } from './simulated-cluster.js';
 const Probe = defineService('probe', { echo: unary<number, number>({ idempotent: true }) });
 const ONE = { concurrentCallsMax: 1 };
 
-describe('limits of users’ calls', () => {
-  it('keep nobody out: with one call per class, three directors found a cluster, workers register and fifty clients connect', async () => {
+describe('limits on user calls', () => {
+  it('lock nobody out: with one call per class, three directors bootstrap, workers register and fifty clients connect', async () => {
     const options: Options = { rpc: ONE, network: { control: ONE, data: ONE, bulk: ONE } };
     const cluster = new SimulatedCluster('one call', options);
     const directors = await cluster.directors(3);
@@ -20,7 +20,7 @@ describe('limits of users’ calls', () => {
     await cluster.until(() => clients.every((client) => ids(client.workers()).length === 4));
     const [first] = clients;
     expect(await cluster.run(first?.service(Probe).echo(7) ?? Promise.reject())).to.equal(7);
-    // Long enough for the leases of the workers to end if they were not renewed.
+    // Long enough for the leases of the workers to expire if they were not renewed.
     await cluster.clock.advance(7_000);
     for (const director of directors) expect(ids(director.workers())).to.deep.equal(['w1', 'w2', 'w3', 'w4']);
   });

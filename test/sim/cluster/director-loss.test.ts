@@ -13,7 +13,7 @@ function leaderOf(directors: readonly Director[]): Director {
   return leader;
 }
 
-/** What a registry's reader is told, from now on. */
+/** Records the events that a registry's reader receives from now on. */
 function readChanges(registry: WorkerRegistry): string[] {
   const changes: string[] = [];
   void (async () => {
@@ -22,7 +22,7 @@ function readChanges(registry: WorkerRegistry): string[] {
   return changes;
 }
 
-/** Three directors, three workers and a registry; all are told of `d1` only. */
+/** Three directors, three workers and a registry; all are configured with `d1` only. */
 async function started(seed: string) {
   const cluster = new SimulatedCluster(seed, { lease: { ttlMs: 3_000 } });
   const directors = await cluster.directors(3);
@@ -30,13 +30,13 @@ async function started(seed: string) {
   const registry = cluster.registry();
   await cluster.until(() => registry.workerCount() === 3);
   const changes = readChanges(registry);
-  // Renewals and heartbeats have told the others' addresses.
+  // Renewals and heartbeats have delivered the addresses of the others.
   await cluster.clock.advance(3_000);
   return { cluster, directors, workers, registry, changes };
 }
 
 describe('three directors, in virtual time', () => {
-  it('are one to workers and clients that were told of one: its loss is no news', async () => {
+  it('act as one for workers and clients configured with only one, whose loss goes unnoticed', async () => {
     for (const [index, which] of (['the first', 'the leading'] as const).entries()) {
       const { cluster, directors, workers, registry, changes } = await started(`loss ${index}`);
       const lost = which === 'the first' ? (directors[0] as Director) : leaderOf(directors);
@@ -58,7 +58,7 @@ describe('three directors, in virtual time', () => {
     }
   });
 
-  it('send away whoever is at one that the others cannot reach', async () => {
+  it('redirect the nodes connected to a director that the others cannot reach', async () => {
     const { cluster, directors, workers, registry, changes } = await started('cut off');
     const [first, ...others] = directors as [Director, Director, Director];
     for (const other of others) cluster.network.cut(first.address, other.address);
@@ -74,7 +74,7 @@ describe('three directors, in virtual time', () => {
     await cluster.until(() => first.workers().length === 4);
   });
 
-  it('tell a client that is new what they know when a majority is lost, and forget no worker meanwhile', async () => {
+  it('serve their last known registry to a new client when the majority is lost, and drop no worker meanwhile', async () => {
     const { cluster, directors, workers, registry } = await started('majority');
     const [first, ...others] = directors as [Director, Director, Director];
     for (const other of others) cluster.network.cut(first.address, other.address);
@@ -146,7 +146,7 @@ describe('three directors, in virtual time', () => {
       }),
       {
         numRuns: 15,
-        // A client whose watch begins again after a compaction once heard that workers had changed that had not.
+        // A client whose watch restarts after a compaction must not be notified of workers that have not changed.
         examples: [
           [
             [

@@ -20,7 +20,7 @@ async function started(seed: string) {
   return { cluster, directors, workers, client, lock, changes };
 }
 
-/** Writes until a write is refused. Returns how many keys there are, and the refusal. */
+/** Writes until a write is rejected. Returns the number of keys and the error. */
 async function fill(cluster: SimulatedCluster, client: ClusterClient, max: number) {
   for (let count = 0; count < max; count += 1) {
     const refusal = await refusalOf(cluster, client.metadata.put(`bulk/${count}`, 'x'.repeat(2_000)));
@@ -42,7 +42,7 @@ function leaderOf(directors: readonly Director[]): Director | undefined {
 }
 
 describe('full disks, in virtual time', () => {
-  it('one at the leader is no news to workers and clients: another director leads', async () => {
+  it('at the leader do not affect workers and clients, because another director takes over', async () => {
     const { cluster, directors, workers, client, lock, changes } = await started('leader');
     const full = leaderOf(directors) as Director;
     cluster.diskOf(full).capacityBytes = 0;
@@ -57,7 +57,7 @@ describe('full disks, in virtual time', () => {
     expect(lock.isHeld).to.equal(true);
   });
 
-  it('at all directors refuse writes only: leases, locks and workers stay, and clients can delete', async () => {
+  it('at all directors reject only writes: leases, locks and workers stay, and clients can delete', async () => {
     const { cluster, directors, workers, client, lock, changes } = await started('all');
     for (const director of directors) cluster.diskOf(director).capacityBytes = 0;
     const { refusal } = await fill(cluster, client, 200);
@@ -78,7 +78,7 @@ describe('full disks, in virtual time', () => {
     expect(lock.isHeld).to.equal(true);
   });
 
-  it('that have used up their reserve refuse renewals, for which nobody loses a lease', async () => {
+  it('that have exhausted their reserve reject renewals, but nobody loses a lease as a result', async () => {
     const { cluster, directors, workers, client, changes } = await started('reserve');
     for (const director of directors) cluster.diskOf(director).capacityBytes = 0;
     expect((await fill(cluster, client, 200)).refusal).to.equal('DISK_FULL');

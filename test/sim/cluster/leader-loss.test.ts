@@ -17,7 +17,7 @@ async function leaderless(seed: string) {
   return { cluster, client, left, nextLeader };
 }
 
-/** How long the longest of the calls takes. */
+/** The duration of the slowest call. */
 async function longestMs(cluster: SimulatedCluster, calls: readonly Promise<unknown>[]): Promise<number> {
   const startMs = cluster.clock.nowMs();
   await cluster.run(Promise.all(calls));
@@ -40,7 +40,7 @@ describe('the loss of a leader, in virtual time', () => {
     }
   });
 
-  it('fails a write that must not be sent twice as soon as there is another leader, and says that it may count', async () => {
+  it('fails a non-idempotent write as soon as there is a new leader, and reports that it may have been applied', async () => {
     const { cluster, left, nextLeader } = await leaderless('once');
     const errors: unknown[] = [];
     for (const { metadata } of left)

@@ -52,7 +52,7 @@ const values = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 })).value;
 
-/** What cannot be sent, as source text, so that it can be made in either realm. */
+/** Values that cannot be sent, as source text, so that they can be created in either realm. */
 const UNSENDABLE = [
   ['() => 1', 'a function'],
   ['Symbol()', 'a symbol'],

@@ -27,7 +27,7 @@ const Probe = defineService('probe', { echo: unary<string, string>({ idempotent:
 const NO_TLS = { ca: '', cert: '', key: '' };
 const DIRECTOR = '127.0.0.1:7401';
 
-/** A cluster of one node of each role, made as in production, that notes which options its nodes read. */
+/** A cluster with one node of each role, built as in production, that records which options its nodes read. */
 class ObservedCluster {
   readonly reads = { director: new Set<string>(), worker: new Set<string>(), client: new Set<string>() };
   private readonly clock = new SimulatedClock();
@@ -44,7 +44,7 @@ class ObservedCluster {
       operators: ['client-1'],
     });
     const ofDirector = recordReads(forDirector.settings, reads.director);
-    // `Director.start` gives it to the log on the disk.
+    // `Director.start` passes it to the on-disk log.
     expect(ofDirector.raft.persistence.segmentBytes).to.be.above(0);
     expect(ofDirector.raft.persistence.journal).to.equal(false);
     // Only the etcd gateway reads them, which needs a real socket; see test/integration/etcd/settings.test.ts.
@@ -70,7 +70,7 @@ class ObservedCluster {
     const client = ClusterClient.assemble(assembleClient({ ...open, interceptors: [], warmMax: 1, slowStartMs: 0 }));
     await this.run(client.begin(10_000));
     await this.run(client.metadata.put('a', 'b'));
-    // More than one entry holds, so that the rest waits for a threshold.
+    // More than fits in one entry, so that the rest waits for a threshold.
     const many = Array.from({ length: 1_000 }, (_, at) => client.metadata.put(`${at}`, 'b'));
     await this.run(Promise.all(many));
     await this.run(client.metadata.get('a'));
@@ -80,7 +80,7 @@ class ObservedCluster {
 
     const clients = [client, await this.run(worker.client()), await this.run(parts.client.ready())];
     for (const each of clients) await this.run(each.service(Probe).echo('x'));
-    // The nodes are gone, so everybody tries again.
+    // The nodes are gone, so all peers retry.
     (atWorker.endpoint as MemoryEndpoint).vanish();
     const calls = clients.map((each) =>
       each
@@ -121,7 +121,7 @@ class ObservedCluster {
 }
 
 describe('the options page', () => {
-  // These two have become the values of other options when the nodes read them; the test of all effects has them.
+  // These two are resolved into other options before the nodes read them. The test of all option effects covers them.
   const RESOLVED = new Set(['compression.aboveBytes', 'gossip.profile']);
 
   it('names exactly the nodes that read each option', async () => {
@@ -129,7 +129,7 @@ describe('the options page', () => {
     await cluster.use();
     for (const [role, reads] of Object.entries(cluster.reads)) {
       const promised = OPTION_DOCS.filter(({ key, readers }) => {
-        // Sockets get all their options as one object. A test with real sockets says which they read.
+        // Sockets receive all their options as one object. A test with real sockets checks which ones they read.
         return !RESOLVED.has(key) && (readers.includes(role as OptionRole) || key.startsWith('transport.'));
       });
       // The deprecated `factor` of a backoff exists only in the options of an `RpcChannel`.
@@ -150,7 +150,7 @@ describe('the options page', () => {
       directors: DIRECTOR,
       gossip: {},
     };
-    // A file for the whole cluster has them all, so they are no error when the program runs.
+    // A config file for the whole cluster contains all groups, so they are not an error at run time.
     expect(checkWorker(worker).settings).to.not.have.property('raft');
     expect(checkClient(client).settings).to.not.have.property('gossip');
   });

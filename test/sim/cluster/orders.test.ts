@@ -31,9 +31,9 @@ const ORDERS: Readonly<Record<string, (admin: ClusterAdmin, other: string, lost:
   access: (admin) => admin.setAccess('client:web', ['read:*']),
 };
 
-describe('orders of an operator, in virtual time', () => {
+describe('admin requests, in virtual time', () => {
   for (const [name, order] of Object.entries(ORDERS)) {
-    it(`are carried out by another director when the one that was asked is lost: ${name}`, async () => {
+    it(`are executed by another director when the receiving one is lost: ${name}`, async () => {
       for (const which of ['asked', 'leading'] as const) {
         const { cluster, directors, operator, asked } = await started(`${name} ${which}`);
         const lost = which === 'asked' ? asked : (directors.find(isLeading) as Director);
@@ -44,7 +44,7 @@ describe('orders of an operator, in virtual time', () => {
     });
   }
 
-  it('can be repeated, and then say that there was nothing to change', async () => {
+  it('can be retried, and then report that nothing changed', async () => {
     const { cluster, operator } = await started('again');
     const { admin } = operator;
     const unchanged = async (change: ReturnType<ClusterAdmin['addDirector']>) =>
@@ -57,7 +57,7 @@ describe('orders of an operator, in virtual time', () => {
     expect(await unchanged(admin.promoteDirector('d1'))).to.match(/d1 is already a voter/);
   });
 
-  it('remove the leader that was asked, though it ends before it could say so', async () => {
+  it('remove the leader that received them, although it exits before it can reply', async () => {
     const { cluster, directors, operator, asked } = await started('itself');
     await cluster.run(operator.admin.transferLeadership(asked.id));
     void asked.failed.then(() => cluster.kill(asked));
@@ -66,19 +66,19 @@ describe('orders of an operator, in virtual time', () => {
     await cluster.until(() => left.every((director) => director.status().groups[0]?.members.length === 2));
   });
 
-  it('to one director fail soon when it dies, and say that they may have been carried out', async () => {
+  it('to one director fail promptly when it dies, and report that they may have been executed', async () => {
     const { cluster, asked } = await started('one');
     const target = { address: asked.address, role: 'director', id: undefined } as const;
     const admin = new ClusterAdmin(new SingleDirector(cluster.channels(), target, cluster.clock));
     await cluster.run(admin.addDirector('d4'));
-    // It waits for d4 to catch up, which does not run.
+    // It waits for d4 to catch up, but d4 is not running.
     const order = admin.promoteDirector('d4').catch((error: RpcError) => error);
     await cluster.clock.advance(10_000);
     cluster.kill(asked);
     expect(await cluster.run(order, 10_000)).to.include({ reason: 'CONNECTION_LOST', maybeExecuted: true });
   });
 
-  it('are questions that wait while the client changes to another director: status and members', async () => {
+  it('for status and members wait while the client switches to another director', async () => {
     const { cluster, operator, asked } = await started('questions');
     cluster.kill(asked);
     const questions = (client: ClusterClient) => Promise.all([client.status(), client.members()]);

@@ -8,7 +8,7 @@ const GROUPS = 20;
 const COMMAND = Buffer.from('x');
 const IDS = Array.from({ length: GROUPS }, (_, at) => at + 1);
 
-/** Three directors with many groups that have nothing to do any more. */
+/** Three directors with many idle groups. */
 async function quietCluster(seed: string) {
   const cluster = new SimulatedCluster(seed);
   const directors = await cluster.directors(3, () => IDS.map((id) => ({ id, machine: new ListMachine() })));
@@ -37,7 +37,7 @@ class FailingOnce extends ListMachine {
   }
 }
 
-describe('groups of users without work, in virtual time', () => {
+describe('idle user groups, in virtual time', () => {
   it('send nothing, and keep their leaders', async () => {
     const { cluster, directors, isQuiet } = await quietCluster('silence');
     const sent = () => directors.flatMap((director) => IDS.map((id) => groupOf(director, id).counters.messagesOut));
@@ -48,7 +48,7 @@ describe('groups of users without work, in virtual time', () => {
     expect(isQuiet()).to.equal(true);
   });
 
-  it('repeat a snapshot that has failed, although nothing wakes them', async () => {
+  it('retry a snapshot that has failed, although nothing wakes them', async () => {
     const cluster = new SimulatedCluster('snapshot', { raft: { snapshot: { logEntries: 100 } } });
     const machines: FailingOnce[] = [];
     const directors = await cluster.directors(3, () => {
@@ -68,7 +68,7 @@ describe('groups of users without work, in virtual time', () => {
     expect(taken()).to.deep.equal(before.map((count) => count + 1));
   });
 
-  it('are quiet without a director that is gone, and tell it everything when it is back', async () => {
+  it('quiesce without a director that is down, and catch it up when it returns', async () => {
     const { cluster, directors } = await quietCluster('gone');
     const victim = directors.find((director) => leaderOf(directors, 1) !== director) as Director;
     const others = directors.filter((director) => director !== victim);
@@ -103,7 +103,7 @@ describe('groups of users without work, in virtual time', () => {
     await cluster.until(() => IDS.every((id) => late.group(id).appliedIndex === directors[0]?.group(id).appliedIndex));
   });
 
-  it('stay awake for a member that does not answer although its director is heard, because nothing would wake them', async () => {
+  it('stay awake for an unresponsive member whose director is alive, because nothing would wake them', async () => {
     const { cluster, directors } = await quietCluster('heard');
     const leader = leaderOf(directors, 1) as Director;
     const silent = directors.find((director) => director !== leader) as Director;
@@ -117,7 +117,7 @@ describe('groups of users without work, in virtual time', () => {
     await cluster.until(() => groupOf(leader, 1).status().isQuiet);
   });
 
-  it('send heartbeats to a director of an earlier version, which gives no signs of life', async () => {
+  it('send heartbeats to a director of an earlier version, which sends no liveness signals', async () => {
     const { cluster, directors } = await quietCluster('earlier');
     const old = directors[2] as Director;
     const { network } = (old as unknown as { readonly cluster: { readonly network: object } }).cluster;
@@ -141,7 +141,7 @@ describe('groups of users without work, in virtual time', () => {
       for (const other of others) cluster.network.cut(director.address, other.address);
     },
   })) {
-    it(`have other leaders within three election timeouts after their director ${how}`, async () => {
+    it(`elect new leaders within three election timeouts after their director ${how}`, async () => {
       const { cluster, directors } = await quietCluster(how);
       const victim = leaderOf(directors, 1) as Director;
       const led = IDS.filter((id) => leaderOf(directors, id) === victim);

@@ -2,8 +2,8 @@ import { expect } from 'chai';
 import type { Director } from '../../../src/director/director.js';
 import { metadataOf, SimulatedCluster } from './simulated-cluster.js';
 
-describe('a director that was cut off, in virtual time', () => {
-  it('is back within about a second, whatever connections were begun meanwhile', async () => {
+describe('a director that was partitioned, in virtual time', () => {
+  it('rejoins within about a second, regardless of the connection attempts made meanwhile', async () => {
     for (let seed = 0; seed < 12; seed += 1) {
       const cluster = new SimulatedCluster(`cut off ${seed}`);
       const directors = await cluster.directors(3);

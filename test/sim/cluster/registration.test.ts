@@ -34,7 +34,7 @@ describe('a worker’s registration, in virtual time', () => {
     );
   });
 
-  it('holds for hours of idleness', async () => {
+  it('survives hours of idleness', async () => {
     const cluster = new SimulatedCluster('hours');
     const director = await cluster.director();
     cluster.worker('w1');
@@ -46,7 +46,7 @@ describe('a worker’s registration, in virtual time', () => {
     expect(client.registry.connected).to.equal(true);
   });
 
-  it('is replaced at once when the worker restarts at its address', async () => {
+  it('is replaced immediately when the worker restarts at its address', async () => {
     const cluster = new SimulatedCluster('restart');
     const director = await cluster.director();
     const first = cluster.worker('w1', [probe('first')]);
@@ -61,7 +61,7 @@ describe('a worker’s registration, in virtual time', () => {
     expect(await cluster.run(client.callWorker('probe.whoami', {}), 1_000)).to.equal('second');
   });
 
-  it('stays with the first of two workers that have the same id, and the second learns where that is', async () => {
+  it('stays with the first of two workers with the same id, and the second is told its address', async () => {
     const cluster = new SimulatedCluster('two with one id');
     const directors = await cluster.directors(3);
     const first = cluster.worker('w1', [probe('first')]);
@@ -84,7 +84,7 @@ describe('a worker’s registration, in virtual time', () => {
     expect(await cluster.run(client.callWorker('probe.whoami', {}))).to.equal('second');
   });
 
-  it('goes to a new process at another address within half a lease when the one before is gone', async () => {
+  it('moves to a new process at another address within half a lease when the previous one is gone', async () => {
     const cluster = new SimulatedCluster('restart elsewhere', { lease: { ttlMs: 3_000 } });
     await cluster.director();
     const first = cluster.worker('w1');
@@ -110,7 +110,7 @@ describe('a worker’s registration, in virtual time', () => {
     expect(first.registered).to.equal(true);
   });
 
-  it('comes back by itself after a partition from the director, during which clients go on', async () => {
+  it('is restored automatically after a partition from the director, during which clients keep working', async () => {
     const cluster = new SimulatedCluster('partition', { lease: { ttlMs: 1_000 } });
     const director = await cluster.director();
     const worker = cluster.worker('w1', [probe('w1')]);
@@ -150,7 +150,7 @@ describe('a worker’s registration, in virtual time', () => {
     expect(ids(client.registry.workers())).to.deep.equal(['w1', 'w2']);
   });
 
-  it('gives the worker a ticket key of its own, and a new one whenever the director’s changes', async () => {
+  it('gives the worker its own ticket key, and a new one whenever the director’s changes', async () => {
     const cluster = new SimulatedCluster('ticket keys');
     const worker = cluster.worker('w1');
     const keys: string[] = [];
@@ -175,7 +175,7 @@ describe('a worker’s registration, in virtual time', () => {
     expect(new Set([...keys, ...directorKeys]).size, 'no key twice, at either of them').to.equal(8);
   });
 
-  it('ends with drain and close, and the call in progress is finished first', async () => {
+  it('ends on drain and close, after the in-flight call has finished', async () => {
     const cluster = new SimulatedCluster('drain');
     const director = await cluster.director();
     let release: (name: string) => void = () => undefined;

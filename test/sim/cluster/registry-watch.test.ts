@@ -7,13 +7,13 @@ import type { RegistryStore } from '../../../src/registry/server/registry-store.
 import type { Worker } from '../../../src/worker/worker.js';
 import { metadataOf, SimulatedCluster } from './simulated-cluster.js';
 
-/** Which life of which worker is known. */
+/** The known instance of each worker. */
 function lives(workers: readonly WorkerRecord[]): string[] {
   return workers.map(({ id, instance }) => `${id} ${instance}`).sort();
 }
 
 describe('the registry watch, in virtual time', () => {
-  it('brings every client to the director’s registry in the end, whatever happened', async () => {
+  it('makes every client converge on the director’s registry after any faults', async () => {
     const step = fc.record({
       type: fc.constantFrom(
         'start',
@@ -70,7 +70,7 @@ describe('the registry watch, in virtual time', () => {
     );
   });
 
-  it('notices a director that fell silent by its missing heartbeats', async () => {
+  it('detects a silent director by its missing heartbeats', async () => {
     const cluster = new SimulatedCluster('silence');
     const director = await cluster.director();
     const registry = cluster.registry();
@@ -81,7 +81,7 @@ describe('the registry watch, in virtual time', () => {
     await cluster.until(() => !registry.connected, 4_000);
   });
 
-  it('goes on where it was after a short break, without a snapshot', async () => {
+  it('resumes after a short interruption, without a snapshot', async () => {
     const cluster = new SimulatedCluster('resume');
     const director = await cluster.director();
     const worker = cluster.worker('w1');

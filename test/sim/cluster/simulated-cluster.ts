@@ -44,8 +44,8 @@ function directorAddress(number: number): SocketAddress {
 }
 
 /**
- * A cluster on a memory network in virtual time, so that nothing depends on the speed of the machine. Its nodes are
- * made as in production. Only their sockets, their clock and their storage are others.
+ * * A cluster on a memory network in virtual time, so that nothing depends on the speed of the machine. Its nodes are
+ * built as in production. Only their sockets, their clock and their storage differ.
  */
 export class SimulatedCluster {
   readonly clock = new SimulatedClock();
@@ -57,24 +57,27 @@ export class SimulatedCluster {
   private readonly segmentBytes: number | undefined;
   private readonly processes = new Map<MemoryEndpoint, SimulatedProcess>();
 
-  /** @param segmentBytes size of the log's segments. The directors have disks then, and otherwise everything in memory. */
+  /**
+   * @param segmentBytes size of the log's segments. If set, the directors have disks. Otherwise they keep everything in
+   * memory.
+   */
   constructor(seed: string, options: Options = {}, segmentBytes?: number) {
     this.segmentBytes = segmentBytes;
     this.random = new Prng(seed);
     this.options = options;
-    // As QUIC does, which doubles its pauses.
+    // Exponential backoff, as in QUIC.
     const resendDelayMs = (heldMs: number): number => heldMs;
     this.network = createMemoryNetwork({ clock: this.clock, random: this.random, resendDelayMs });
   }
 
-  /** A director that is alone in its cluster, which ends with it: a later one founds another cluster. */
+  /** The only director of a cluster. The cluster ends with it, and a later director bootstraps a new one. */
   async director(options: { readonly ticketRotationMs?: number } = {}): Promise<Director> {
     const director = await this.directorNode(1, 1, options.ticketRotationMs);
     await this.run(director.begin());
     return director;
   }
 
-  /** Directors `d1`... of one cluster. `groups` returns the groups of the user for each of them. */
+  /** Directors `d1`... of one cluster. `groups` returns the user groups for each of them. */
   async directors(count: number, groups: () => readonly UserGroup[] = () => []): Promise<Director[]> {
     const numbers = Array.from({ length: count }, (_, index) => index + 1);
     const nodes = numbers.map((number) => this.directorNode(number, count, undefined, groups()));
@@ -93,7 +96,7 @@ export class SimulatedCluster {
     return this.directorNode(number, count);
   }
 
-  /** A worker that is told of director `d1`, or of the one with another number. */
+  /** A worker configured with director `d1`, or the one with the given number. */
   worker(id: string, services: readonly Implementation[] = [], address?: SocketAddress, director = 1): Worker {
     const runtime = this.runtime('worker', id, address);
     const join = formatAddress(directorAddress(director));
@@ -127,18 +130,18 @@ export class SimulatedCluster {
     return client;
   }
 
-  /** The fingerprints of the certificates that a node refuses. */
+  /** The fingerprints of the certificates that a node denies. */
   deniedBy(node: object): string[] {
     return [...(this.endpoints.get(node)?.trust.denied ?? [])];
   }
 
-  /** The connections of an operator who asks single directors. */
+  /** An operator's connections to individual directors. */
   channels(id = 'operator'): ChannelPool {
     const runtime = this.runtime('client', id);
     return new ChannelPool(this.clientParts(runtime).open, runtime.clock);
   }
 
-  /** The node's process is gone from one moment to the next, without a word. */
+  /** Kills the node's process without notifying any peer. */
   kill(node: object): void {
     this.endpoint(node).vanish();
   }
@@ -149,7 +152,7 @@ export class SimulatedCluster {
     return disk;
   }
 
-  /** The node's process stands still until {@link resume}, as after SIGSTOP. */
+  /** Pauses the node's process until {@link resume}, like SIGSTOP. */
   pause(node: object): void {
     this.process(node).pause();
     this.endpoint(node).standStill();
@@ -176,7 +179,7 @@ export class SimulatedCluster {
     if (!(await this.clock.runUntil(condition, maxMs))) throw new Error(`not within ${maxMs} ms of virtual time`);
   }
 
-  /** Carries `promise` out in virtual time. */
+  /** Advances virtual time until `promise` settles. */
   async run<T>(promise: Promise<T>, maxMs = 60_000): Promise<T> {
     let settled = false;
     const done = promise.finally(() => {

@@ -20,7 +20,7 @@ describe('the nodes of a new cluster, in virtual time', () => {
     await cluster.until(() => worker.registered, 15_000);
   });
 
-  it('get no call that they refuse because nobody has told them yet who may call', async () => {
+  it('receive no call before they have the access rules, and so reject none', async () => {
     for (let seed = 1; seed <= 10; seed += 1) {
       const cluster = new SimulatedCluster(`first call ${seed}`);
       const whoami = () => 'w1';

@@ -10,7 +10,7 @@ const Work = defineService('work', {
   ticks: serverStream<Record<string, never>, number>(),
 });
 
-/** A director, a worker, and a client with all kinds of calls at it. */
+/** A director, a worker, and a client that makes all kinds of calls to it. */
 async function underLoad(seed: string) {
   const cluster = new SimulatedCluster(seed);
   const director = await cluster.director();
@@ -59,7 +59,7 @@ async function underLoad(seed: string) {
 
 const LEASE_MS = 3_000;
 
-describe('a process that gets a twentieth of the processor, in virtual time', () => {
+describe('a process that gets 5 % of a CPU, in virtual time', () => {
   for (const periodMs of [100, 1_000, 5_000]) {
     for (const who of ['worker', 'director', 'client'] as const) {
       it(`loses no call and no stream: the ${who}, once every ${periodMs} ms`, async () => {
@@ -70,7 +70,8 @@ describe('a process that gets a twentieth of the processor, in virtual time', ()
         expect(failures).to.deep.equal([]);
         expect(counts.slow).to.be.at.least(4);
         expect(counts.ticks).to.be.at.least(5);
-        // A worker that stands still for longer than its lease cannot be told from a dead one. Then its lease becomes longer.
+        // A worker that is paused for longer than its lease is indistinguishable from a dead one. Its lease is then
+        // extended.
         const removalsMax = who === 'worker' && periodMs > LEASE_MS ? 1 : 0;
         expect(changes.filter((type) => type === 'removed')).to.have.lengthOf.at.most(removalsMax);
       });
@@ -78,7 +79,7 @@ describe('a process that gets a twentieth of the processor, in virtual time', ()
   }
 });
 
-describe('directors that get a twentieth of the processor, in virtual time', () => {
+describe('directors that get 5 % of a CPU, in virtual time', () => {
   for (const periodMs of [300, 1_000]) {
     it(`keep their leader when all of them run once every ${periodMs} ms`, async () => {
       const cluster = new SimulatedCluster(`all ${periodMs}`);
@@ -94,7 +95,7 @@ describe('directors that get a twentieth of the processor, in virtual time', () 
     });
   }
 
-  it('look for no new leader when only one follower is starved', async () => {
+  it('start no election when only one follower is starved', async () => {
     const cluster = new SimulatedCluster('follower');
     const directors = await cluster.directors(3);
     await cluster.clock.advance(3_000);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { RpcError } from '../../../src/index.js';
 import { SimulatedCluster } from './simulated-cluster.js';
 
-describe('a watch for which the director has no room', () => {
+describe('a watch at a director that is at capacity', () => {
   const refusalOf = async (cluster: SimulatedCluster, ready: Promise<number>): Promise<string> => {
     const error = await cluster.run(ready.catch(RpcError.from), 10_000);
     expect(error).to.include({ reason: 'KV_WATCH_LIMIT', retryable: false });
@@ -10,11 +10,11 @@ describe('a watch for which the director has no room', () => {
     return (error as RpcError).message;
   };
 
-  it('fails unless it wants to wait, and leaves room for other certificates', async () => {
+  it('fails unless it opts to wait, and leaves capacity for other certificates', async () => {
     const cluster = new SimulatedCluster('places');
     await cluster.director();
     const { metadata } = cluster.client('c1');
-    // Each takes 33 of the 50,000 places that one certificate can get.
+    // Each takes 33 of the 50,000 slots that one certificate can get.
     const key = 'k'.repeat(4_096);
     const watches = Array.from({ length: 1_515 }, () => metadata.watch(key));
     await cluster.run(Promise.all(watches.map((watch) => watch.ready())));

@@ -1,7 +1,7 @@
 import { watched } from './audience.js';
 
 describe('a thousand watches of twenty clients, in virtual time', () => {
-  it('are back within 10 s after their director stood still for 6 s, 50 times of 50', async () => {
+  it('resume within 10 s after their director was paused for 6 s, in 50 of 50 runs', async () => {
     const { cluster, director, clients, audience } = await watched('fifty', 20, 50);
     for (let round = 1; round <= 50; round += 1) {
       cluster.pause(director);

@@ -14,7 +14,7 @@ describe('watches of the metadata, in virtual time', () => {
     await cluster.until(() => audience.knows(1), 100);
   });
 
-  it('do not make their client dial a silent director again and again, which would cost it the more', async () => {
+  it('do not make their client redial a silent director repeatedly, which would add to its load', async () => {
     const { cluster, director, clients, audience } = await watched('patience', 1, 50);
     const [client] = clients as [ClusterClient];
     await cluster.run(client.metadata.put('round', '1'));
@@ -30,7 +30,7 @@ describe('watches of the metadata, in virtual time', () => {
     await cluster.until(() => audience.knows(2), 2_000);
   });
 
-  it('are back within seconds when their director goes on after a standstill', async () => {
+  it('resume within seconds when their director continues after a pause', async () => {
     const { cluster, director, clients, audience } = await watched('standstill', 20, 50);
     for (let round = 1; round <= 5; round += 1) {
       cluster.pause(director);

@@ -9,7 +9,7 @@ const Job = defineService('job', {
   write: unary<Record<string, never>, string>(),
 });
 
-/** A cluster of three workers whose handlers take 10 ms, and a client that keeps `concurrency` calls going. */
+/** A cluster of three workers whose handlers take 10 ms, and a client that keeps `concurrency` calls in flight. */
 async function underLoad(seed: string, method: 'job.read' | 'job.write', concurrency: number) {
   const cluster = new SimulatedCluster(seed);
   await cluster.director();
@@ -61,7 +61,7 @@ describe('the death of a worker under load, in virtual time', () => {
     );
   });
 
-  it('fails the calls that must not be repeated, and only those that were there', async () => {
+  it('fails only the non-idempotent calls that were in flight at that worker', async () => {
     const { cluster, workers, failures, stop } = await underLoad('write', 'job.write', 24);
     await cluster.clock.advance(1_000);
     const [, victim] = workers;
@@ -73,7 +73,7 @@ describe('the death of a worker under load, in virtual time', () => {
     expect(failures.length).to.be.within(inFlight, 24);
   });
 
-  it('is over as soon as the worker is back at its address', async () => {
+  it('has no further effect once the worker is back at its address', async () => {
     const { cluster, client, workers, failures, stop, job } = await underLoad('back', 'job.read', 24);
     await cluster.clock.advance(500);
     const [victim] = workers;
@@ -90,7 +90,7 @@ describe('the death of a worker under load, in virtual time', () => {
 });
 
 describe('a director that drains', () => {
-  it('ends its watches and is done at once', async () => {
+  it('ends its watches and finishes immediately', async () => {
     const cluster = new SimulatedCluster('director drain');
     const director = await cluster.director();
     const client = cluster.client();

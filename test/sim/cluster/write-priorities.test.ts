@@ -6,7 +6,7 @@ import { metadataOf, SimulatedCluster } from './simulated-cluster.js';
 const IMPORTED = 800;
 
 describe('the priority of writes', () => {
-  it('lets a lock beside an import of low priority take at most twice its time on an idle cluster', async () => {
+  it('lets a lock during a low-priority import take at most twice as long as on an idle cluster', async () => {
     const { cluster, client } = await running('locks beside an import');
     const idleMs = await lockMs(cluster, client);
     const value = Buffer.alloc(1_000);
@@ -22,8 +22,8 @@ describe('the priority of writes', () => {
   });
 });
 
-describe('options of batches', () => {
-  it('turn batching off at all directors while they run, and hold after a change of the leader', async () => {
+describe('batching options', () => {
+  it('turn batching off at all running directors, and persist across a leader change', async () => {
     const { cluster, client, directors } = await running('tuning');
     const entriesOf = async (): Promise<number> => {
       const leader = directors.find((director) => metadataOf(director).group.leadership.isLeading) as Director;
@@ -47,7 +47,7 @@ describe('options of batches', () => {
     expect(await entriesOf()).to.be.below(5);
   });
 
-  it('are refused by name when they cannot change or have a wrong value', async () => {
+  it('are rejected by name when they are immutable or have an invalid value', async () => {
     const { cluster, client } = await running('wrong options');
     const tuned = (changes: Record<string, number>) =>
       cluster.run(
@@ -62,8 +62,8 @@ describe('options of batches', () => {
   });
 });
 
-describe('what an operator sets through a director that does not lead', () => {
-  it('is listed there at once, also while the news of commits waits for further writes', async () => {
+describe('a setting that an operator changes through a follower', () => {
+  it('is listed there immediately, even while commit notifications wait for further writes', async () => {
     const { cluster, directors, client } = await running('tuning');
     const { admin } = client;
     const forwarded = () =>
@@ -99,7 +99,7 @@ async function running(seed: string) {
   return { cluster, directors, client };
 }
 
-/** How long it takes to get a lock and to give it back. */
+/** The time to acquire and release a lock. */
 async function lockMs(cluster: SimulatedCluster, client: ClusterClient): Promise<number> {
   const startMs = cluster.clock.nowMs();
   const lock = await cluster.run(client.metadata.lock('job'));

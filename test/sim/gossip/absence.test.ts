@@ -2,9 +2,9 @@ import { expect } from 'chai';
 import { cutPair, partition, SEED, sizes, spreadMs } from './scenarios.js';
 import { SimulatedGossip } from './simulated-gossip.js';
 
-describe(`nodes that are away for a while, in virtual time, seed ${SEED}`, () => {
+describe(`nodes that are temporarily down, in virtual time, seed ${SEED}`, () => {
   for (const nodes of sizes(5, 30)) {
-    it(`one of ${nodes}, paused until it is dead to all, is alive everywhere again when it goes on`, () => {
+    it(`one of ${nodes}, paused until all declare it dead, is alive everywhere after it resumes`, () => {
       const sim = new SimulatedGossip({ nodes, seed: SEED, lossRate: 0.05 });
       const sleeper = sim.node(2);
       sim.run(3_000);
@@ -47,7 +47,7 @@ describe(`nodes that are away for a while, in virtual time, seed ${SEED}`, () =>
     expect(sim.node(9).core.member(node.id)?.incarnation).to.be.above(6);
   });
 
-  it('a node that restarts at once, before anyone missed it, is taken with its new tags', () => {
+  it('a node that restarts before its failure is detected is accepted with its new tags', () => {
     const sim = new SimulatedGossip({ nodes: 10, seed: SEED });
     sim.run(1_000);
     const node = sim.node(4);
@@ -60,7 +60,7 @@ describe(`nodes that are away for a while, in virtual time, seed ${SEED}`, () =>
     expect(sim.countOf('failed')).to.equal(0);
   });
 
-  it('a node that restarts at another address is taken there once its old self is dead', () => {
+  it('a node that restarts at another address is accepted there once its old instance is dead', () => {
     const sim = new SimulatedGossip({ nodes: 10, seed: SEED });
     sim.run(1_000);
     const node = sim.node(4);
@@ -74,12 +74,12 @@ describe(`nodes that are away for a while, in virtual time, seed ${SEED}`, () =>
   });
 
   for (const isOneWay of [true, false]) {
-    it(`a pair that is cut off from each other ${isOneWay ? 'one way' : 'both ways'} suspects nobody: others can reach them`, () => {
+    it(`a pair that is partitioned ${isOneWay ? 'one way' : 'both ways'} suspects nobody: others can reach them`, () => {
       expect(cutPair({ nodes: 8, seed: SEED }, isOneWay, 600_000)).to.equal(0);
     });
   }
 
-  it('a node that hears but is not heard is failed, and alive again when its link heals', () => {
+  it('a node that can receive but not send is declared dead, and is alive again when its link heals', () => {
     const sim = new SimulatedGossip({ nodes: 12, seed: SEED });
     const mute = sim.node(3);
     sim.isCut = (from) => from === mute;
@@ -103,7 +103,7 @@ describe(`nodes that are away for a while, in virtual time, seed ${SEED}`, () =>
     }
   }
 
-  it('phi and suspicions that nobody refutes tell a partition before members are declared dead', () => {
+  it('phi and unrefuted suspicions reveal a partition before members are declared dead', () => {
     const sim = new SimulatedGossip({ nodes: 40, seed: SEED, lossRate: 0.05 });
     sim.run(60_000); // each node has probed often enough to know its round trips
     const suspectedMs = new Map<string, number>();
@@ -119,7 +119,7 @@ describe(`nodes that are away for a while, in virtual time, seed ${SEED}`, () =>
     expect(sim.countOf('partitionHealed')).to.equal(sim.countOf('partitionSuspected'));
   });
 
-  it('a policy that holds keeps the lost half as suspects, which are alive again when the partition heals', () => {
+  it('a policy that holds failures keeps the lost half as suspects, which are alive again when the partition heals', () => {
     const options = { partitionPolicy: () => 'hold' as const };
     const sim = new SimulatedGossip({ nodes: 20, seed: SEED, options });
     sim.run(5_000);

@@ -3,9 +3,9 @@ import { Prng } from '../../../src/base/index.js';
 import { joinOne, SEED, sizes } from './scenarios.js';
 import { SimulatedGossip, type SimulatedNode } from './simulated-gossip.js';
 
-describe(`nodes that come and go, in virtual time, seed ${SEED}`, () => {
+describe(`nodes that join and leave, in virtual time, seed ${SEED}`, () => {
   for (const nodes of sizes(3, 30, 300)) {
-    it(`a newcomer is known to all ${nodes} within 2 log2(N) rounds of gossip`, () => {
+    it(`a new node is known to all ${nodes} within 2 log2(N) rounds of gossip`, () => {
       const found = joinOne({ nodes, seed: SEED, encoded: false });
       expect(found.knownByAllMs).to.be.at.most(found.boundMs);
     }).timeout(600_000);
@@ -18,7 +18,7 @@ describe(`nodes that come and go, in virtual time, seed ${SEED}`, () => {
     expect(sim.countOf('joined')).to.be.at.least(30 * 29);
   });
 
-  it('a join is tried again until the seed is there', () => {
+  it('a join is retried until the seed is up', () => {
     const sim = new SimulatedGossip({ nodes: 2, seed: SEED, acquainted: false });
     sim.kill(sim.node(0));
     sim.join(sim.node(1), sim.node(0));
@@ -27,7 +27,7 @@ describe(`nodes that come and go, in virtual time, seed ${SEED}`, () => {
     expect(sim.runUntil(() => sim.isAgreed, 60_000)).to.equal(true);
   });
 
-  it('a node that leaves is nowhere suspected or failed, and told to all before it stops', () => {
+  it('a node that leaves is never suspected or declared dead, and all are notified before it stops', () => {
     const sim = new SimulatedGossip({ nodes: 30, seed: SEED, lossRate: 0.1 });
     sim.run(2_000);
     const leaver = sim.node(7);
@@ -45,7 +45,7 @@ describe(`nodes that come and go, in virtual time, seed ${SEED}`, () => {
     ).to.equal(true);
   });
 
-  it('tags reach everyone, the newest win', () => {
+  it('tags reach every node, and the newest win', () => {
     const sim = new SimulatedGossip({ nodes: 30, seed: SEED, lossRate: 0.2 });
     const node = sim.node(3);
     for (let turn = 0; turn < 20; turn += 1) {
@@ -56,7 +56,7 @@ describe(`nodes that come and go, in virtual time, seed ${SEED}`, () => {
     expect(new Set(sim.nodes.map((other) => other.core.member(node.id)?.tags.turn))).to.deep.equal(new Set(['19']));
   });
 
-  it('two live nodes under one id are reported, and neither drives the incarnations up without end', () => {
+  it('two live nodes under one id are reported, and neither raises its incarnation endlessly', () => {
     const sim = new SimulatedGossip({ nodes: 10, seed: SEED });
     sim.run(1_000);
     const impostor = sim.addNode();
@@ -86,7 +86,7 @@ describe(`nodes that come and go, in virtual time, seed ${SEED}`, () => {
     expect(sim.countOf('failed', gone.id)).to.be.at.least(5);
   });
 
-  it('after any mixture of faults and their end everyone agrees on who is there (8 random schedules)', () => {
+  it('all nodes agree on the membership after any mix of faults has ended (8 random schedules)', () => {
     for (let schedule = 0; schedule < 8; schedule += 1) {
       const seed = `${SEED}/mixture-${schedule}`;
       const random = new Prng(seed);

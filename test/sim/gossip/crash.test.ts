@@ -34,9 +34,10 @@ describe(`a crashed node in virtual time, seed ${SEED}`, () => {
       suspectedMs += found.suspectedFirstMs / runs;
       failedMs += found.failedAllMs / runs;
     }
-    // The time until someone probes it is exponential with a mean of one interval, and the probe takes 0.9 of one until
-    // the last nack is there (probeTimeoutMs, then 80% of it): 1.9 in all, of which SWIM's e / (e - 1) = 1.58 counts the
-    // whole periods until the probe begins. 40 runs leave a deviation of 0.16; 300 runs gave 1.86 to 1.90 for 10 to 100.
+    // The time until a node probes it is exponential with a mean of one interval. The probe takes 0.9 intervals until
+    // the last nack arrives (probeTimeoutMs, then 80 % of it), so 1.9 in total. SWIM's e / (e - 1) = 1.58 counts only
+    // the whole periods until the probe starts. The deviation over 40 runs is 0.16; 300 runs gave 1.86 to 1.90 for 10
+    // to 100 nodes.
     expect(suspectedMs).to.be.below(2.3 * options.probeIntervalMs);
     const usual = 2.3 * options.probeIntervalMs + suspicionMinMs(options, nodes) + spreadMs(options, nodes, 0);
     expect(failedMs).to.be.below(usual + options.probeIntervalMs);

@@ -1,4 +1,4 @@
-/** Events by time, those of one instant in the order they were added: a binary heap over typed arrays. */
+/** Events ordered by time, with ties in insertion order: a binary heap over typed arrays. */
 export class EventQueue<T> {
   private times = new Float64Array(1_024);
   private orders = new Float64Array(1_024);
@@ -22,7 +22,7 @@ export class EventQueue<T> {
     let at = size;
     while (at > 0) {
       const parent = (at - 1) >>> 1;
-      if (this.times[parent]! <= atMs) break; // an equal time was added before
+      if (this.times[parent]! <= atMs) break; // on a tie, the earlier event stays first
       this.move(parent, at);
       at = parent;
     }

@@ -6,7 +6,7 @@ import { Keyring } from '../../../src/gossip/index.js';
 import { SEED } from './scenarios.js';
 import { SimulatedGossip, type SimulatedNode } from './simulated-gossip.js';
 
-/** Everything that can be seen of a run. */
+/** The observable results of a run. */
 function outcome(attack: (sim: SimulatedGossip) => void): string {
   const sim = new SimulatedGossip({ nodes: 5, seed: SEED, sealed: true, lossRate: 0.05 });
   attack(sim);
@@ -22,7 +22,7 @@ describe(`an attacker on the network, in virtual time, seed ${SEED},`, () => {
   const undisturbed = outcome(() => {});
   const from = { host: '10.9.9.9', port: 1_001 };
 
-  it('changes nothing by sending every datagram again, to its receiver and to others', () => {
+  it('changes nothing by replaying every datagram, to its receiver and to others', () => {
     let replays = 0;
     const attacked = outcome((sim) => {
       sim.onWire = (sealed, sender) => {
@@ -38,7 +38,7 @@ describe(`an attacker on the network, in virtual time, seed ${SEED},`, () => {
     expect(attacked === undisturbed, 'the run is the same to the last byte').to.equal(true);
   });
 
-  it('changes nothing by changing, cutting or prolonging what it saw', () => {
+  it('changes nothing by modifying, truncating or extending captured datagrams', () => {
     const attacked = outcome((sim) => {
       const random = new Prng(`${SEED}/changes`);
       sim.onWire = (sealed, _, to) => {
@@ -55,7 +55,7 @@ describe(`an attacker on the network, in virtual time, seed ${SEED},`, () => {
     expect(attacked === undisturbed, 'the run is the same to the last byte').to.equal(true);
   });
 
-  it('changes nothing by forging news under a key of its own, or under the key of another cluster', () => {
+  it('changes nothing by forging updates with its own key, or with the key of another cluster', () => {
     const accuse = (sim: SimulatedGossip, to: SimulatedNode, keyring: Keyring) => {
       const attacker = sim.node(0).id;
       const session = new Uint8Array(16);
@@ -76,7 +76,7 @@ describe(`an attacker on the network, in virtual time, seed ${SEED},`, () => {
     expect(attacked === undisturbed, 'the run is the same to the last byte').to.equal(true);
   });
 
-  it('would change something if the seal did not hold (the same lie under the cluster’s key)', () => {
+  it('would have an effect without authentication (the same forgery with the cluster’s key)', () => {
     const insider = outcome((sim) => {
       sim.at(5_000, () => {
         const [to, liar] = [sim.node(0), sim.node(3)];

@@ -4,9 +4,9 @@ import { type QuietFindings, quietTime, SEED, sizes } from './scenarios.js';
 
 const HOUR_MS = 3_600_000;
 
-describe(`a quiet cluster in virtual time, seed ${SEED}`, () => {
+describe(`an idle cluster in virtual time, seed ${SEED}`, () => {
   for (const nodes of [3, 8]) {
-    it(`of ${nodes} holds no suspicion of a healthy node for long through an hour at 10% loss`, () => {
+    it(`of ${nodes} suspects no healthy node for long during an hour at 10% loss`, () => {
       const found = quietTime({ nodes, seed: SEED, lossRate: 0.1 }, HOUR_MS);
       expect(found.suspected, 'there is something to refute').to.be.above(0);
       expect(found.failed).to.equal(0);
@@ -40,9 +40,9 @@ describe(`a quiet cluster in virtual time, seed ${SEED}`, () => {
     }).timeout(600_000);
   }
 
-  // One probe in seven fails at this loss without fallback probes, and with 1,000 nodes the suspicions and refutations
-  // of a second are then more than its datagrams hold: 187 false deaths among the views of a minute, none with them
-  // (FLOTILLA_SIM_NODES=1000; minutes of processor time).
+  // At this loss, one probe in seven fails without fallback probes. With 1,000 nodes, the suspicions and refutations
+  // per second then exceed the capacity of the datagrams: 187 false deaths across all views in a minute, and none with
+  // fallback probes (FLOTILLA_SIM_NODES=1000; takes minutes of CPU time).
   for (const nodes of sizes(30)) {
     it(`of ${nodes} loses nobody at 25% loss`, () => {
       const found = quietTime({ nodes, seed: SEED, lossRate: 0.25, encoded: false }, nodes < 1_000 ? 120_000 : 60_000);

@@ -1,4 +1,4 @@
-/** Scenarios that return what they found, so that the tests can hold the protocol and its mutants against them. */
+/** Scenarios that return their results, so that tests can check both the protocol and its mutants with them. */
 import { type NodeId, Prng } from '../../../src/base/index.js';
 import { suspicionMinMs } from '../../../src/gossip/core/detection/suspicions.js';
 import { pushPullScale } from '../../../src/gossip/core/dissemination.js';
@@ -9,20 +9,20 @@ export interface QuietFindings {
   /** Healthy members that some node declared dead. */
   readonly failed: number;
   readonly suspected: number;
-  /** The longest time that any node held a healthy one for suspect. */
+  /** The longest time that any node suspected a healthy one. */
   readonly longestSuspicionMs: number;
-  /** Share of those that lasted longer than the shortest suspicion. */
+  /** Fraction of those that lasted longer than the shortest suspicion. */
   readonly longSuspicionShare: number;
-  /** Everyone holds everyone for alive, now or within the shortest suspicion. */
+  /** Every node considers every other alive, now or within the shortest suspicion. */
   readonly isAgreed: boolean;
-  /** Probes that ended in a suspicion, among all. */
+  /** The fraction of probes that ended in a suspicion. */
   readonly failedProbeShare: number;
   readonly bytesPerNodeS: number;
   readonly laneBytesPerNodeS: number;
   readonly sim: SimulatedGossip;
 }
 
-/** Nothing happens but loss. */
+/** Packet loss is the only fault. */
 export function quietTime(setup: SimulatedGossipOptions, durationMs: number): QuietFindings {
   const sim = new SimulatedGossip(setup);
   const since = new Map<string, number>();
@@ -63,7 +63,7 @@ export interface CrashFindings {
   readonly boundMs: number;
 }
 
-/** One node crashes; how long until the others know. */
+/** Crashes one node, and measures how long the others take to detect it. */
 export function crash(setup: SimulatedGossipOptions, afterMs = 5_000): CrashFindings {
   const sim = new SimulatedGossip(setup);
   sim.run(afterMs);
@@ -87,12 +87,13 @@ export function crash(setup: SimulatedGossipOptions, afterMs = 5_000): CrashFind
 }
 
 /**
- * When everyone knows of a crash, from the parameters:
- * - one of the others probes the node within 12 intervals but for e^-12 (each interval it is probed once on average), and
- *   never later than the 2N - 1 of its round (SWIM, section 4.3); the probe takes one more interval;
- * - the suspicion lasts its maximum when no confirmation comes;
- * - news reaches everyone within 2 * log2(N) rounds, stretched by loss.
- * A node whose own probes fail for loss doubts itself and slows down, once per loss of 10%.
+ * The time by which all nodes know of a crash, derived from the parameters:
+ * - another node probes it within 12 intervals, except with probability e^-12 (it is probed once per interval on
+ *   average), and never later than the 2N - 1 of its round (SWIM, section 4.3); the probe takes one more interval;
+ * - the suspicion lasts for its maximum when no confirmation arrives;
+ * - the update reaches all nodes within 2 * log2(N) rounds, stretched by loss.
+ *
+ * A node whose own probes are lost lowers its local health and slows down, once per 10 % of loss.
  */
 export function crashBoundMs(options: GossipOptions, nodes: number, lossRate: number): number {
   const intervals = Math.min(2 * nodes - 1, 12) + 1;
@@ -102,7 +103,10 @@ export function crashBoundMs(options: GossipOptions, nodes: number, lossRate: nu
   return intervals * options.probeIntervalMs * slowness + suspicionMs + spreadMs(options, nodes, lossRate);
 }
 
-/** When everyone knows a piece of news: 2 * log2(N) rounds (SWIM, section 5), stretched by loss, and one to begin. */
+/**
+ * The time by which all nodes know an update: 2 * log2(N) rounds (SWIM, section 5), stretched by loss, plus one to
+ * start.
+ */
 export function spreadMs(options: GossipOptions, nodes: number, lossRate: number): number {
   return (1 + (2 * Math.ceil(Math.log2(nodes))) / (1 - lossRate) ** 2) * options.gossipIntervalMs;
 }
@@ -112,7 +116,10 @@ export interface JoinFindings {
   readonly boundMs: number;
 }
 
-/** A newcomer joins by one seed; how long until all others have it. Push-pull is off, so that only gossip counts. */
+/**
+ * Joins a node through one seed, and measures how long until all others know it. Push-pull is off, so that only gossip
+ * counts.
+ */
 export function joinOne(setup: SimulatedGossipOptions): JoinFindings {
   const options = { ...setup.options, pushPullIntervalMs: Number.POSITIVE_INFINITY };
   const sim = new SimulatedGossip({ ...setup, options });
@@ -129,7 +136,7 @@ export function joinOne(setup: SimulatedGossipOptions): JoinFindings {
   return { knownByAllMs: isKnown ? sim.nowMs - startMs : Number.POSITIVE_INFINITY, boundMs };
 }
 
-/** One pair of nodes cannot talk to each other directly; how many suspicions come of it. */
+/** Cuts the direct link between two nodes, and counts the resulting suspicions. */
 export function cutPair(setup: SimulatedGossipOptions, isOneWay: boolean, durationMs: number): number {
   const sim = new SimulatedGossip(setup);
   const [a, b] = [sim.node(0), sim.node(1)];
@@ -138,7 +145,7 @@ export function cutPair(setup: SimulatedGossipOptions, isOneWay: boolean, durati
   return sim.countOf('suspected');
 }
 
-/** Splits the nodes into two halves for a while, then says how long they take to agree again. */
+/** Splits the nodes into two halves for a while, then returns how long they take to converge. */
 export function partition(
   sim: SimulatedGossip,
   splitMs: number,
@@ -173,15 +180,15 @@ export function sizes(...always: number[]): number[] {
 export const SEED = process.env.FLOTILLA_SIM_SEED ?? 'gossip';
 
 export interface StarvedFindings {
-  /** Times that a node held a member that was never starved for suspect. */
+  /** How often a node suspected a member that was never starved. */
   readonly healthySuspected: number;
   readonly healthyFailed: number;
-  /** The same, each member once per incarnation, however many held it. */
+  /** The same, counting each member once per incarnation, however many nodes suspected it. */
   readonly falselySuspected: number;
   readonly falselyFailed: number;
 }
 
-/** A tenth of the nodes get the processor for a millisecond now and then: acks wait while their deadlines pass. */
+/** 10 % of the nodes get the CPU only for an occasional millisecond, so acks wait while their deadlines pass. */
 export function starve(setup: SimulatedGossipOptions, durationMs: number): StarvedFindings {
   const sim = new SimulatedGossip(setup);
   const random = new Prng(`starve/${setup.seed}`);

@@ -15,7 +15,7 @@ import { Keyring, type Tags } from '../../../src/gossip/index.js';
 import { type GossipProfile, testGossipOptions } from '../../support/options.js';
 import { EventQueue } from './event-queue.js';
 
-/** A protocol with one organ removed: the tests must notice. */
+/** A protocol with one mechanism removed, which the tests must detect. */
 export type Mutant = 'withoutRefutation' | 'withoutRegossip' | 'withoutIndirectProbes' | 'raisingOthers';
 
 export interface SimulatedGossipOptions {
@@ -23,7 +23,7 @@ export interface SimulatedGossipOptions {
   readonly seed: string | number;
   readonly profile?: GossipProfile;
   readonly options?: Partial<GossipOptions>;
-  /** Share of datagrams lost; what goes over lanes is repeated until it arrives (see `laneDelayMs`). */
+  /** Fraction of datagrams lost. Data on lanes is retransmitted until it arrives (see `laneDelayMs`). */
   readonly lossRate?: number;
   /** One-way delay, uniform. Default 0.2 to 1 ms. */
   readonly latencyMs?: readonly [min: number, max: number];
@@ -57,8 +57,8 @@ export interface SimulatedNode {
 }
 
 /**
- * Gossip cores on a discrete-event virtual clock. Checks on every message sent that nobody claims an incarnation that
- * its subject has not taken, and on every event that a node's view of a member never goes back in incarnation.
+ * * Gossip cores on a discrete-event virtual clock. Checks on every message sent that nobody claims an incarnation that
+ * its subject has not reached, and on every event that a node's view of a member never decreases in incarnation.
  */
 export class SimulatedGossip {
   readonly nodes: SimulatedNode[] = [];
@@ -70,9 +70,9 @@ export class SimulatedGossip {
   isSealed: boolean;
   /** Called for each event of a member, as it happens. */
   onEvent: ((by: SimulatedNode, event: GossipEvent) => void) | undefined;
-  /** Sees every sealed datagram on its way. */
+  /** Sees every sealed datagram in transit. */
   onWire: ((sealed: Uint8Array, from: SimulatedNode, to: SimulatedNode) => void) | undefined;
-  /** Refuses a datagram from one node to another (one-way cuts). */
+  /** Drops a datagram from one node to another (one-way cuts). */
   isCut: ((from: SimulatedNode, to: SimulatedNode) => boolean) | undefined;
   nowMs = 0;
   private readonly random: Prng;
@@ -106,7 +106,7 @@ export class SimulatedGossip {
     return this.nodes.filter((node) => node.state !== 'down');
   }
 
-  /** A node that was not there at the start. */
+  /** Adds a node after the start. */
   addNode(): SimulatedNode {
     const index = this.nodes.length;
     return this.add(index, factOf(index), []);
@@ -118,7 +118,7 @@ export class SimulatedGossip {
     node.inbox.length = 0;
   }
 
-  /** The process is back with nothing in memory: incarnation 1, no members. */
+  /** Restarts the process with no state: incarnation 1, no members. */
   restart(node: SimulatedNode, port = node.address.port, tags: Tags = {}): void {
     this.noteIncarnation(node);
     this.byPort.delete(node.address.port);
@@ -135,7 +135,7 @@ export class SimulatedGossip {
     this.settle(node);
   }
 
-  /** The process stands still (SIGSTOP); datagrams wait in its socket's buffer, as far as that goes. */
+  /** Pauses the process (SIGSTOP). Datagrams queue in its socket buffer until that is full. */
   pause(node: SimulatedNode): void {
     node.state = 'paused';
   }
@@ -170,7 +170,7 @@ export class SimulatedGossip {
     this.runUntil(() => false, ms, Number.POSITIVE_INFINITY);
   }
 
-  /** Runs until `isDone`, which is asked every `everyMs`; says whether it came to be within `maxMs`. */
+  /** Runs until `isDone`, which is polled every `everyMs`. Returns whether that happened within `maxMs`. */
   runUntil(isDone: () => boolean, maxMs: number, everyMs = 100): boolean {
     const endMs = this.nowMs + maxMs;
     let askMs = this.nowMs;
@@ -189,7 +189,7 @@ export class SimulatedGossip {
     }
   }
 
-  /** Everyone that is up holds everyone that is up for alive, and nobody else for live. */
+  /** Whether every running node considers all running nodes alive, and no others. */
   get isAgreed(): boolean {
     const up = this.up;
     return up.every((node) => {
@@ -198,7 +198,7 @@ export class SimulatedGossip {
     });
   }
 
-  /** Bytes arrive at a node's socket, from whomever. */
+  /** Delivers bytes to a node's socket from an arbitrary source. */
   injectBytes(to: SimulatedNode, sealed: Uint8Array, from: SocketAddress): void {
     const payload = this.sealerOf(to).open(sealed, this.wallMs);
     if (typeof payload === 'string') return;
@@ -255,7 +255,7 @@ export class SimulatedGossip {
     return new GossipCore({ id, address, tags, incarnation, options, seed, nowMs, wallMs, ids, known: others });
   }
 
-  /** Carries out what a node wants and sets its timer. */
+  /** Executes a node's outputs and sets its timer. */
   private settle(node: SimulatedNode): void {
     const effects = node.core.drain();
     if (effects.events.length > 0) for (const event of effects.events) this.observe(node, event);
@@ -275,7 +275,7 @@ export class SimulatedGossip {
     });
   }
 
-  /** Takes note of an event, and holds it against what the node saw before. */
+  /** Records an event, and checks it against the node's earlier events. */
   observe(node: SimulatedNode, event: GossipEvent): void {
     if ('member' in event) {
       const key = `${node.id}/${node.life}/${event.member.id}`;
@@ -321,7 +321,7 @@ export class SimulatedGossip {
     this.settle(node);
   }
 
-  /** What reaches a node's core of a datagram. */
+  /** The part of a datagram that reaches a node's core. */
   private heard(node: SimulatedNode, datagram: Datagram): Datagram {
     if (this.setup.mutant !== 'withoutRefutation') return datagram;
     return { sender: datagram.sender, messages: datagram.messages.filter((m) => !isAbout(m, node.id)) };
@@ -392,7 +392,7 @@ export class SimulatedGossip {
   }
 
   /**
-   * A QUIC handshake and one request: each round trip is repeated until both its ways get through, after 1 s, 2 s, ...
+   * * A QUIC handshake and one request: each round trip is retried until both directions succeed, after 1 s, 2 s, ...
    * while the round trip is not known (RFC 9002, section 6.2), then after 50 ms, 100 ms, ...
    */
   private laneDelayMs(): number {
@@ -424,7 +424,7 @@ export class SimulatedGossip {
     return true;
   }
 
-  /** Only the subject raises its incarnation: what others claim is at most what it has taken. */
+  /** Only the subject raises its incarnation, so others never claim a higher one than it has reached. */
   private checkClaim(node: SimulatedNode, message: GossipMessage): void {
     if (!('incarnation' in message)) return;
     if (message.incarnation <= (this.highest.get(message.id) ?? 0)) return;
@@ -433,7 +433,7 @@ export class SimulatedGossip {
     throw new Error(`${node.id} claims incarnation ${message.incarnation} of ${message.id}, which is at ${highest}`);
   }
 
-  /** The highest incarnation that a node ever took. */
+  /** The highest incarnation that a node ever reached. */
   private noteIncarnation(node: SimulatedNode): number {
     const highest = Math.max(this.highest.get(node.id) ?? 0, node.core.member(node.id)?.incarnation ?? 0);
     this.highest.set(node.id, highest);
@@ -458,6 +458,6 @@ export function subjectOf(event: GossipEvent): NodeId | undefined {
 
 const HOST = '10.0.0.1';
 const INBOX_MAX = 256;
-/** Both ways of a full handshake with certificates on both sides, headers included. */
+/** Both directions of a full handshake with mutual certificates, headers included. */
 const LANE_HANDSHAKE_BYTES = 6_000;
 const WALL_START_MS = Date.UTC(2026, 0, 1);

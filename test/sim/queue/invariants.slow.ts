@@ -12,7 +12,7 @@ describe('the simulation of the queue', () => {
   }).timeout(0);
 
   for (const { name, breaks, install } of QUEUE_MUTANTS) {
-    it(`notices a queue that ${name}`, async () => {
+    it(`detects a queue that ${name}`, async () => {
       const restore = install();
       let failure = '';
       try {

@@ -7,11 +7,11 @@ import type { SlotRequest } from '../../../src/rpc/index.js';
 import { ConnectionCalls, type ServerCall } from '../../../src/rpc/server/connection-calls.js';
 import { SlotGrants } from '../../../src/rpc/server/slot-grants.js';
 
-/** A fault in the queue, and the invariant that must notice it. */
+/** A bug in the queue, and the invariant that must detect it. */
 export interface QueueMutant {
   readonly name: string;
   readonly breaks: string;
-  /** Returns a function that removes the fault again. */
+  /** Returns a function that removes the bug. */
   install(): () => void;
 }
 

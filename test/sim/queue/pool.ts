@@ -17,7 +17,7 @@ import { SimulatedCluster } from '../cluster/simulated-cluster.js';
 export const KINDS = ['unary', 'serverStream', 'clientStream', 'bidiStream'] as const;
 export type Kind = (typeof KINDS)[number];
 
-/** A call, and what became of it. */
+/** A call and its outcome. */
 export interface Job {
   readonly id: number;
   readonly kind: Kind;

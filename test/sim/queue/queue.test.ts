@@ -9,7 +9,7 @@ function serverOf(worker: Worker): RpcServer {
   return (worker as unknown as { readonly server: RpcServer }).server;
 }
 
-/** Makes a worker answer as those do that have no service for slots. */
+/** Makes a worker respond like one that lacks the slots service. */
 function withoutSlotService(worker: Worker): void {
   const { methods } = serverOf(worker);
   const find = methods.find.bind(methods);

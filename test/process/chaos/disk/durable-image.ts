@@ -35,7 +35,7 @@ export class DurableImage {
   private readonly dataDir: string;
   private readonly root: string;
   private readonly names = new Map<string, Names>();
-  /** What was written to each file since its last sync. */
+  /** What was written to each file since its last fsync. */
   private readonly unsynced = new Map<string, Unsynced>();
 
   constructor(dataDir: string) {
@@ -50,17 +50,17 @@ export class DurableImage {
     }
   }
 
-  /** Notes that there is a directory. Directories themselves always survive. */
+  /** Records a directory. Directories themselves always survive. */
   add(directory: string): void {
     if (!this.names.has(directory)) this.write(directory, {});
   }
 
-  /** Notes that a file was opened. Returns its inode. */
+  /** Records that a file was opened. Returns its inode. */
   opened(directory: string, name: string): string {
     const path = join(this.dataDir, directory, name);
     const inode = inodeOf(path);
     this.pin(inode, path);
-    // Whatever an earlier process has written is made durable by the next sync.
+    // The next fsync makes the writes of an earlier process durable too.
     if (!this.unsynced.has(inode)) this.unsynced.set(inode, { ranges: [{ from: 0, to: statSync(path).size }] });
     return inode;
   }
@@ -74,12 +74,12 @@ export class DurableImage {
     unsynced.shortestBytes = Math.min(unsynced.shortestBytes ?? sizeBytes, sizeBytes);
   }
 
-  /** A write that is durable when it ends also makes the size of the file durable, but no other bytes. */
+  /** A synchronous write also makes the file size durable, but no other bytes. */
   wroteDurably(inode: string, bytes: Uint8Array, position: number): void {
     this.change(inode, (file) => writeSync(file, bytes, 0, bytes.length, position));
   }
 
-  /** Returns what to call when a sync that begins now has succeeded. */
+  /** Returns a callback to call when an fsync that starts now has succeeded. */
   beginSync(inode: string): () => void {
     const unsynced = this.unsyncedOf(inode);
     const ranges = unsynced.ranges.splice(0);
@@ -95,7 +95,7 @@ export class DurableImage {
       });
   }
 
-  /** Returns what to call when a sync of the directory that begins now has succeeded. */
+  /** Returns a callback to call when a directory fsync that starts now has succeeded. */
   beginDirectorySync(directory: string): () => void {
     const names = namesIn(join(this.dataDir, directory));
     for (const [name, inode] of Object.entries(names)) this.pin(inode, join(this.dataDir, directory, name));
@@ -105,7 +105,7 @@ export class DurableImage {
     };
   }
 
-  /** Takes everything that is in a directory as durable. */
+  /** Marks everything in a directory as durable. */
   private adopt(directory: string): void {
     const path = join(this.dataDir, directory);
     const names = namesIn(path);
@@ -134,7 +134,7 @@ export class DurableImage {
     writeFileSync(join(this.root, 'bytes', inode), '', { flag: 'a' });
   }
 
-  /** Forgets the files that have neither a name now nor one after a power failure. */
+  /** Forgets the files that have no name, neither now nor after a power failure. */
   private forgetRemoved(): void {
     const named = new Set([...this.names.values()].flatMap((names) => Object.values(names)));
     for (const inode of readdirSync(join(this.root, 'pins'))) {

@@ -4,8 +4,8 @@ import type { Prng } from '../../../../src/base/index.js';
 import { directoryOf, imageOf, type Names, namesIn } from './durable-image.js';
 
 /**
- * Leaves of a data directory what a power failure would: everything that was synced, and by chance some of the rest. The
- * process that has used it with a `TestDisk` must be dead.
+ * Reduces a data directory to what a power failure would leave: everything that was synced, and a random part of the
+ * rest. The process that used it through a `TestDisk` must have exited.
  */
 export function losePower(dataDir: string, random: Prng): void {
   const image = imageOf(dataDir);

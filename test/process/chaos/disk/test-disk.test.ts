@@ -63,7 +63,7 @@ describe('the disk of a director under test', () => {
     expect(contentOf('a')).to.equal('written');
   });
 
-  it('loses what an earlier process has written and nobody has synced', async () => {
+  it('loses what an earlier process wrote and never synced', async () => {
     const first = await new TestDisk(dataDir).directory('log');
     const file = await keep(first.create('a'));
     await first.syncDirectory();
@@ -80,7 +80,7 @@ describe('the disk of a director under test', () => {
     expect(contentOf('a')).to.equal('third');
   });
 
-  it('refuses writes that make files larger while it is full', async () => {
+  it('rejects writes that grow files while it is full', async () => {
     const disk = new TestDisk(dataDir);
     const file = await keep((await disk.directory('log')).create('a'));
     await write(file, '12345678');

@@ -10,8 +10,8 @@ import {
 import { DurableImage } from './durable-image.js';
 
 /**
- * The data directory of a director on the real disk, which can be full, and which remembers what was synced: after the
- * end of the process, `losePower` leaves only that.
+ * A director's data directory on the real disk that can simulate being full and tracks what was synced. After the
+ * process has exited, `losePower` leaves only the synced data.
  */
 export class TestDisk {
   readonly image: DurableImage;
@@ -19,20 +19,20 @@ export class TestDisk {
   private capacityBytes = Number.POSITIVE_INFINITY;
   private readonly lies: boolean;
 
-  /** @param lies whether it says that writes are durable when they are not, as some real disks do */
+  /** @param lies whether it reports writes as durable when they are not, as some real disks do */
   constructor(dataDir: string, lies = false) {
     this.dataDir = dataDir;
     this.lies = lies;
     this.image = new DurableImage(dataDir);
   }
 
-  /** Notes a write that has ended. */
+  /** Records a completed write. */
   wrote(inode: string, bytes: Uint8Array, position: number, isDurable: boolean): void {
     if (isDurable && !this.lies) this.image.wroteDurably(inode, bytes, position);
     else this.image.wrote(inode, position, bytes.length);
   }
 
-  /** Lets files grow by so many bytes more. `undefined` ends the limit. */
+  /** Lets files grow by this many more bytes. `undefined` removes the limit. */
   setRoom(bytes: number | undefined): void {
     this.capacityBytes = bytes === undefined ? Number.POSITIVE_INFINITY : usedBytes(this.dataDir) + bytes;
   }
@@ -47,7 +47,7 @@ export class TestDisk {
     return new TestDirectory(files, name, this);
   }
 
-  /** The error of a write for which there is no room. */
+  /** The error of a write that runs out of space. */
   refusal(growthBytes: number): Error | undefined {
     if (growthBytes <= 0 || usedBytes(this.dataDir) + growthBytes <= this.capacityBytes) return undefined;
     return Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });

@@ -11,7 +11,7 @@ export interface EndedCall {
   readonly method: 'read' | 'write' | 'count';
   readonly startedMs: number;
   readonly timeoutMs: number;
-  /** A stream that has brought something is not repeated at another worker. */
+  /** A stream that has delivered a message is not retried at another worker. */
   readonly mayBeRepeated?: boolean;
   readonly error?: RpcError;
 }
@@ -62,8 +62,8 @@ export class CallUse {
   }
 
   /**
-   * Compares the calls that ended since the last check with what the workers have executed, by the files that they write.
-   * Returns what is wrong.
+   * Compares the calls that ended since the last check with the executions that the workers recorded in their files.
+   * Returns the violations.
    */
   check(executedFiles: readonly string[]): string | undefined {
     const executed = new Map<number, number>();
@@ -81,11 +81,11 @@ export class CallUse {
       if (method === 'write' && times > 1) return `the call ${id} must not be repeated and ran ${times} times; ${said}`;
       if (times === 0 && error === undefined) return `the call ${id} (${method}) succeeded without being executed`;
     }
-    // What was not executed by now may still be: late executions count at the end of the next round.
+    // A call that has not been executed yet may still be. Late executions are checked at the end of the next round.
     this.ended = this.ended.filter(({ error }) => error?.maybeExecuted === false);
     return undefined;
   }
 }
 
-/** So patient a call succeeds also when the first worker that it was sent to falls silent. */
+/** With this timeout, a call succeeds even if its first worker goes silent. */
 export const PATIENT_MS = 20_000;

@@ -7,13 +7,13 @@ import type { KvAnswer } from '../../../support/kv-history.js';
 import type { KvCall } from '../../../support/kv-use.js';
 import type { KeyUser } from './keys.js';
 
-/** A client of etcd that asks any director, as clients of etcd with several endpoints do. */
+/** An etcd client that uses any director, as etcd clients with several endpoints do. */
 export class EtcdUser implements KeyUser {
   readonly name: string;
   readonly system = 'etcd';
   private readonly directors: readonly EtcdClient[];
 
-  /** @param addresses where the directors serve clients of etcd */
+  /** @param addresses where the directors serve etcd clients */
   constructor(name: string, addresses: readonly string[]) {
     this.name = name;
     // A director that was restarted has to be used again soon.
@@ -73,7 +73,7 @@ async function swap(
   return { output: { type: 'notSwapped', value: responses[0]?.response_range.kvs[0]?.value.toString() }, revision };
 }
 
-/** Says whether the call may have been executed, as far as clients of etcd can know that. */
+/** Reports whether the call may have been executed, as far as an etcd client can know. */
 function asRpcError({ details, message }: ServiceError): RpcError {
   const isUnsent = details?.startsWith('No connection established') || details === 'etcdserver: no leader';
   return RpcError.of(isUnsent ? 'NO_LEADER' : 'PROPOSAL_UNKNOWN', message);

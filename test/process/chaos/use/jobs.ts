@@ -6,7 +6,7 @@ export interface Job {
   readonly workMs: number;
 }
 
-/** What the workers do: they say who they are, after some work. */
+/** The service of the workers. They do some work and return their id. */
 export const Jobs = defineService('jobs', {
   /** May run twice. */
   read: unary<Job, string>({ idempotent: true }),
@@ -16,7 +16,7 @@ export const Jobs = defineService('jobs', {
   count: serverStream<Job, number>({ idempotent: true }),
 });
 
-/** @param onExecuted gets the id of each call when its execution begins */
+/** @param onExecuted receives the id of each call when its execution begins */
 export function jobsService(worker: string, onExecuted: (id: number) => void): Implementation {
   const run = async ({ id, workMs }: Job): Promise<string> => {
     onExecuted(id);

@@ -9,9 +9,9 @@ import type { Failures } from './failures.js';
 /** A client that reads and writes keys. */
 export interface KeyUser {
   readonly name: string;
-  /** What it speaks. */
+  /** The protocol that it uses. */
   readonly system: 'flotilla' | 'etcd';
-  /** @throws RpcError which tells whether the call may have been executed */
+  /** @throws RpcError which indicates whether the call may have been executed */
   execute(random: Prng, call: KvCall): Promise<KvAnswer>;
 }
 
@@ -20,19 +20,19 @@ export function keyUserOf(client: ClusterClient, name: string): KeyUser {
 }
 
 /**
- * Reads and writes of several clients to keys that they share. After some operations they go on with new keys: short
- * histories are checked fast. The old keys are read again later, since nothing that was acknowledged may be lost.
+ * Reads and writes of several clients on shared keys. After some operations they move on to new keys, because short
+ * histories are fast to check. The old keys are read again later, since no acknowledged write may be lost.
  */
 export class KeyUse {
   begun = 0;
-  /** When a client of each system has last written something. */
+  /** The time of the last write by a client of each system. */
   readonly lastWriteMs = { flotilla: 0, etcd: 0 };
   /** The last revision at which a key was certainly changed. */
   lastRevision = 0;
   /** Keys for which the search for a valid order took too long. */
   undecided = 0;
   private readonly chapters: Chapter[] = [];
-  /** The clients and the keys on which they wait for an answer. */
+  /** The clients and the keys on which they have a pending operation. */
   private readonly waiting = new Set<string>();
   private readonly clock: PatientClock;
   private readonly failures: Failures;
@@ -43,8 +43,8 @@ export class KeyUse {
   }
 
   /**
-   * Carries out one random operation, unless the client still waits for another one on that key: the check takes long when
-   * many operations on a key overlap. It never rejects.
+   * Performs one random operation, unless the client has one pending on that key, because the check is slow when many
+   * operations on a key overlap. It never rejects.
    */
   async use(user: KeyUser, random: Prng): Promise<void> {
     const { name, system } = user;
@@ -79,7 +79,7 @@ export class KeyUse {
     return this.chapters.reduce((sum, { history }) => sum + history.pendingCount, 0);
   }
 
-  /** Reads all keys once more, and checks all histories. No operation may be under way. Returns what is wrong. */
+  /** Reads all keys once more and checks all histories. No operation may be in flight. Returns the violations. */
   async check(client: ClusterClient): Promise<string | undefined> {
     const found = new Map<string, string>();
     const invokedAt = performance.now();

@@ -2,7 +2,7 @@ import type { Prng } from '../../../../src/base/index.js';
 import type { ClusterClient, MetadataLock } from '../../../../src/index.js';
 import type { Failures } from './failures.js';
 
-/** A lock that all clients want. */
+/** A lock for which all clients contend. */
 export class LockUse {
   acquired = 0;
   private held: MetadataLock | undefined;
@@ -17,7 +17,7 @@ export class LockUse {
     this.onWrong = onWrong;
   }
 
-  /** Acquires the lock, holds it for a while and releases it, unless the client is busy with that already. */
+  /** Acquires the lock, holds it for a while and releases it, unless the client is already doing so. */
   async use(client: ClusterClient, random: Prng): Promise<void> {
     if (this.busy.has(client)) return;
     this.busy.add(client);
@@ -25,7 +25,7 @@ export class LockUse {
       const lock = await client.metadata.lock('chaos', { ttlMs: 3_000, timeoutMs: 10_000 });
       this.check(lock);
       await new Promise((resolve) => setTimeout(resolve, random.float() * 500));
-      // Others may have it as soon as the release is under way.
+      // Others may acquire it as soon as the release is in flight.
       if (this.held === lock) this.held = undefined;
       await lock.release();
     } catch (error) {

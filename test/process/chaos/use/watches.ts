@@ -1,6 +1,6 @@
 import type { ClusterClient } from '../../../../src/index.js';
 
-/** What several clients are told about the same keys, from the first change on. */
+/** The events that several clients receive for the same keys, starting with the first change. */
 export class WatchUse {
   private readonly watches: Watched[] = [];
   /** Changes that were compared already. */
@@ -31,16 +31,16 @@ export class WatchUse {
     );
   }
 
-  /** Whether all clients know everything up to a revision of the keys. */
+  /** Whether all clients have received every event up to a revision. */
   hasTold(revision: number): boolean {
     return this.watches.every(({ lastRevision }) => lastRevision >= revision);
   }
 
-  /** Returns what is wrong: all were told the same, once and in order. */
+  /** Returns the violations. All clients must have received the same events, once and in order. */
   check(): string | undefined {
     const [first, ...others] = this.watches;
     if (first === undefined) return undefined;
-    // A write whose result nobody knows may still be on its way to some.
+    // A write with an unknown outcome may not have reached all clients yet.
     const end = Math.min(...this.watches.map(({ events }) => events.length));
     for (let at = this.compared; at < end; at += 1) {
       const event = first.events[at];
