@@ -32,6 +32,7 @@ import type { RaftGroupParts } from './parts.js';
 import { BatchProposer } from './proposals/batch-proposer.js';
 import { ReadBarriers } from './read-barriers.js';
 import { Snapshotter } from './snapshotter.js';
+import { SpareHeartbeats } from './spare-heartbeats.js';
 
 /** What an engine needs in addition to the parts of its group. */
 export interface EngineParts extends RaftGroupParts {
@@ -72,6 +73,7 @@ export class GroupEngine implements ApplierHost {
   private readonly violationLog: ViolationLog;
   private readonly repeatedAccepts = new RepeatedAccepts();
   private readonly commitNews: CommitNews;
+  private readonly spareHeartbeats: SpareHeartbeats;
   private isAwake = false;
   /** When the last engine run began. */
   private turnMs = 0;
@@ -108,6 +110,7 @@ export class GroupEngine implements ApplierHost {
     this.reads = new ReadBarriers(this, () => this.applier.appliedIndex);
     this.membership = new MembershipRequests(this);
     this.commitNews = new CommitNews((message) => this.transmit(message), parts.options.raft.heartbeatIntervalMs);
+    this.spareHeartbeats = new SpareHeartbeats(member, this.sendWithNews, parts.options.raft.heartbeatIntervalMs);
     const durable = { index: status.durable, hardState: restored.hardState };
     this.writes = new LogWrites(this, parts.store, durable, this.send);
     this.core.consultLiveness((id) => {
@@ -115,7 +118,7 @@ export class GroupEngine implements ApplierHost {
       return node !== undefined && this.liveness?.isHeard(node) === true;
     });
     parts.store.onRoom?.(() => this.wake());
-    this.timer = new DeadlineTimer(clock, () => this.wake());
+    this.timer = new DeadlineTimer(clock, (nowMs) => this.onTimer(nowMs));
   }
 
   nowMs(): number {
@@ -145,6 +148,8 @@ export class GroupEngine implements ApplierHost {
     const isOutdated = message.type === 'quietRequest' && this.liveness?.isHeard(fromNode, message.epoch) !== true;
     const nowMs = this.clock.nowMs();
     this.core.step(from, isOutdated ? heartbeatOf(message) : message, nowMs);
+    if (message.type === 'heartbeatReply' && message.term === this.term)
+      this.spareHeartbeats.answered(from, message.round, this.members.config);
     if (isOfRound(message)) this.answerRound(nowMs);
     else this.wake();
   }
@@ -158,6 +163,16 @@ export class GroupEngine implements ApplierHost {
     for (const message of this.core.drainMessages()) this.send(message);
     if (this.core.mayHaveEffects() || this.snapshotter.isDue()) this.wake();
     else this.timer.fireBy(this.dueMs(), nowMs);
+  }
+
+  /**
+   * The timer is often early, because a held message that is dropped leaves it running. A leader skips that engine run. For
+   * an idle follower, it is the only regular one.
+   */
+  private onTimer(nowMs: number): void {
+    const dueMs = this.dueMs();
+    if (nowMs >= dueMs || !this.tracker.isLeader) this.wake();
+    else this.timer.fireBy(dueMs, nowMs);
   }
 
   unreachable(node: NodeId): void {
@@ -234,6 +249,7 @@ export class GroupEngine implements ApplierHost {
     }
     if (this.ended !== undefined) return;
     if (nowMs >= this.commitNews.dueMs) this.commitNews.expire();
+    if (nowMs >= this.spareHeartbeats.dueMs) this.spareHeartbeats.release();
     this.reads.applied(this.applier.appliedIndex);
     this.announce();
     this.snapshotter.run(nowMs);
@@ -266,7 +282,10 @@ export class GroupEngine implements ApplierHost {
     const { persist, sendNow, sendAfterPersist, apply, readStates, events } = effects;
     if (persist !== undefined) this.writes.persist(persist);
     if (persist?.hardState !== undefined) this.noteTerm(persist.hardState.term);
-    if (events.length > 0) this.commitNews.reset();
+    if (events.length > 0) {
+      this.spareHeartbeats.reset();
+      this.commitNews.reset();
+    }
     for (const event of events) this.onEvent(event);
     for (const message of sendNow) this.send(message);
     this.writes.hold(sendAfterPersist);
@@ -275,7 +294,10 @@ export class GroupEngine implements ApplierHost {
   }
 
   private readonly send = (message: RaftMessage): void => {
-    if (!this.repeatedAccepts.passes(message, this.turnMs)) return;
+    if (this.repeatedAccepts.passes(message, this.turnMs)) this.spareHeartbeats.send(message, this.turnMs);
+  };
+
+  private readonly sendWithNews = (message: RaftMessage): void => {
     // Clients watch the metadata on followers, so its commit notifications are not delayed further by other groups.
     this.commitNews.send(message, this.turnMs, this.parts.mayBeQuiet ? this.busyGroups : 1);
   };
@@ -383,7 +405,7 @@ export class GroupEngine implements ApplierHost {
   private dueMs(coreMs = this.core.nextDeadlineMs()): number {
     const { proposer, reads, membership, writes } = this;
     const dueMs = Math.min(coreMs, proposer.dueMs, reads.dueMs, membership.dueMs);
-    const heldMs = Math.min(this.repeatedAccepts.dueMs, this.commitNews.dueMs);
+    const heldMs = Math.min(this.repeatedAccepts.dueMs, this.commitNews.dueMs, this.spareHeartbeats.dueMs);
     return Math.min(Math.max(dueMs, this.lateness.readUntilMs), writes.dueMs, heldMs, this.snapshotter.dueMs);
   }
 }

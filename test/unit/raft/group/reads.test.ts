@@ -86,6 +86,25 @@ describe('raft/group: read barriers', () => {
     expect(cluster.clock.nowMs() - startMs).to.equal(2);
   });
 
+  it('a series of reads asks only the fastest quorum, and loses 4 ms once when that fails', async () => {
+    const { cluster, leader } = await quiet();
+    const fourReadsMs = async (): Promise<number> => {
+      const startMs = cluster.clock.nowMs();
+      for (let read = 0; read < 4; read += 1) await cluster.run(leader.group.readBarrier('linearizable'));
+      return cluster.clock.nowMs() - startMs;
+    };
+    const asked: string[] = [];
+    let stalled: string | undefined;
+    cluster.network.drops = (message, _from, to) => {
+      if (message.type === 'heartbeat') asked.push(to);
+      return to === stalled;
+    };
+    expect(await fourReadsMs()).to.equal(8);
+    expect(asked).to.have.length(5);
+    stalled = cluster.others(leader).find(({ node }) => asked.filter((to) => to === node).length === 4)?.node;
+    expect(await fourReadsMs()).to.equal(12);
+  });
+
   it('many reads, or one that has waited long, ask for a confirmation beside the one under way', async () => {
     const { cluster, leader } = await quiet({ read: { sizeThreshold: 3, timeThresholdMs: 5 } });
     cluster.network.latencyMs = 20;
