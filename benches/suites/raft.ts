@@ -63,7 +63,7 @@ export const raftSuite: Suite = {
     { case: 'idle', metric: 'cpuPercentMax', system: 'matrixai', atMost: 2 },
   ],
   describe: (options) =>
-    `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up (${CASE_WARMUP_FACTOR} times as long in the first), ` +
+    `${options.rounds} rounds of ${options.seconds} s after ${options.warmupSeconds} s of warm-up (${CASE_WARMUP_FACTOR} times as long in Flotilla's first), ` +
     `systems interleaved, median of rounds; 3 members, 3 client processes; leaderKill: ${killRounds(options)} rounds; ` +
     'mutual TLS; Go clients for etcd and JetStream; jetstream has the default sync_interval of 2 minutes, all others fsync each write',
   run: runRaft,
@@ -178,9 +178,10 @@ async function runCase(
   const able = testedSystems.filter((tested) => tested.has(spec.operation));
   const rounds = new Map<string, Figure[][]>(able.map((tested) => [tested.name, []]));
   for (let round = 1; round <= options.rounds; round++) {
-    const warmupMs = options.warmupSeconds * 1000 * (round === 1 && !options.smoke ? CASE_WARMUP_FACTOR : 1);
-    const job: RaftJob = { ...spec, warmupMs, measureMs: options.seconds * 1000 };
     for (const tested of able) {
+      const isCompiling = round === 1 && !options.smoke && !(tested.name in PEERS);
+      const warmupMs = options.warmupSeconds * 1000 * (isCompiling ? CASE_WARMUP_FACTOR : 1);
+      const job: RaftJob = { ...spec, warmupMs, measureMs: options.seconds * 1000 };
       const isEmbedded = name.startsWith('embedded');
       const figures = isEmbedded ? await tested.measureEmbedded(job) : await tested.measure(job);
       if (figures === undefined) continue;
@@ -233,8 +234,8 @@ function killRounds({ smoke, rounds }: BenchOptions): number {
 }
 
 const KILLS_PER_ROUND = 7;
-/** V8 compiles again when the shape of the load changes. */
-const CASE_WARMUP_FACTOR = 5;
+/** V8 optimizes a function after thousands of calls, and again when the shape of the load changes. */
+const CASE_WARMUP_FACTOR = 12;
 const SETTLE_MS = 8_000;
 /**
  * Time until the work after a start is over, such as compilation and the first election. V8 frees memory after ten
