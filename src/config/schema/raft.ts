@@ -76,7 +76,7 @@ const batchSchema = v.strictObject({
         what: 'Maximum time to fill a batch while earlier entries are replicating. With many busy groups, each waits longer.',
       },
     ),
-    1,
+    4,
   ),
 });
 
