@@ -41,7 +41,7 @@ describe('base: seeded generator', () => {
     for (const bound of [0, -1, 1.5, Number.NaN, 2 ** 54]) expect(() => new Prng(1).int(bound)).to.throw(/whole bound/);
   });
 
-  it('draws every value below a bound equally often, also where 2^32 is no multiple of it', () => {
+  it('draws every value below a bound equally often, also where 2^32 is not a multiple of it', () => {
     // With a remainder instead of a second draw, results below 2^30 would come twice as often as the others.
     const bound = 3 * 2 ** 30;
     const prng = new Prng('bias');

@@ -14,7 +14,7 @@ describe('deny list', () => {
     expect(parseDenyList(`# head\n\n${a} # stolen\r\n  ${colons}\n${a}\n`)).to.deep.equal([a, b]);
   });
 
-  it('rejects a line it cannot read, with file and line, rather than admitting somebody', () => {
+  it('rejects a line it cannot read, with file and line, rather than admitting a denied certificate', () => {
     expect(() => parseDenyList(`# head\n${a}\n${a}0\n`, 'certs/denied.txt'))
       .to.throw(/^certs\/denied\.txt:3: /)
       .with.property('code', 'CERT_INVALID');

@@ -90,7 +90,7 @@ describe('every option', () => {
         try {
           return JSON.stringify(partsOf(parseOptions(mergeOptions(preset, given)))) === before;
         } catch {
-          return false; // The preset does not allow this value, and the error reports that.
+          return false; // The preset does not allow this value, and the error explains why.
         }
       });
       expect(idle.map(({ key }) => key)).to.deep.equal([]);

@@ -4,7 +4,7 @@ import { LeastConnections, RandomChoice, RoundRobin } from '../../../../src/clie
 import type { Strategy } from '../../../../src/client/index.js';
 import { candidate, pickContext, seededRandom } from '../workers/candidate.js';
 
-describe('a canary of weight 0.25 beside one other worker', () => {
+describe('a canary of weight 0.25 alongside one other worker', () => {
   /** @param outstanding the in-flight calls of the other worker */
   function share(strategy: Strategy, outstanding = 0): number {
     const canary = candidate('canary', { weight: 0.25 });

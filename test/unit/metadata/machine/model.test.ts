@@ -16,7 +16,7 @@ interface Item {
 
 type Answer = object | string;
 
-/** A simple model of the store, which keeps the whole state of every revision for ever. */
+/** A simple model of the store, which keeps the whole state of every revision forever. */
 class Model {
   history: Map<string, Item>[] = [new Map()];
   compacted = 0;

@@ -78,7 +78,7 @@ describe('a size limit for the metadata keys under a prefix', () => {
     expect([limits.isEmpty, outcome(put('shop/4', 5_000))]).to.deep.equal([true, 'accepted']);
   });
 
-  it('counts accepted writes that have not been executed, but none of them for ever', async () => {
+  it('counts accepted writes that have not been executed, but none of them forever', async () => {
     apply(put('a', 99));
     await limits.set('', { bytesMax: 1_000 });
     await clock.advance(10);

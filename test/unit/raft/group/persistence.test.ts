@@ -48,7 +48,7 @@ describe('raft/group: persistence', () => {
     const { cluster, stores, leader } = await onDisks();
     const [rotten, behind] = cluster.others(leader) as [GroupNode<ListMachine>, GroupNode<ListMachine>];
     cluster.network.isolate(behind.node);
-    await cluster.clock.advance(2_000); // It campaigns as soon as it reaches somebody.
+    await cluster.clock.advance(2_000); // It campaigns as soon as it reaches another member.
     const disk = stores.diskOf(rotten.node);
     await cluster.run(leader.group.propose(bytes('acknowledged')));
     disk.crash();

@@ -29,7 +29,7 @@ describe('the requests of one event-loop iteration on a lane', () => {
   });
 });
 
-/** Reiterations the numbers of the requests after which the lane did not wait for the end of the turn. */
+/** Returns the numbers of the requests after which the lane did not wait for the end of the event-loop iteration. */
 function sentAtOnce(turn: { requests: number; underWay: number; elsewhere?: number; isBlocked?: boolean }): number[] {
   const out = new SendBuffer();
   const sent: number[] = [];

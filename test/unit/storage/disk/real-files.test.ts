@@ -56,7 +56,7 @@ describe('storage/disk: real files', () => {
     expect(await reopen(), 'a second time').to.have.length(40);
   });
 
-  it('lose no acknowledged entry when the writer is killed, repeatedly', async () => {
+  it('lose no acknowledged entry when the writer is killed repeatedly', async () => {
     let durable = 0;
     for (let round = 0; round < 5; round += 1) {
       const outcome = await writeUntilKilled(directory, durable + 40 + round * 17);

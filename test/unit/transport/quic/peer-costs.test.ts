@@ -111,7 +111,7 @@ describe('the cost of a peer’s datagrams', () => {
     expect(account.end(startMs, 0)).to.equal(true);
   });
 
-  it('ends nobody because a process with many busy threads was suspended', () => {
+  it('disconnects no peer because a process with many busy threads was paused', () => {
     callsUntilRefusal(0, 0, { othersCpuMs: 32, callsMax: 99 });
     const account = costs.accountOf('a');
     const startMs = account.begin();

@@ -57,7 +57,7 @@ class Model {
     this.scheduler.markReady(lane.id, lane.waitingBytes);
   }
 
-  /** `accept` is how much of an offer the stream's own flow control accepts. */
+  /** `accept` returns how much of an offer the stream's own flow control takes. */
   turn(onHandOver: HandOver, accept: (lane: Lane, bytes: number) => number = (_lane, bytes) => bytes): void {
     this.scheduler.beginTurn();
     for (;;) {

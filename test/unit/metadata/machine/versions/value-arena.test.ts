@@ -50,7 +50,7 @@ class Rows {
 }
 
 describe('metadata/machine: values in the arena', () => {
-  it('stay unchanged until they are released, and for ever in copies of the arena', () => {
+  it('stay unchanged until they are released, and forever in copies of the arena', () => {
     fc.assert(
       fc.property(fc.string({ minLength: 4 }), fc.integer({ min: 1, max: 400 }), (seed, held) => {
         const random = new Prng(seed);

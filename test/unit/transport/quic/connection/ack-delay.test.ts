@@ -87,7 +87,7 @@ describe('AckDelay', () => {
     expect(ackDelay.next()).to.equal('send');
   });
 
-  it('does not take back an answer that left while the datagram was read', () => {
+  it('does not take back an answer that was sent while the datagram was read', () => {
     ackDelay.onDatagram(SHORT, true);
     ackDelay.onSent();
     ackDelay.onNothingDelivered();
@@ -170,7 +170,7 @@ describe('AckDelay', () => {
 });
 
 describe('LateAcks', () => {
-  it('lets an acknowledgement leave alone within the 25 ms that peers expect, and then needs no timer', async () => {
+  it('sends an acknowledgement alone within the 25 ms that peers expect, and then needs no timer', async () => {
     const clock = new SimulatedClock();
     const lateAcks = new LateAcks(clock);
     const sentMs: number[] = [];
@@ -195,7 +195,7 @@ describe('LateAcks', () => {
     }
   });
 
-  it('cancels its timer when the last acknowledgement has left with an answer', () => {
+  it('cancels its timer when the last acknowledgement was sent with an answer', () => {
     const clock = new SimulatedClock();
     const lateAcks = new LateAcks(clock);
     const connections = [0, 1].map(() => ({ ackDelay: new AckDelay(), requestFlush: () => undefined }));
