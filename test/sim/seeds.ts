@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 /** The result of one seed. */
 export interface SeedResult {
   readonly seed: number;
-  /** What happened, by name. */
+  /** Event counts by name. */
   readonly counts: Readonly<Record<string, number>> | undefined;
   /** Why the run failed, if it did. */
   readonly error: string | undefined;
@@ -17,13 +17,13 @@ export interface SeedsOptions {
   readonly count: number;
   readonly settings?: readonly string[] | undefined;
   readonly onResult?: ((result: SeedResult) => void) | undefined;
-  /** Runs all seeds, whatever fails. */
+  /** Runs all seeds, even after a failure. */
   readonly goesOn?: boolean | undefined;
 }
 
 /**
- * Runs simulations with many seeds in one process per processor, and gives each process one seed after the other. Returns the
- * first failure, and stops there unless `goesOn` is set.
+ * Runs many seeds in one process per CPU core, handing each process one seed at a time. Returns the first failure, and
+ * stops there unless `goesOn` is set.
  */
 export async function runSeeds({ program, first, count, settings, onResult, goesOn = false }: SeedsOptions) {
   const children = new Set<ChildProcess>();
@@ -79,7 +79,7 @@ function runProcess(
   });
 }
 
-/** A cluster is garbage after half a second. With more room for new objects, fewer of them are copied before that. */
+/** A cluster becomes garbage after 0.5 s. A larger young generation copies fewer of its objects before then. */
 const HEAP = ['--min-semi-space-size=32', '--max-semi-space-size=64'];
-/** A process ends after so many seeds, in case that simulations leave something behind. The first fifty take twice as long. */
+/** A process exits after this many seeds, in case simulations leak. The first 50 take twice as long. */
 const SEEDS_PER_PROCESS = 1000;

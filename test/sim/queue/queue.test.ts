@@ -72,7 +72,7 @@ describe('the queue', () => {
     expect(countsByWorker(jobs)).to.deep.equal([6, 6, 6]);
   });
 
-  it('starts calls by priority, and within one in the order of their arrival at any client', async () => {
+  it('starts calls by priority, and within a priority in arrival order across clients', async () => {
     const pool = await Pool.start('order');
     await pool.workers(1, 1);
     const [a, b] = [await pool.client(), await pool.client()];
@@ -110,7 +110,7 @@ describe('the queue', () => {
     expect(pool.nowMs - startMs).to.be.below(1.05 * (Math.max(...freeAtMs) - startMs));
   });
 
-  it('ends a wait at the bound, a cancellation, the deadline and close(), without having executed the call', async () => {
+  it('ends a wait at the limit, on cancellation, at the deadline and on close(), without executing the call', async () => {
     const pool = await Pool.start('ends', { rpc: { queuedCallsMax: 3 } });
     await pool.workers(1, 1);
     const client = await pool.client();
@@ -135,7 +135,7 @@ describe('the queue', () => {
     expect(jobs[1]?.error?.message).to.contain('waiting for a free slot of jobs.unary');
   });
 
-  it('does not eject a worker at which calls run out of time because they have waited', async () => {
+  it('does not eject a worker at which calls time out because they were queued', async () => {
     const pool = await Pool.start('late');
     await pool.workers(3, 1);
     const client = await pool.client();
@@ -194,7 +194,7 @@ describe('the queue', () => {
     expect(countsByWorker(jobs)).to.deep.equal([1, 3]);
   });
 
-  it('keeps to a filter and to a hashKey, and such calls block no others', async () => {
+  it('respects a filter and a hashKey, and such calls block no others', async () => {
     const pool = await Pool.start('keys');
     await pool.workers(3, 1);
     const client = await pool.client();
@@ -241,7 +241,7 @@ describe('the queue', () => {
     expect(await pool.finish()).to.deep.equal([]);
   });
 
-  it('rejects a call that comes without a slot when all are taken', async () => {
+  it('rejects a call that arrives without a slot when all are taken', async () => {
     const pool = await Pool.start('direct');
     const [worker] = await pool.workers(1, 1);
     const job = pool.submit(await pool.client(), 5_000);

@@ -38,11 +38,12 @@ export async function simulateQueue(seed: number): Promise<void> {
     },
   ];
   for (let step = 0; step < STEPS; step += 1) {
-    // Clients fail when the pool has its last workers, so that no new one makes up for slots that they block.
+    // Clients fail only once the pool has its final workers, so that no new worker compensates for slots that they
+    // block.
     if (step === LAST_WORKER_STEP) pool.addWorker(SLOTS_MAX);
     else if (step < LAST_WORKER_STEP && random.int(8) === 0) changes[random.int(hasFaults ? 3 : 2)]!();
     else if (step > LAST_WORKER_STEP && hasFaults && random.int(8) === 0) changes[3]!();
-    // The first client submits bursts, which must not keep the others waiting for longer than their turn.
+    // The first client submits bursts, which must not delay the others beyond their round-robin share.
     const client = clients[random.int(clients.length)]!;
     for (let left = client === clients[0] ? 4 : 1; left > 0; left -= 1) submitRandom(pool, client, kind, random);
     await cluster.clock.advance(random.float() * 60);
@@ -84,7 +85,7 @@ function starvation({ id, error, options }: Job, hasFaults: boolean): string[] {
   return [`nothing starves: job ${id} failed with ${error.reason}: ${error.message}`];
 }
 
-/** A new worker gives its slots to the client that connects first, so the calls with which it begins are in no order. */
+/** A new worker gives its slots to the client that connects first, so its first calls are unordered. */
 function withoutFirstCalls(jobs: readonly Job[]): Job[] {
   const firstMs = new Map<string, number>();
   for (const { worker, atMs } of jobs.flatMap(({ runs }) => runs)) {

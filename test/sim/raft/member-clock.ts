@@ -22,7 +22,7 @@ export class MemberClock implements Clock {
     return process.setTimer(worldMsUntil(nowMs() + Math.max(0, delayMs)) + 0.001, fire);
   }
 
-  /** What `deferringWith` looks for. */
+  /** Required by `deferringWith`. */
   defer(run: () => void): void {
     this.parts.process.setTimer(0, run);
   }

@@ -5,7 +5,7 @@ import { simulate } from './simulate.js';
 
 const SEEDS_MAX = 200;
 
-/** A simulation that finds nothing proves nothing: each of these mistakes must be found, and soon. */
+/** A simulation that finds nothing proves nothing, so it must detect each of these bugs quickly. */
 describe('the raft simulation', () => {
   for (const mutant of MUTANTS) {
     it(`catches a member that ${mutant.name} within ${SEEDS_MAX} seeds`, async function () {
@@ -15,7 +15,7 @@ describe('the raft simulation', () => {
   }
 });
 
-/** The first seed whose run fails as it has to. */
+/** The first seed whose run fails as expected. */
 async function firstCaught({ faults, rules, isStandstill = false }: (typeof MUTANTS)[number]): Promise<number> {
   for (let seed = 1; seed <= SEEDS_MAX; seed += 1) {
     try {

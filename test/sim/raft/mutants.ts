@@ -1,12 +1,12 @@
 import type { DriverFaults } from './sim-host.js';
 import type { WorldOptions } from './sim-world.js';
 
-/** Mistakes that implementations of Raft have made; the simulation must notice each. */
+/** Bugs that real Raft implementations have had. The simulation must detect each. */
 export interface Mutant {
   readonly name: string;
   readonly faults?: DriverFaults;
   readonly rules?: NonNullable<WorldOptions['rules']>;
-  /** The mistake breaks no safety property: the group comes to a standstill. */
+  /** The bug violates liveness, not safety: the group stalls. */
   readonly isStandstill?: boolean;
 }
 

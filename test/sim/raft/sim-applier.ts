@@ -7,24 +7,24 @@ import type { SimHost } from './sim-host.js';
 import type { SimKv } from './sim-kv.js';
 import type { SimStorage } from './sim-storage.js';
 
-/** One life of a member, as far as its state machine is concerned. */
+/** The state machine side of one incarnation of a member. */
 export interface Applied {
   readonly id: MemberId;
   readonly core: RaftCore;
   readonly kv: SimKv;
   readonly storage: SimStorage;
-  /** The process has not ended. */
+  /** Whether the process is still running. */
   isAlive(): boolean;
   pump(): void;
 }
 
 type Apply = Effects['apply'];
 
-/** Hashing the whole state costs: every so many entries, and with every snapshot. */
+/** Hashing the whole state is expensive, so it happens only at this entry interval and for each snapshot. */
 const HASH_EVERY = 64;
 const LOG_BYTES_MAX = 3_000;
 
-/** Applies what is committed, restores and saves snapshots, and lets go of the log that they cover. */
+/** Applies committed entries, restores and saves snapshots, and compacts the log that they cover. */
 export class SimApplier {
   private readonly member: Applied;
   private readonly host: SimHost;
@@ -43,7 +43,7 @@ export class SimApplier {
     if (this.member.core.isSnapshotWanted) this.snapshot(0);
   }
 
-  /** Takes a snapshot of the state as it is; memory keeps some entries more than the disk needs to. */
+  /** Takes a snapshot of the current state. Memory retains a few more entries than the disk needs. */
   snapshot(keep: number): void {
     if (!this.isSaving && !this.isRestoring) this.host.events.track(this.save(keep));
   }
@@ -103,7 +103,7 @@ export class SimApplier {
     if (this.member.isAlive()) await this.compact(logIndex(older), keep);
   }
 
-  /** The older snapshot must be able to take the newer one's place, so the log reaches back to it. */
+  /** The older snapshot must remain usable as a fallback, so the log reaches back to it. */
   private async compact(older: LogIndex, keep: number): Promise<void> {
     const { core, storage } = this.member;
     if (older > 0) this.host.counts.compactions += 1;
@@ -117,7 +117,7 @@ export class SimApplier {
   }
 }
 
-/** What the disk refuses is no snapshot; anything else is a mistake. */
+/** A disk error only means that there is no snapshot. Any other error is a bug. */
 function onlyOfDisk(error: unknown): undefined {
   const isOfDisk = error instanceof FlotillaError && /^DISK_/.test(error.code);
   const isEio = error instanceof Error && /^(EIO|ENOSPC)/.test(error.message);

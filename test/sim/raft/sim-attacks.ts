@@ -3,18 +3,18 @@ import type { MemberId } from '../../../src/raft/index.js';
 import type { SimMember } from './sim-member.js';
 import type { SimWorld } from './sim-world.js';
 
-/** Ends processes and starts them again. */
+/** Kills and restarts processes. */
 export interface Crashes {
   crash(victim: SimMember): void;
   restart(member: SimMember): void;
 }
 
-/** Faults at the moments that matter: when somebody has just become leader, or voted. */
+/** Faults at critical moments: right after a member becomes leader or votes. */
 export class SimAttacks {
   private readonly world: SimWorld;
   private readonly faults: Crashes;
   private readonly random: Prng;
-  /** New leaders are crashed or cut off at once, again and again: where figure 3.7 of the dissertation comes from. */
+  /** Repeatedly crashes or partitions new leaders immediately, which leads to figure 3.7 of the dissertation. */
   private readonly isHarassing: boolean;
 
   constructor(world: SimWorld, faults: Crashes) {
@@ -39,7 +39,7 @@ export class SimAttacks {
     };
   }
 
-  /** It reaches only some, or nobody. */
+  /** It reaches only some members, or none. */
   isolate(pivot: MemberId): void {
     const { cuts } = this.world.network;
     for (const id of this.world.members.keys()) {
@@ -49,14 +49,14 @@ export class SimAttacks {
     this.world.after(50 + this.random.float() * 300, () => cuts.clear());
   }
 
-  /** It is heard and hears nobody. */
+  /** It can send but not receive. */
   deafen(pivot: MemberId): void {
     const { cuts } = this.world.network;
     for (const id of this.world.members.keys()) if (id !== pivot) cuts.add(`${id}>${pivot}`);
     this.world.after(50 + this.random.float() * 300, () => cuts.clear());
   }
 
-  /** A new leader is asked for reads at once: it may not know yet what its predecessors committed. */
+  /** Sends reads to a new leader immediately, when it may not know yet what its predecessors committed. */
   private askTheNew(leader: SimMember): void {
     for (const delayMs of [0, 1, 3, 8]) {
       this.world.after(delayMs, () => {
@@ -65,7 +65,7 @@ export class SimAttacks {
     }
   }
 
-  /** While a new leader takes writes, one that does not know yet that it was replaced is asked for reads. */
+  /** While a new leader accepts writes, sends reads to a leader that does not know yet that it was deposed. */
   private askTheOld(leader: SimMember): void {
     for (const delayMs of [5, 10, 20, 30, 45, 60, 80]) {
       this.world.after(delayMs, () => {
@@ -81,8 +81,8 @@ export class SimAttacks {
   }
 
   /**
-   * Figure 3.7: each leader reaches only a few, writes something, and is gone before or after that is replicated, while
-   * an earlier one comes back.
+   * Figure 3.7: each leader reaches only a few members, appends entries, and crashes before or after they are
+   * replicated, while an earlier leader returns.
    */
   private duel(leader: SimMember): void {
     const { cuts } = this.world.network;
@@ -108,7 +108,7 @@ export class SimAttacks {
     });
   }
 
-  /** Down and up again at once. */
+  /** Crashes and restarts immediately. */
   private blink(voter: SimMember): void {
     this.world.after(this.random.float() * 10, () => {
       if (!voter.process.isUp) return;

@@ -10,26 +10,26 @@ export class SafetyViolation extends Error {
   override readonly name = 'SafetyViolation';
 }
 
-/** What the checks remember of one life of one member. */
+/** The checker's state for one incarnation of one member. */
 export interface Watched {
   readonly id: MemberId;
   readonly core: RaftCore;
-  /** Commit index at the last look. */
+  /** Commit index at the last check. */
   commit: number;
   /** The last term in which it was seen leading. */
   ledTerm: number;
-  /** Whether it was quiet at the last look. */
+  /** Whether it was quiesced at the last check. */
   isQuiet?: boolean;
 }
 
 /**
- * The five safety properties, and durable votes, over a whole run: looks at every member after each of its steps. It
- * sees all members at once, so it can compare what none of them could.
+ * Checks the five safety properties and vote durability over a whole run, by inspecting every member after each of its
+ * steps. Its global view lets it compare state that no single member could.
  */
 export class SimChecks {
-  /** How far anybody has ever committed: what a linearizable read must see. */
+  /** The highest index that any member has committed, which a linearizable read must see. */
   committedTo = 0;
-  /** How often a leader was quiet. */
+  /** How often a leader was quiesced. */
   quiet = 0;
   private readonly leaders = new Map<number, MemberId>();
   private readonly entries = new Map<string, { readonly before: number | undefined; readonly text: string }>();
@@ -40,10 +40,10 @@ export class SimChecks {
   private readonly votes = new Map<string, MemberId>();
   private readonly votedIn = new Map<MemberId, number>();
   private readonly terms = new Map<MemberId, number>();
-  /** Up to where a member has said that it holds the log, unless a leader replaced it since. */
+  /** The highest log index that each member has acknowledged, unless a leader has overwritten it since. */
   private readonly promised = new Map<MemberId, number>();
 
-  /** After a step: what the member is now, and what it wants done. */
+  /** Checks a member's state and effects after a step. */
   look(watched: Watched, effects: Effects): void {
     const node = inside(watched.core);
     this.terms.set(node.id, node.term);
@@ -57,17 +57,17 @@ export class SimChecks {
     this.checkCommit(watched, node);
   }
 
-  /** Votes count from the moment they leave. */
+  /** Votes count from the moment they are sent. */
   sent(from: MemberId, message: RaftMessage): void {
     if (message.type === 'voteRequest') this.vote(from, message.term, from);
     if (message.type === 'voteReply' && message.isGranted) this.vote(from, message.term, message.to);
-    // One that waited for the disk may leave after a newer leader has replaced what it speaks of.
+    // A message that waited for the disk may be sent after a newer leader has replaced the entries that it refers to.
     if (message.type === 'appendAccept' && message.term === this.terms.get(from)) {
       this.promised.set(from, Math.max(this.promisedBy(from), message.match));
     }
   }
 
-  /** After a restart: what left as a vote or an acknowledgement must still be known. */
+  /** After a restart, every vote and acknowledgement that was sent must still be stored. */
   restarted(id: MemberId, { term, vote }: HardState, lastIndex: number): void {
     const voted = this.votes.get(`${id}/${term}`);
     if (term < (this.votedIn.get(id) ?? 0))
@@ -79,7 +79,7 @@ export class SimChecks {
       fail(`durable log: member ${id} acknowledged ${promised} and comes back with ${lastIndex}`);
   }
 
-  /** State machine safety: nobody applies another entry at an index. */
+  /** State machine safety: no two members apply different entries at the same index. */
   applied(id: MemberId, { index, term, data }: LogEntry): void {
     const text = `${term}:${hashOf(data)}`;
     const known = this.appliedEntries.get(index) ?? text;
@@ -87,7 +87,7 @@ export class SimChecks {
     this.appliedEntries.set(index, text);
   }
 
-  /** The same where only the commands are seen. */
+  /** The same check when only the commands are visible. */
   appliedCommands(id: MemberId, index: number, commands: readonly Uint8Array[]): void {
     const text = commands.map(hashOf).join();
     const known = this.appliedTexts.get(index) ?? text;
@@ -95,7 +95,7 @@ export class SimChecks {
     this.appliedTexts.set(index, text);
   }
 
-  /** After the same entries every state is the same, also where they came as a snapshot. */
+  /** The same entries produce the same state, even if they arrived as a snapshot. */
   state(id: MemberId, index: number, hash: string): void {
     const known = this.hashes.get(index) ?? hash;
     if (known !== hash) fail(`state machine safety: the state of member ${id} differs after entry ${index}`);
@@ -157,7 +157,7 @@ export class SimChecks {
   }
 }
 
-/** The state behind a core, which only checks may look at. */
+/** The internal state of a core, which only checks may inspect. */
 export function inside(core: RaftCore): RaftNode {
   return Reflect.get(core, 'node') as RaftNode;
 }

@@ -3,11 +3,11 @@ import type { ClusterConfig, MemberChange, MemberId } from '../../../src/raft/in
 import type { SimMember } from './sim-member.js';
 import { MACHINES, type SimWorld } from './sim-world.js';
 
-/** Members come, go, change roles, and lose their disks and join again under another id. */
+/** Members join, leave and change roles, or lose their disks and rejoin under another id. */
 export class SimChurn {
-  /** Membership changes one after another, with cuts just after they began. */
+  /** Consecutive membership changes, with partitions right after they start. */
   readonly isOn: boolean;
-  /** Their disks were damaged: they may turn out to be lost at their next start. */
+  /** Members with damaged disks, which may turn out to be lost at their next start. */
   readonly endangered = new Set<SimMember>();
   private readonly world: SimWorld;
   private readonly random: Prng;
@@ -36,8 +36,8 @@ export class SimChurn {
   }
 
   /**
-   * Whether this disk may be lost: at most one of any majority that may still be asked, until its member is replaced
-   * and everybody knows.
+   * Whether this disk may be lost. At most one is lost in any majority that may still be consulted, until its member is
+   * replaced and all members know that.
    */
   mayLose(victim: SimMember): boolean {
     const known = [this.world.config, ...this.configsKnown()];
@@ -51,7 +51,7 @@ export class SimChurn {
     );
   }
 
-  /** The leader reaches nobody but learners, whose agreement must not be enough. */
+  /** The leader reaches only learners, whose acknowledgements must not form a quorum. */
   leaveToLearners(): void {
     const leader = this.world.leader();
     const { learners = [] } = leader?.core?.status().config ?? {};
@@ -76,7 +76,7 @@ export class SimChurn {
     return this.wipe(leader, any);
   }
 
-  /** A machine loses its disk, and joins again under another id. */
+  /** A machine loses its disk, and rejoins under another id. */
   private wipe(leader: SimMember, id: MemberId): MemberChange[] {
     const member = this.world.members.get(id);
     if (member === undefined || member === leader || member.isLost || !this.mayLose(member)) return [];
@@ -94,7 +94,7 @@ export class SimChurn {
     ];
   }
 
-  /** Leaves the leader those members whose agreement alone must not be enough: learners, or half of a joint quorum. */
+  /** Lets the leader reach only members that must not form a quorum alone: learners, or half of a joint quorum. */
   private splitBy(leader: SimMember): void {
     const config = leader.core?.status().config;
     if (config === undefined) return;
@@ -130,7 +130,7 @@ export class SimChurn {
     return this.world.config.members.some(({ id }) => this.world.members.get(id)?.isLost === true);
   }
 
-  /** What the members have in their logs, those that are down included. */
+  /** The contents of the members' logs, including those of members that are down. */
   private configsKnown(): ClusterConfig[] {
     return [...this.world.members.values()].flatMap((member) =>
       member.core === undefined || member.isLost ? [] : [member.core.status().config],

@@ -9,11 +9,11 @@ import type { Answer, Question } from './sim-requests.js';
 /** What a client sees of the world. */
 export interface ClientHost {
   readonly nowMs: number;
-  /** Clients begin nothing new. */
+  /** Clients start no new operations. */
   readonly isResting: boolean;
   readonly counts: { writes: number; swaps: number; retries: number; unknown: number };
   after(delayMs: number, run: () => void): void;
-  /** To any member, perhaps the leading one; the answer may never come. */
+  /** Sends to any member, possibly the leader. The reply may never arrive. */
   ask(question: Question, answer: (answer: Answer) => void): void;
 }
 
@@ -28,12 +28,12 @@ interface Attempt {
 const TRIES_MAX = 8;
 
 /**
- * A client with a session: one operation after the other, tried again under the same stamp at other members until
- * somebody answers or it gives up. It writes down what it saw.
+ * A client with a session. It runs one operation at a time and retries it with the same stamp at other members until
+ * one replies or it gives up. It records the history that it observes.
  */
 export class SimClient {
   readonly history: KvOperation[] = [];
-  /** Writes and reads that ended with an answer. */
+  /** Writes and reads that ended with a reply. */
   answered = 0;
   private readonly name: number;
   private readonly host: ClientHost;
@@ -44,7 +44,7 @@ export class SimClient {
   private sessions = 0;
   private current: Attempt | undefined;
   private isStopped = false;
-  /** What it last saw of each key. */
+  /** The last observed value of each key. */
   private readonly known = new Map<string, string | undefined>();
 
   constructor(name: number, host: ClientHost, random: Prng, keys: number) {
@@ -62,7 +62,7 @@ export class SimClient {
     this.isStopped = true;
   }
 
-  /** What is under way stays unknown. */
+  /** The outcome of the in-flight operation stays unknown. */
   close(): void {
     if (this.current !== undefined) this.record(this.current, undefined);
   }
@@ -83,7 +83,7 @@ export class SimClient {
     });
     this.host.after(200, () => {
       if (!isOpen) this.start();
-      isOpen = true; // a lease that is granted later is nobody's
+      isOpen = true; // a lease that is granted later has no owner
     });
   }
 
@@ -111,7 +111,7 @@ export class SimClient {
     const { tries } = attempt;
     const isNow = () => this.current === attempt && attempt.tries === tries;
     this.host.ask(attempt.question, (answer) => {
-      // An answer to an earlier try is an answer. That a try did nothing says nothing about the others.
+      // A reply to an earlier attempt is valid. An attempt without effect proves nothing about the others.
       if (this.current !== attempt) return;
       if (answer.type !== 'refused') this.end(attempt, answer);
       else if (isNow()) this.host.after(10 + this.random.float() * 30, () => isNow() && this.tryAgain(attempt));
@@ -126,7 +126,7 @@ export class SimClient {
       this.tryIt(attempt);
       return;
     }
-    // It is started anew, with a new session, and does not know how this ended.
+    // The client restarts with a new session and does not know the outcome.
     this.host.counts.unknown += 1;
     this.record(attempt, undefined);
     if (isDead) this.session = 0;

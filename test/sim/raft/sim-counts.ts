@@ -1,4 +1,4 @@
-/** What happened in a run: shows that a run was about something. */
+/** Event counts that show whether a run exercised anything. */
 export const NO_COUNTS = {
   events: 0,
   messages: 0,

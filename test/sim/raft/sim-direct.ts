@@ -14,7 +14,7 @@ import type { Answer, Question } from './sim-requests.js';
 import { SimService } from './sim-service.js';
 import type { Found } from './sim-storage.js';
 
-/** Opens the disk and starts a core on what is there. @throws FlotillaError when the disk is damaged or fails */
+/** Opens the disk and starts a core on its contents. @throws FlotillaError when the disk is damaged or fails */
 export async function startDirect(parts: EngineParts): Promise<SimEngine> {
   const { storage, host, founding } = parts;
   const kv = new SimKv(host.faults.skipsDeduplication === true);
@@ -25,7 +25,7 @@ export async function startDirect(parts: EngineParts): Promise<SimEngine> {
   return new DirectEngine(parts, kv, found);
 }
 
-/** Drives a core in the simplest way that keeps the rules of its effects; deliberate faults are built in here. */
+/** Drives a core in the simplest way that obeys the rules for its effects. Deliberate bugs are injected here. */
 class DirectEngine implements SimEngine {
   readonly core: RaftCore;
   private readonly parts: EngineParts;
@@ -149,7 +149,7 @@ class DirectEngine implements SimEngine {
     }
   }
 
-  /** Wakes up when the core has something to do. */
+  /** Wakes up when the core has work. */
   private arm(): void {
     const { host, process, worldMsUntil } = this.parts;
     const { nowMs } = host.events;

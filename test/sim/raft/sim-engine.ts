@@ -8,43 +8,46 @@ import type { SimProcess } from './sim-process.js';
 import type { Answer, Question } from './sim-requests.js';
 import type { SimStorage } from './sim-storage.js';
 
-/** One life of a member: what drives its core. Made anew at every start. */
+/** The driver of a core for one incarnation of a member. Recreated at every start. */
 export interface SimEngine {
   readonly core: RaftCore;
   /** What its state machine has applied. */
   readonly appliedIndex: number;
   stateHash(): string;
   receive(from: MemberId, message: RaftMessage): void;
-  /** The process of another member says that it is alive. */
+  /** Receives a liveness signal from another member's process. */
   alive(from: MemberId, epoch: number): void;
   ask(question: Question, answer: (answer: Answer) => void): void;
-  /** A command that another driver forwarded; what comes of it, or what the error is. */
+  /** Handles a command that another driver forwarded, and returns its result or error. */
   proposeHere(command: Uint8Array, settle: (settled: Uint8Array | RpcError) => void): void;
-  /** A command of nobody; false when this member does not lead. For the caller to pump. */
+  /**
+   * Proposes a filler command, which belongs to no client. False if this member is not the leader. The caller must
+   * pump.
+   */
   propose(): boolean;
-  /** Takes a snapshot, and lets go of log. */
+  /** Takes a snapshot and compacts the log. */
   snapshot(keep: number): void;
-  /** Something was done to the core: carry out what follows. */
+  /** Executes the core's pending effects after an input. */
   pump(): void;
 }
 
-/** What an engine is made in. */
+/** The environment of an engine. */
 export interface EngineParts {
   readonly id: MemberId;
   readonly node: string;
   readonly host: SimHost;
   readonly process: SimProcess;
   readonly storage: SimStorage;
-  /** Differs between lives. */
+  /** Differs between incarnations. */
   readonly random: Prng;
-  /** What a founder stores before its first start. */
+  /** What a bootstrap member stores before its first start. */
   readonly founding: Restored | undefined;
   /** The member's own monotonic clock, which runs at its own rate. */
   nowMs(): number;
-  /** World time until the member's clock says `localMs`. */
+  /** World time until the member's clock reaches `localMs`. */
   worldMsUntil(localMs: number): number;
-  /** The process has not ended. */
+  /** Whether the process is still running. */
   isAlive(): boolean;
-  /** The disk failed: the process ends. */
+  /** Reports a disk failure, which ends the process. */
   fail(): void;
 }

@@ -12,12 +12,12 @@ export class SimEvents {
     this.queue.add(this.nowMs + delayMs, run);
   }
 
-  /** The event under way touches promises: what waits for them goes on before the next event. */
+  /** The current event settles promises, so their continuations run before the next event. */
   stir(): void {
     this.hasPromises = true;
   }
 
-  /** What `work` throws ends the run. */
+  /** An exception from `work` ends the run. */
   track(work: Promise<void>): void {
     this.hasPromises = true;
     work.catch((error: unknown) => {
@@ -38,7 +38,7 @@ export class SimEvents {
     if (!isDone()) this.nowMs = untilMs;
   }
 
-  /** `setImmediate` comes after all promises that can go on. Nothing here does real I/O. */
+  /** `setImmediate` runs after all pending microtasks. Nothing here does real I/O. */
   private async settle(): Promise<void> {
     this.hasPromises = false;
     await new Promise((resolve) => setImmediate(resolve));

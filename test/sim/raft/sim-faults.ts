@@ -5,13 +5,13 @@ import { SimChurn } from './sim-churn.js';
 import type { SimMember } from './sim-member.js';
 import type { SimWorld } from './sim-world.js';
 
-/** What goes wrong in a run, and what operators do meanwhile. */
+/** The faults of a run, and the concurrent operator actions. */
 export class SimFaults {
   private readonly world: SimWorld;
   private readonly random: Prng;
   private readonly attacks: SimAttacks;
   private readonly churn: SimChurn;
-  /** Leadership is handed over again and again. */
+  /** Leadership is transferred repeatedly. */
   private readonly isHandingOver: boolean;
   private readonly rates: { readonly crash: number; readonly cut: number; readonly disk: number };
 
@@ -26,7 +26,7 @@ export class SimFaults {
     world.onEnded = (member) => this.comeBack(member);
   }
 
-  /** Begins to act, until `untilMs`. */
+  /** Starts injecting faults, until `untilMs`. */
   start(untilMs: number): void {
     this.attacks.start(untilMs);
     this.repeat(untilMs, 10, 60, () => this.useIt());
@@ -38,7 +38,7 @@ export class SimFaults {
     if (this.churn.isOn) this.repeat(untilMs, 20, 120, () => this.world.isDozing || this.churn.change());
   }
 
-  /** Ends all faults: everything that is a member and has a disk comes back. */
+  /** Ends all faults. Every member that still has a disk restarts. */
   heal(): void {
     const { network, members } = this.world;
     network.isCalm = true;
@@ -55,7 +55,7 @@ export class SimFaults {
     }
   }
 
-  /** Ends a process, and starts it again some time later; its disk may suffer meanwhile. */
+  /** Kills a process and restarts it later. Its disk may be damaged meanwhile. */
   crash(victim: SimMember): void {
     if (victim.isLost) return;
     const kind = this.random.float();
@@ -107,7 +107,7 @@ export class SimFaults {
     if (victim !== undefined) this.crash(victim);
   }
 
-  /** The process gets no processor for a while, and goes on as if nothing had been. */
+  /** The process gets no CPU for a while, and then continues unaware of the pause. */
   private stopOne(): void {
     const member = this.anyOrLeader();
     if (member === undefined) return;
@@ -120,7 +120,7 @@ export class SimFaults {
     });
   }
 
-  /** It hangs, crawls, fails or is full, for a while. */
+  /** The disk hangs, is slow, fails or is full for a while. */
   private harmDisk(): void {
     const member = this.anyOrLeader();
     if (member === undefined) return;
@@ -144,7 +144,7 @@ export class SimFaults {
     });
   }
 
-  /** Halves, a one-way cut, a bridge, or one member alone. */
+  /** Two halves, a one-way partition, a bridge, or one isolated member. */
   private cut(): void {
     const ids = [...this.world.members.keys()];
     const { cuts } = this.world.network;
@@ -185,7 +185,7 @@ export class SimFaults {
     if (to === undefined || leader === undefined || leader.process.isStopped) return;
     if (leader.core?.transferLeadership(to, leader.nowMs) === undefined) this.world.counts.transfers += 1;
     leader.pump();
-    // It asks for its own replacement and then hears nothing of it.
+    // It proposes its own replacement and then receives no further messages about it.
     const kind = this.random.float();
     if (kind < 0.4) this.attacks.deafen(leader.id);
     else if (kind < 0.6) this.world.after(this.random.float() * 20, () => this.attacks.isolate(leader.id));

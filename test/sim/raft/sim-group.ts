@@ -21,12 +21,12 @@ import { SimLiveness } from './sim-liveness.js';
 import { type Answer, noiseCommand, type Question } from './sim-requests.js';
 
 const GROUP = 0 as GroupId;
-/** Clients have given up before. */
+/** Clients give up before this. */
 const TIMEOUT_MS = 2_000;
-/** Hashing the whole state costs: every so many entries. */
+/** Hashing the whole state is expensive, so it happens only at this entry interval. */
 const HASH_EVERY = 64;
 
-/** Starts the group that production runs, on this disk. @throws FlotillaError when the disk is damaged or fails */
+/** Starts the production group on this disk. @throws FlotillaError when the disk is damaged or fails */
 export async function startGroup(parts: EngineParts): Promise<SimEngine> {
   const { storage, founding } = parts;
   storage.make();
@@ -36,7 +36,7 @@ export async function startGroup(parts: EngineParts): Promise<SimEngine> {
   return engine;
 }
 
-/** A `RaftGroup` as a member of the simulated cluster; its core is looked at from outside, at every drain. */
+/** A `RaftGroup` as a member of the simulated cluster. Its core is inspected at every drain. */
 class GroupEngine implements SimEngine {
   private readonly parts: EngineParts;
   private readonly machine: WatchedMachine;
@@ -63,7 +63,7 @@ class GroupEngine implements SimEngine {
       random,
       logger: silentLogger,
       options: {
-        // All of them are set here, so that a seed stands for the same run whatever the defaults become.
+        // All options are explicit, so that a seed produces the same run even if the defaults change.
         raft: host.options,
         persistence: 'diskFirst',
         flush: { type: 'immediate' },
@@ -184,7 +184,7 @@ class GroupEngine implements SimEngine {
     return { type: 'value', value: storedValue(this.machine.inner, key) };
   }
 
-  /** Looks at the member whenever its driver drains the core. */
+  /** Inspects the member whenever its driver drains the core. */
   private spy(core: RaftCore, watched: Watched): void {
     const drain = core.drain.bind(core);
     core.drain = () => {
@@ -222,7 +222,7 @@ class GroupEngine implements SimEngine {
   }
 }
 
-/** The metadata store, with the checks of what is applied. */
+/** The metadata store, with checks on the applied entries. */
 class WatchedMachine implements StateMachine {
   inner = new KvMachine(crc32);
   private readonly parts: EngineParts;

@@ -10,17 +10,17 @@ import type { SimEvents } from './sim-events.js';
 import type { Answer, Question } from './sim-requests.js';
 import type { SimShape } from './sim-shape.js';
 
-/** Deliberate faults of what stands around the core, to show that the checks see them. */
+/** Deliberate bugs in the code around the core, to show that the checks detect them. */
 export interface DriverFaults {
-  /** Says "durable" before the disk has. */
+  /** Reports a write as durable before the disk does. */
   readonly acknowledgesEarly?: boolean;
   /** A restart finds no vote. */
   readonly forgetsVote?: boolean;
-  /** The state machine executes a command each time it comes. */
+  /** The state machine does not deduplicate commands. */
   readonly skipsDeduplication?: boolean;
-  /** Answers linearizable reads from its own state at once. */
+  /** Answers linearizable reads immediately from its local state. */
   readonly readsLocally?: boolean;
-  /** A quiet group does not wake up when a process is silent. */
+  /** A quiesced group does not wake up when a process is silent. */
   readonly sleepsOn?: boolean;
 }
 
@@ -36,23 +36,23 @@ export interface SimHost {
   readonly counts: SimCounts;
   diskDelayMs(): number;
   send(from: MemberId, message: RaftMessage): void;
-  /** Tells the processes of all other members that this one is alive. */
+  /** Sends a liveness signal to the processes of all other members. */
   tellAlive(from: MemberId, epoch: number): void;
-  /** Members run the driver of production. */
+  /** Members run the production driver. */
   readonly hasGroups: boolean;
-  /** Moves a snapshot, and tells the sender's core how that ended. */
+  /** Transfers a snapshot, and reports the outcome to the sender's core. */
   sendSnapshot(from: MemberId, message: InstallSnapshot): void;
-  /** Moves a snapshot; whether it arrived. */
+  /** Transfers a snapshot, and returns whether it arrived. */
   moveSnapshot(from: MemberId, message: InstallSnapshot): Promise<boolean>;
   /** A driver's forwarded command. */
   forwardCommand(from: MemberId, to: NodeId, command: Uint8Array, options: ProposeOptions): Promise<Uint8Array>;
-  /** Where a member lives. */
+  /** The machine of a member. */
   nodeOf(member: MemberId): string;
   membersOn(node: string): MemberId[];
-  /** A client's question, handed on to the leader. */
+  /** Forwards a client request to the leader. */
   forward(from: MemberId, to: MemberId, question: Question, answer: (answer: Answer) => void): void;
   heard(member: MemberId, event: RaftEvent): void;
-  /** The member's disk failed: its process ends and is started again later. */
+  /** The member's disk failed: its process exits and restarts later. */
   diskFailed(member: MemberId): void;
   /** The member refuses to start from a damaged disk. */
   lost(member: MemberId): void;

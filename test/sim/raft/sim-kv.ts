@@ -4,16 +4,16 @@ import { decodeRequest } from '../../../src/metadata/protocol/command-codec.js';
 import type { LogEntry } from '../../../src/raft/index.js';
 import { type Answer, decodeBatch } from './sim-requests.js';
 
-/** What is to be told when an entry is applied. */
+/** The callback for when an entry is applied. */
 export interface Proposed {
   readonly term: number;
   readonly answers: readonly ((answer: Answer) => void)[];
 }
 
-/** The state machine of one member, with those who wait for its answers. */
+/** The state machine of one member, and the requests that wait for its results. */
 export class SimKv {
   readonly machine: KvMachine;
-  /** Applied up to here. */
+  /** The last applied index. */
   index = 0;
   private readonly proposed = new Map<number, Proposed>();
   private readonly readers: { readonly index: number; readonly run: () => void }[] = [];
@@ -22,7 +22,7 @@ export class SimKv {
     this.machine = skipsDeduplication ? new ForgetfulMachine(crc32) : new KvMachine(crc32);
   }
 
-  /** Waits for the entry at `index`, if it is that of `term`. */
+  /** Waits for the entry at `index`, if its term is `term`. */
   expect(index: number, proposed: Proposed): void {
     this.proposed.set(index, proposed);
   }
@@ -36,12 +36,12 @@ export class SimKv {
     for (const [at, answer] of (proposed?.answers ?? []).entries()) {
       const reply = replies[at];
       if (proposed?.term === term && reply !== undefined) answer({ type: 'written', reply });
-      else answer({ type: 'refused' }); // another leader's entry stands where this one would have
+      else answer({ type: 'refused' }); // another leader's entry has replaced this one
     }
     this.wakeReaders();
   }
 
-  /** Everything up to `index` came with a snapshot; whether waiting commands are in it nobody knows. */
+  /** Everything up to `index` arrived in a snapshot, so the outcome of waiting commands is unknown. */
   restored(index: number): void {
     this.index = index;
     for (const at of this.proposed.keys()) if (at <= index) this.proposed.delete(at);
@@ -68,7 +68,7 @@ export class SimKv {
   }
 }
 
-/** What a member's state has for a key. */
+/** The value of a key in a member's state. */
 export function storedValue(machine: KvMachine, key: string): string | undefined {
   const range = singleKey(key);
   const op = { type: 'range', range, limit: 1, revision: 0, keysOnly: false, countOnly: false } as const;
@@ -76,7 +76,7 @@ export function storedValue(machine: KvMachine, key: string): string | undefined
   return item === undefined ? undefined : Buffer.from(item.value).toString();
 }
 
-/** A state machine without memory of what it executed: commands that come twice count twice. */
+/** A state machine without deduplication: a command that arrives twice is executed twice. */
 class ForgetfulMachine extends KvMachine {
   override apply(index: LogEntry['index'], commands: readonly Uint8Array[]): readonly Uint8Array[] {
     const unstamped = commands.map((bytes) => encodeRequest({ ...decodeRequest(bytes), session: undefined }));

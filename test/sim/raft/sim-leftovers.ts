@@ -3,7 +3,7 @@ import { LogTerms } from '../../../src/storage/wal/log-terms.js';
 import { LogWriter } from '../../../src/storage/wal/writer.js';
 import { systemCrc32 } from '../../../src/system/index.js';
 
-/** A segment full of small records of an earlier log: what a file that is used again holds behind its new records. */
+/** A segment full of small records of an earlier log, as a recycled file contains after its new records. */
 export function earlierSegment(sizeBytes: number, incarnation: number): Buffer {
   const terms = new LogTerms(0 as LogIndex, 0 as Term);
   const writer = new LogWriter({ terms, hardState: undefined, segment: undefined }, systemCrc32);

@@ -5,14 +5,14 @@ import { MemberClock } from './member-clock.js';
 import type { EngineParts } from './sim-engine.js';
 
 /**
- * The signs of life between the processes of members, by the code of production. A machine may run a member that was removed
- * and another one that was added later, so members are told apart by their ids here.
+ * Liveness signals between member processes, using the production code. A machine may run a member that was removed and
+ * another that was added later, so members are identified by id here.
  */
 export class SimLiveness {
   private readonly parts: EngineParts;
   private readonly nodes: NodeLiveness;
 
-  /** @param onChange is called with a member whose process is silent, was started again or is heard again */
+  /** @param onChange called with a member whose process went silent, restarted or became reachable again */
   constructor(parts: EngineParts, onChange: (member: MemberId) => void) {
     const { host, id, random, isAlive } = parts;
     this.parts = parts;
@@ -51,7 +51,7 @@ export class SimLiveness {
     return this.nodes.heardMs(keyOf(member));
   }
 
-  /** The members whose processes run on a machine, or did. */
+  /** The members whose processes run or ran on a machine. */
   on(node: NodeId): MemberId[] {
     return this.parts.host.membersOn(node);
   }

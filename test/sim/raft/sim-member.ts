@@ -12,17 +12,17 @@ import { SimProcess } from './sim-process.js';
 import type { Answer, Question } from './sim-requests.js';
 import { SimStorage } from './sim-storage.js';
 
-/** One member with its process, its disk and its clock, through all its lives. */
+/** One member with its process, its disk and its clock, across restarts. */
 export class SimMember {
   readonly id: MemberId;
-  /** Where it lives. */
+  /** Its machine. */
   readonly node: string;
   readonly process: SimProcess;
   readonly storage: SimStorage;
-  /** The core of the member's present life, or of its last one. */
+  /** The core of the member's current or last incarnation. */
   core: RaftCore | undefined;
   private engine: SimEngine | undefined;
-  /** Its disk cannot be used any more: it will not come back under this id. */
+  /** Its disk is unusable, so it will not return under this id. */
   isLost = false;
   private readonly host: SimHost;
   private readonly random: Prng;
@@ -73,7 +73,7 @@ export class SimMember {
     this.host.events.track(this.boot(this.process.life));
   }
 
-  /** The power fails, or only the process ends: then the kernel keeps what was written. */
+  /** Simulates a power failure or a process crash. After a process crash, the page cache keeps what was written. */
   crash(kind: 'power' | 'process' = 'power'): void {
     if (kind === 'power') this.storage.disk.crash();
     else this.storage.disk.kill();
@@ -98,12 +98,12 @@ export class SimMember {
     if (this.isReady) this.engine?.proposeHere(command, settle);
   }
 
-  /** Appends a command of nobody, if this member leads; for the caller to pump. */
+  /** Appends a filler command if this member is the leader. The caller must pump. */
   propose(): boolean {
     return this.isReady && this.engine?.propose() === true;
   }
 
-  /** A read for the checks alone. */
+  /** A read that only the checks use. */
   probe(mode: 'lease' | 'linearizable'): void {
     this.ask({ type: 'read', mode, key: 'noise' }, () => undefined);
   }
@@ -112,7 +112,7 @@ export class SimMember {
     if (this.isReady) this.engine?.snapshot(keep);
   }
 
-  /** Says who may send a snapshot now: one at a time, for at most so long. */
+  /** Decides who may send a snapshot now: one sender at a time, for a limited time. */
   receiveSnapshot(forMs: number): object | undefined {
     const { nowMs } = this.host.events;
     if (this.receiving !== undefined && this.receiving.untilMs > nowMs) return undefined;
@@ -128,7 +128,7 @@ export class SimMember {
     if (this.receiving === ticket) this.receiving = undefined;
   }
 
-  /** Carries out what was done to the core. */
+  /** Executes the core's pending effects. */
   pump(): void {
     if (this.isReady) this.engine?.pump();
   }
@@ -181,7 +181,7 @@ export class SimMember {
     this.host.lost(this.id);
   }
 
-  /** A disk error ends the process: nothing may be acknowledged any more. */
+  /** A disk error ends the process, because nothing more may be acknowledged. */
   private fail(): void {
     this.crash(this.random.chance(0.5) ? 'power' : 'process');
     this.host.diskFailed(this.id);

@@ -7,14 +7,14 @@ import type { SimMember } from './sim-member.js';
 import type { SimShape } from './sim-shape.js';
 import { moveSnapshot } from './sim-snapshots.js';
 
-/** Messages that a stopped process still finds when it goes on. */
+/** How many messages are buffered for a paused process. */
 const BUFFERED_MESSAGES_MAX = 200;
 
-/** A network that loses, delays, repeats, reorders and cuts. */
+/** A network that drops, delays, duplicates and reorders messages, and can be partitioned. */
 export class SimNetwork {
-  /** One-way cuts, `from>to`. */
+  /** One-way partitions, `from>to`. */
   readonly cuts = new Set<string>();
-  /** No faults any more. */
+  /** Ends all faults. */
   isCalm = false;
   private readonly events: SimEvents;
   private readonly random: Prng;
@@ -45,7 +45,7 @@ export class SimNetwork {
     }
   }
 
-  /** Runs `arrive` in the target's process after a while, unless it is lost on the way. */
+  /** Runs `arrive` in the target's process after a delay, unless the message is lost. */
   carry(from: MemberId, to: MemberId, arrive: (target: SimMember) => void): void {
     const isLost = this.chance(this.shape.loss);
     this.events.after(this.delayMs(), () => {
@@ -81,7 +81,7 @@ export class SimNetwork {
     return isDelivered;
   }
 
-  /** Into a process that may be stopped: its buffers take only so much. */
+  /** Delivers to a process that may be paused, and whose buffers are bounded. */
   enter(target: SimMember, run: () => void): void {
     if (target.process.isStopped) {
       const count = (this.buffered.get(target) ?? 0) + 1;
@@ -91,7 +91,7 @@ export class SimNetwork {
     target.process.enter(target.process.life, run);
   }
 
-  /** Resolves after the time a message takes. */
+  /** Resolves after the latency of one message. */
   travel(): Promise<void> {
     return this.wait(this.delayMs());
   }

@@ -16,7 +16,7 @@ export function commandOf(key: string, input: Exclude<KvInput, { type: 'get' }>)
   return { type: 'txn', compare: [compare], thenOps: [put], elseOps: [get] };
 }
 
-/** What the store's answer says to it. */
+/** Converts the store's reply to the result of the operation. */
 export function outputOf(input: KvInput, answer: KvAnswer): KvOutput {
   if (input.type === 'put' && answer.type === 'put')
     return { type: 'written', before: { value: textOf(answer.previous) } };

@@ -2,8 +2,8 @@ import type { Clock, Timer } from '../../../src/base/index.js';
 import type { SimEvents } from './sim-events.js';
 
 /**
- * One process of the simulated cluster. It can be killed: what waited for it never comes. It can be stopped for a
- * while: what waits for it waits, its timers and its disk's answers too. It is the clock of what runs in it.
+ * One process of the simulated cluster, and the clock of the code that runs in it. Killing it drops its pending
+ * callbacks. Pausing it delays them, including timers and disk completions.
  */
 export class SimProcess implements Clock {
   isUp = false;
@@ -42,7 +42,7 @@ export class SimProcess implements Clock {
     for (const run of this.waiting.splice(0)) run();
   }
 
-  /** Runs something in the process that was in its `life` when it was asked for. */
+  /** Runs a callback in the process, if it is still in the incarnation `life` that scheduled it. */
   enter(life: number, run: () => void): void {
     if (life !== this.life || !this.isUp) return;
     if (this.stopped) this.waiting.push(() => this.enter(life, run));

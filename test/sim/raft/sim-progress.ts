@@ -4,13 +4,13 @@ import type { SimWorld } from './sim-world.js';
 
 /** Virtual time to recover. */
 const CALM_MS = 20_000;
-/** What every client must get done after the faults. */
+/** The operations that every client must complete after the faults. */
 const ANSWERS_MIN = 4;
 
 /**
- * After the faults: every client gets answers again, every member that can comes to the same entry and the same state.
+ * After the faults, every client gets replies again, and every available member converges on the same entry and state.
  *
- * @throws Error that says who is where, SafetyViolation when states differ
+ * @throws Error that lists each member's position, or SafetyViolation when states differ
  */
 export async function demandProgress(world: SimWorld): Promise<void> {
   const deadlineMs = world.nowMs + CALM_MS;
@@ -23,9 +23,9 @@ export async function demandProgress(world: SimWorld): Promise<void> {
 }
 
 /**
- * All members have to come to the same entry and the same state.
+ * All members must converge on the same entry and state.
  *
- * @throws Error that says who is where, SafetyViolation when states differ
+ * @throws Error that lists each member's position, or SafetyViolation when states differ
  */
 export async function demandEvenness(world: SimWorld): Promise<void> {
   await world.events.run(world.nowMs + CALM_MS, () => isEven(world));
@@ -36,7 +36,7 @@ export async function demandEvenness(world: SimWorld): Promise<void> {
   if (other !== undefined) throw new SafetyViolation(`states differ in the end: members ${first?.[0]} and ${other[0]}`);
 }
 
-/** One leader, no membership change on its way, and everybody has applied everything. */
+/** One leader, no pending membership change, and all members have applied everything. */
 function isEven(world: SimWorld): boolean {
   const status = world.leader()?.core?.status();
   if (status === undefined || status.config.outgoing.length > 0 || status.commit < status.lastIndex) return false;

@@ -1,12 +1,12 @@
 import { encodeRequest } from '../../../src/metadata/index.js';
 import type { ReadMode } from '../../../src/raft/core/message.js';
 
-/** What a client asks a member. */
+/** A client request to a member. */
 export type Question =
   | { readonly type: 'write'; readonly command: Uint8Array }
   | { readonly type: 'read'; readonly mode: ReadMode; readonly key: string };
 
-/** `refused`: this attempt did nothing and will do nothing. No answer at all says nothing. */
+/** `refused`: this attempt had no effect and never will. Without a reply, the outcome is unknown. */
 export type Answer =
   | { readonly type: 'written'; readonly reply: Uint8Array }
   | { readonly type: 'value'; readonly value: string | undefined }
@@ -38,7 +38,7 @@ export function decodeBatch(payload: Uint8Array): Uint8Array[] {
   return commands;
 }
 
-/** A command of nobody, the `count`th. Some are large, so that segments fill. */
+/** The `count`th filler command, which belongs to no client. Some are large, to fill segments. */
 export function noiseCommand(count: number): Uint8Array {
   const value = Buffer.alloc(count % 8 === 0 ? 3_000 : 8, count);
   const command = { type: 'put', key: `noise${count % 3}`, value, lease: 0, returnPrevious: false } as const;

@@ -18,7 +18,10 @@ export interface Served {
 
 type Settle = (answer: Answer) => void;
 
-/** How one life of a member serves clients: gathers writes into entries, confirms reads, hands on what is the leader's. */
+/**
+ * Serves clients for one incarnation of a member: batches writes into entries, confirms reads, and forwards requests to
+ * the leader.
+ */
 export class SimService {
   private readonly member: Served;
   private readonly core: RaftCore;
@@ -55,7 +58,7 @@ export class SimService {
     kv.whenApplied(read.index, () => asked.settle({ type: 'value', value: kv.get(asked.key) }));
   }
 
-  /** A command of nobody, alone in its entry. */
+  /** A filler command, alone in its entry. */
   proposeNoise(): boolean {
     this.noise += 1;
     const bytes = noiseCommand(this.noise);
@@ -82,7 +85,7 @@ export class SimService {
     else this.host.forward(this.member.id, leader, question, settle);
   }
 
-  /** Writes that come within a moment share an entry. */
+  /** Writes that arrive close together share an entry. */
   private gather(command: Uint8Array, settle: Settle): void {
     this.commands.push(command);
     this.answers.push(settle);
@@ -109,6 +112,6 @@ interface Asked {
   readonly mode: ReadMode;
   readonly key: string;
   readonly settle: Settle;
-  /** Still in the turn in which it was asked: an answer now needed no round of messages. */
+  /** Still in the iteration of the request, so a reply now needed no round trip. */
   isInTurn: boolean;
 }

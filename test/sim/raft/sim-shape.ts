@@ -1,11 +1,11 @@
 import type { Prng } from '../../../src/base/index.js';
 import type { RaftOptions } from '../../../src/raft/core/options.js';
 
-/** What one run is like: drawn once from its seed. */
+/** The parameters of one run, derived once from its seed. */
 export interface SimShape {
-  /** Nothing goes wrong but that leaders come and go as fast as they can (see `SimAttacks`). */
+  /** The only fault is that leaders change as fast as possible (see `SimAttacks`). */
   readonly isDuel: boolean;
-  /** Members at the beginning. */
+  /** The initial members. */
   readonly founders: number;
   readonly loss: number;
   readonly repeats: number;
@@ -13,7 +13,7 @@ export interface SimShape {
   readonly diskMsMax: number;
   readonly clients: number;
   readonly keys: number;
-  /** Idle groups are quiet, and there are pauses in which nobody asks for anything. */
+  /** Idle groups quiesce, and there are pauses without requests. */
   readonly isSleepy: boolean;
   readonly options: RaftOptions;
 }
@@ -27,7 +27,7 @@ export function drawShape(random: Prng): SimShape {
   const diskMsMax = 0.2 + random.float() * (isFast ? 2 : 12);
   const sleep = random.fork('sleep');
   const isSleepy = sleep.chance(0.4);
-  // All of them are set here, so that a seed stands for the same run whatever the defaults become.
+  // All options are explicit, so that a seed produces the same run even if the defaults change.
   const options: RaftOptions = {
     electionTimeoutMs: 150,
     heartbeatIntervalMs: 30,

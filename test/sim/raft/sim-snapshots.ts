@@ -3,7 +3,7 @@ import type { InstallSnapshot } from '../../../src/raft/core/message.js';
 import type { StoredSnapshot } from '../../../src/raft/index.js';
 import type { SimMember } from './sim-member.js';
 
-/** How bytes and messages come over. */
+/** The transport for bytes and messages. */
 export interface Carrier {
   travel(): Promise<void>;
   wait(ms: number): Promise<void>;
@@ -14,19 +14,20 @@ export interface Transfer {
   readonly source: SimMember;
   readonly target: SimMember | undefined;
   readonly message: InstallSnapshot;
-  /** Asked for every part. */
+  /** Called for every part. */
   readonly path: { isOpen(): boolean };
   readonly network: Carrier;
 }
 
-/** Bytes that travel together; a transfer may break off between two of them and be taken up again. */
+/** The chunk size. A transfer may be interrupted between chunks and resumed. */
 const PART_BYTES = 2_048;
-/** When a transfer is given up. */
+/** The timeout of a transfer. */
 const RECEIVE_MS = 3_000;
 
 /**
- * What a driver does with `installSnapshot`: moves the bytes of its newest snapshot to the target's store, and hands the
- * target the message when they are complete there. Both sides may end on the way. Whether it came to that.
+ * Handles `installSnapshot` as a driver does: transfers its newest snapshot to the target's store, and delivers the
+ * message once the snapshot is complete there. Either side may crash meanwhile. Returns whether the message was
+ * delivered.
  */
 export async function moveSnapshot({ source, target, message, path, network }: Transfer): Promise<boolean> {
   const stored = await source.storage.snapshots.latest().catch(isOfDisk);
@@ -37,7 +38,7 @@ export async function moveSnapshot({ source, target, message, path, network }: T
   const { life } = target.process;
   const isOpen = () => path.isOpen() && target.process.life === life && target.isReceiving(ticket);
   const received = receive(source, target, stored, { path: { isOpen }, network }).catch(isOfDisk);
-  // A side that ended says nothing.
+  // A side that has crashed does not respond.
   const isReceived = await Promise.race([received, network.wait(RECEIVE_MS).then(() => false)]);
   const isDone = isReceived && isOpen();
   target.endReceiving(ticket);
@@ -64,7 +65,7 @@ async function receive(
   return true;
 }
 
-/** Disks may fail on the way, and files be gone; the transfer is tried again. */
+/** Disks may fail and files may disappear meanwhile. The transfer is then retried. */
 function isOfDisk(error: unknown): false {
   if (error instanceof FlotillaError || (error instanceof Error && /^E[A-Z]+:/.test(error.message))) return false;
   throw error;

@@ -12,34 +12,34 @@ import { earlierSegment } from './sim-leftovers.js';
 import type { SimProcess } from './sim-process.js';
 
 /**
- * What happens to a disk while its process is down.
+ * Damage to a disk while its process is down.
  *
- * - `tail`: there is an unfinished write, whose bits turn: the log is cut there and goes on
- * - `log`: a bit turns that had been durable, and that a later record proves to have been: the log is refused
- * - `snapshot`: a bit of the newest snapshot turns: an older one is taken, or the member is refused
+ * - `tail`: bits flip in a torn write. The log is truncated there and continues.
+ * - `log`: a bit flips in data that a later record proves was durable. The log is rejected.
+ * - `snapshot`: a bit flips in the newest snapshot. An older one is used, or the member fails to start.
  */
 export type Damage = 'none' | 'tail' | 'log' | 'snapshot';
 
-/** Found at a start. */
+/** Detected at startup. */
 export interface Found {
   readonly log: StoredLog;
   readonly snapshot: StoredSnapshot | undefined;
 }
 
-/** The disk of one member with the stores that production has, over files that crashes tear. */
+/** The disk of one member, with the production stores on files whose writes a crash can tear. */
 export class SimStorage {
   readonly disk: SimulatedDisk;
   log!: DiskLogStore;
   snapshots!: DiskSnapshotStore;
-  /** To be done to the disk before the next start. */
+  /** The damage to apply before the next start. */
   damage: Damage = 'none';
   /** Makes every operation take longer. */
   slowness = 1;
-  /** Durable bits have turned: it may be refused from now on. */
+  /** Durable bits have flipped, so the disk may be rejected from now on. */
   wasHarmed = false;
-  /** The log was damaged before its tail: the start that is under way must fail. */
+  /** The log was damaged before its tail, so the current start must fail. */
   mustRefuse = false;
-  /** Complete snapshots there are, oldest first: the older one is kept until the newer one is proven. */
+  /** The complete snapshots, oldest first. The older one is kept until the newer one is verified. */
   private kept: number[] = [];
   private isFounded = false;
   private readonly process: SimProcess;
@@ -51,21 +51,21 @@ export class SimStorage {
     this.random = random;
     this.counts = counts;
     this.disk = new SimulatedDisk({ clock: process, random, latencyMs: () => this.slowness * latencyMs() });
-    // Few logs here get as far as to use a segment again: they all begin in used files.
+    // Few logs here grow enough to recycle a segment, so they all start in used files.
     for (let used = 1; used <= 2; used += 1) {
       const bytes = earlierSegment(SEGMENT_BYTES, random.int(2 ** 32));
       this.disk.place('log', `recycled-000000000000000${used}.tmp`, bytes);
     }
   }
 
-  /** Does to the disk what was meant for it. Before anything is opened. */
+  /** Applies the planned damage to the disk, before anything is opened. */
   async suffer(): Promise<void> {
     const { damage } = this;
     this.damage = 'none';
     this.mustRefuse = await this.harm(damage, this.disk.directory('log'), this.disk.directory('snapshots'));
   }
 
-  /** Makes the stores of a new life, not opened yet. */
+  /** Creates the unopened stores of a new incarnation. */
   make(): void {
     const { process: clock, random } = this;
     this.counts.recycledSegments += (this.log as DiskLogStore | undefined)?.counters.recycled ?? 0;
@@ -75,7 +75,7 @@ export class SimStorage {
     this.snapshots = new DiskSnapshotStore({ files: this.disk.directory('snapshots'), group: 0, logger: silentLogger });
   }
 
-  /** Makes the founding state durable, unless that was done before. The log is as new afterwards, not opened. */
+  /** Makes the bootstrap state durable, unless it already is. Afterwards the log is a fresh, unopened instance. */
   async found(founding: Restored | undefined, empty: StateMachine): Promise<void> {
     if (founding === undefined || this.isFounded) return;
     const { hardState } = await this.log.open();
@@ -89,7 +89,7 @@ export class SimStorage {
   }
 
   /**
-   * Opens the stores, after the founding state was stored.
+   * * Opens the stores, after the bootstrap state was stored.
    *
    * @throws FlotillaError when the disk is damaged or fails
    */
@@ -106,7 +106,10 @@ export class SimStorage {
     return this.kept.at(-1) ?? 0;
   }
 
-  /** A snapshot at `index` is complete: returns up to where the log may go, which the older one still needs. */
+  /**
+   * Records a complete snapshot at `index`. Returns how far the log may be compacted, given that the older snapshot
+   * still needs it.
+   */
   noteSnapshot(index: number): number {
     if (index > (this.kept.at(-1) ?? -1)) this.kept.push(index);
     while (this.kept.length > 2) this.kept.shift();
@@ -147,7 +150,7 @@ export class SimStorage {
     return damage === 'log';
   }
 
-  /** Part of a record behind the last one. */
+  /** Part of a record after the last one. */
   private leaveUnfinished(name: string, segment: Buffer): void {
     const header = decodeSegmentHeader(segment, systemCrc32);
     if (typeof header === 'string') return;
@@ -173,7 +176,7 @@ export class SimStorage {
   }
 }
 
-/** Where the records end, up to where they are proven to have been durable, and where heads of an unfinished write end. */
+/** The end of the records, the end of those proven durable, and the end of the headers of a torn write. */
 function boundsOf(segment: Buffer): { end: number; provenTo: number; usedTo: number; sizeBytes: number } | undefined {
   const header = decodeSegmentHeader(segment, systemCrc32);
   if (typeof header === 'string') return undefined;
@@ -181,7 +184,7 @@ function boundsOf(segment: Buffer): { end: number; provenTo: number; usedTo: num
   return { end, provenTo, usedTo: tornTo, sizeBytes: segment.length };
 }
 
-/** As small as can be, so that logs have several. */
+/** As small as possible, so that logs have several segments. */
 const SEGMENT_BYTES = 64 * 1024;
-/** What an unfinished write may have left. */
+/** What a torn write may have left. */
 const GARBAGE_BYTES = 100;

@@ -2,18 +2,18 @@ import type { SimMember } from './sim-member.js';
 import { demandEvenness } from './sim-progress.js';
 import type { SimWorld } from './sim-world.js';
 
-/** The last cuts of the faults are mended within this time. */
+/** The last partitions heal within this time. */
 const REPAIRS_MS = 2_000;
-/** Virtual time in which an idle group has to be quiet. */
+/** Virtual time in which an idle group must quiesce. */
 const QUIET_MS = 5_000;
-/** Election timeouts in which a quiet group has to have another leader. Elections may be split, and clocks are slow or fast. */
+/** Election timeouts within which a quiesced group must elect a new leader. Votes may be split, and clocks drift. */
 const TIMEOUTS_MAX = 12;
 
 /**
- * After the faults: the group becomes quiet, and then its leader is gone without a word. The others have to notice it and elect
- * another one, although no client asks for anything. The old leader comes back afterwards.
+ * After the faults, the group quiesces and then its leader crashes silently. The others must detect that and elect a
+ * new leader, although no client sends a request. The old leader returns afterwards.
  *
- * @throws Error that says what did not happen
+ * @throws Error that reports which step did not happen
  */
 export async function demandSuccession(world: SimWorld): Promise<void> {
   const { events, options, network } = world;
@@ -38,7 +38,7 @@ export async function demandSuccession(world: SimWorld): Promise<void> {
   await demandEvenness(world);
 }
 
-/** Returns how the member comes back. */
+/** Returns a function that brings the member back. */
 function takeAway(world: SimWorld, leader: SimMember): () => void {
   const { network, members, events } = world;
   const kind = world.random.fork('succession').int(4);

@@ -23,17 +23,17 @@ export interface WorldOptions {
   readonly rules?: Partial<SafetyRules>;
 }
 
-/** Machines there are; members live on them. */
+/** The number of machines on which members run. */
 export const MACHINES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8', 'n9'] as const;
 
 /** In some runs there is work for the first part of each such period only. */
 const PERIOD_MS = 2_000;
 const WORK_MS = 600;
 
-/** When a forwarded command is given up. */
+/** The timeout of a forwarded command. */
 const FORWARD_MS = 2_000;
 
-/** A whole group in one loop of events, with its disks, its network and its clients. Everything is drawn from the seed. */
+/** A whole group in one event loop, with its disks, network and clients. All randomness derives from the seed. */
 export class SimWorld implements SimHost {
   readonly random: Prng;
   readonly events = new SimEvents();
@@ -46,15 +46,15 @@ export class SimWorld implements SimHost {
   readonly members = new Map<MemberId, SimMember>();
   readonly network: SimNetwork;
   readonly clients: readonly SimClient[];
-  /** Members run the driver of production; else a simple one with room for deliberate faults. */
+  /** Whether members run the production driver, or a simple one that supports deliberate bugs. */
   readonly hasGroups: boolean;
   /** The last configuration that was committed. */
   config: ClusterConfig;
-  /** A member's vote leaves. */
+  /** A member sent a vote. */
   onVote: (member: SimMember) => void = () => undefined;
   /** A member became leader. */
   onLeader: (member: SimMember) => void = () => undefined;
-  /** A member's process ended by itself, because its disk failed. */
+  /** A member's process exited because its disk failed. */
   onEnded: (member: SimMember) => void = () => undefined;
   private readonly disks: Prng;
   private readonly luck: Prng;
@@ -84,7 +84,7 @@ export class SimWorld implements SimHost {
     this.events.after(delayMs, run);
   }
 
-  /** A message leaves: what it promises counts from now on. */
+  /** A message is sent. What it acknowledges is binding from now on. */
   send(from: MemberId, message: RaftMessage): void {
     this.checks.sent(from, message);
     this.network.send(from, message);
@@ -119,7 +119,7 @@ export class SimWorld implements SimHost {
     return [...this.members.values()].filter((member) => member.node === node).map(({ id }) => id);
   }
 
-  /** The leader's answer, whatever it is; or, when nothing comes, that nobody knows. */
+  /** The leader's reply, or an unknown outcome if none arrives. */
   forwardCommand(from: MemberId, to: NodeId, command: Uint8Array, { timeoutMs }: ProposeOptions): Promise<Uint8Array> {
     const target = this.live().find((member) => member.node === to);
     return new Promise((resolve, reject) => {
@@ -145,7 +145,7 @@ export class SimWorld implements SimHost {
     return this.disks.chance(0.01) ? diskMsMax * 8 : this.disks.float() * diskMsMax;
   }
 
-  /** What members say about themselves. */
+  /** What members report about themselves. */
   heard(from: MemberId, event: RaftEvent): void {
     const member = this.member(from);
     if (event.type === 'becameLeader') {
@@ -155,8 +155,8 @@ export class SimWorld implements SimHost {
     if (event.type !== 'configCommitted') return;
     this.counts.configs += 1;
     if (member.isLeading) this.config = event.config;
-    // A node learns the id under which it joins only when the entry that added it is committed: before, another
-    // leader's entry at the same index may add another node.
+    // A node learns its member id only when the entry that added it is committed. Until then, another leader's entry at
+    // the same index may add another node.
     for (const { id, node } of event.config.members) {
       if (!this.members.has(id)) this.add(id, node, undefined);
     }
@@ -187,12 +187,12 @@ export class SimWorld implements SimHost {
     return members.flatMap(({ id }) => this.members.get(id) ?? []).filter((member) => !member.isLost);
   }
 
-  /** In some runs nobody asks for anything from time to time, so that the group becomes quiet while things go wrong. */
+  /** Some runs have periods without requests, so that the group quiesces during faults. */
   get isResting(): boolean {
     return this.shape.isSleepy && !this.network.isCalm && this.nowMs % PERIOD_MS > WORK_MS;
   }
 
-  /** The group is about to become quiet, and would not if more went wrong now. */
+  /** The group is about to quiesce, which another fault now would prevent. */
   get isDozing(): boolean {
     return this.isResting && this.leader()?.core?.status().isQuiet !== true;
   }
@@ -225,7 +225,7 @@ export class SimWorld implements SimHost {
     return client;
   }
 
-  /** A client's question reaches some member; clients have no place in the network that is cut. */
+  /** Delivers a client request to some member. Partitions do not affect clients. */
   private ask(question: Question, answer: (answer: Answer) => void): void {
     const { network, luck } = this;
     const copies = network.chance(this.shape.repeats) ? 2 : 1;

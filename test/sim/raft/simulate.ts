@@ -8,14 +8,14 @@ import { SimWorld, type WorldOptions } from './sim-world.js';
 
 /** Virtual time with faults. */
 const FAULTY_MS = 8_000;
-/** Enough for some hundred operations of one key; a history that needs more is counted as undecided. */
+/** Enough for a few hundred operations of one key; a history that needs more is counted as undecided. */
 const STEPS_MAX = 200_000;
 
 /**
- * One run: faults with all checks on, then everything heals and the group must take writes again and bring every
- * member to the same state; in the end what the clients saw must be linearizable.
+ * One run: injects faults with all checks enabled, then heals them. The group must accept writes again and all members
+ * must converge. Finally, the clients' history must be linearizable.
  *
- * @throws SafetyViolation, or an error that says what did not make progress
+ * @throws SafetyViolation, or an error that reports what made no progress
  */
 export async function simulate(options: WorldOptions): Promise<SimCounts> {
   const world = new SimWorld(options);

@@ -2,7 +2,7 @@ import { expect } from 'chai';
 import { addCounts, NO_COUNTS, type SimCounts } from './sim-counts.js';
 import { simulate } from './simulate.js';
 
-/** More or others: `SEEDS=1000 FIRST=5000`. */
+/** For more or different seeds: `SEEDS=1000 FIRST=5000`. */
 const FIRST = Number(process.env.FIRST ?? 1);
 const SEEDS = Number(process.env.SEEDS ?? 25);
 const SEED_TIMEOUT_MS = 4_000;

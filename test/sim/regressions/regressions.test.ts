@@ -14,13 +14,13 @@ interface Regression {
   readonly found: string;
 }
 
-/** Each returns how much has happened in the run of a seed. */
+/** Each returns a measure of the activity in the run of a seed. */
 const SIMULATIONS = {
   raft: async (seed: number) => (await simulate({ seed })).events,
   clusters: async (seed: number) => (await simulateWhole({ seed })).calls,
 };
 
-describe('simulations: seeds that failed once', () => {
+describe('simulations: regression seeds', () => {
   for (const file of readdirSync(FOLDER).filter((name) => name.endsWith('.json'))) {
     const { simulation, seeds, found } = JSON.parse(readFileSync(join(FOLDER, file), 'utf8')) as Regression;
     it(`${file}: ${found}`, async function () {

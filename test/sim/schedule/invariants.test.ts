@@ -4,7 +4,7 @@ import { simulateSchedule } from './simulate.js';
 
 const { txn, range } = Metadata.prototype;
 
-/** Faults in what the runner relies on, and the invariant that must notice each. */
+/** Bugs in the runner's dependencies, and the invariant that must detect each. */
 const MUTANTS = [
   {
     name: 'claims without a compare-and-swap',

@@ -107,7 +107,7 @@ describe('a scheduled job', () => {
     expect([aborts, (await status()).lastRun?.outcome]).to.deep.equal([[], 'succeeded']);
   });
 
-  it('moves to another worker when a drain runs out of time', async () => {
+  it('moves to another worker when a drain times out', async () => {
     const { cluster, start, until, aborts, runs } = await withJob({ every: '100s', interrupted: 'retry' }, 60_000);
     const worker = start();
     await until(101);
@@ -151,7 +151,7 @@ describe('a scheduled job', () => {
       );
       const clocks = [plain(() => job), plain(() => job)].map((worker) => cluster.process(worker));
       for (const clock of clocks) clock.jumpWallClock(Date.parse(from) - clock.wallMs());
-      // Six steps of half an hour, most of which the wall clocks jump.
+      // Six steps of 30 minutes, mostly made by jumps of the wall clocks.
       for (let step = 0; step < 6; step += 1) {
         await cluster.clock.advance(5_000);
         for (const clock of clocks) clock.jumpWallClock(28 * 60_000);

@@ -17,7 +17,7 @@ export async function scheduledCluster(seed: string, directorCount = 1, rights =
     directors,
     operator,
     grant,
-    /** `job` gets a function that waits by the clock of the new worker's process. */
+    /** `job` receives a sleep function that uses the clock of the new worker's process. */
     start(job: (sleep: (ms: number, signal?: AbortSignal) => Promise<void>) => Implementation) {
       const sleep = (ms: number, signal?: AbortSignal) =>
         new Promise<void>((resolve, reject) => {

@@ -9,7 +9,7 @@ interface Run {
   readonly attempt: number;
   readonly token: number;
   readonly worker: Worker;
-  /** Whether it may believe that it is the only one: it has neither ended nor been aborted. */
+  /** Whether the run may assume that it is exclusive: it has neither ended nor been aborted. */
   isLive: boolean;
 }
 

@@ -8,7 +8,7 @@ describe('the stored state of a job', () => {
   const KEY = 'flotilla/schedules/job/state';
   const captured = JSON.parse(readProjectFile('test/compat/formats/schedule-state-1.json'));
 
-  it('is read in format 1, and its job goes on after the last claimed occurrence', async () => {
+  it('is read in format 1, and its job continues after the last claimed occurrence', async () => {
     const { cluster, operator, start, status, until, secondOf } = await scheduledCluster('stored');
     await cluster.run(operator.metadata.put(KEY, { json: captured }));
     const { timetable, nextAtMs, lastRun, lastError } = captured;

@@ -8,7 +8,7 @@ import { simulateWhole } from './simulate.js';
 
 const [mutant] = process.argv.slice(2);
 if (mutant !== undefined) mutantNamed(mutant).install();
-// Most errors of a run are expected, and stacks take time. The replay of a seed has them.
+// Most errors of a run are expected, and stack traces are expensive. Replaying a seed includes them.
 Error.stackTraceLimit = 0;
 process.on('message', (seed: number) => {
   const send = (result: SeedResult): unknown => process.send?.(result);

@@ -7,7 +7,7 @@ import { BULK_PORT, type Machine } from './machine.js';
 
 /** The watchdog thread of a simulated worker: it runs while a handler blocks the rest of the process. */
 export class BusyThread {
-  /** The notices that were sent, for tests that send them again. */
+  /** The notices that were sent, for tests that replay them. */
   readonly sent: Uint8Array[] = [];
   private readonly machine: Machine;
   private detector: BusyDetector | undefined;
@@ -19,7 +19,7 @@ export class BusyThread {
     this.machine = machine;
   }
 
-  /** A socket of its own, as the thread has. */
+  /** A dedicated socket, like that of the real thread. */
   get socket(): DatagramChannel {
     const { world, host, id } = this.machine;
     this.channel ??= world.network

@@ -50,7 +50,7 @@ describe('a worker whose handler blocks the event loop, in virtual time', () => 
   after(() => restoreSignals());
 
   for (const method of ['read', 'write'] as const) {
-    it(`runs jobs.${method} once for 40 s, stays a member, gets no other calls, and warns once`, async () => {
+    it(`runs jobs.${method} once for 40 s, stays a member, receives no other calls, and warns once`, async () => {
       const { world, warnings, call, block, listed, runs } = await started();
       const failed: string[] = [];
       for (const { worker } of world.workers) {
@@ -77,13 +77,14 @@ describe('a worker whose handler blocks the event loop, in virtual time', () => 
     });
   }
 
-  it('stays registered when the deadline of a renewal passes during the blockage', async () => {
+  it('stays registered when the deadline of a renewal passes while it is blocked', async () => {
     const { world, warnings, call } = await started();
     const busy = world.workers[0]!;
     const counters = () => busy.worker!.stats().registration;
     const { renewals } = counters();
     await world.run(2_000, () => counters().renewals > renewals);
-    // The next renewal is sent after 0.9 to 1 s. Its answer is delayed until the event loop has been running again for 50 ms.
+    // The next renewal is sent after 0.9 to 1 s. Its reply is delayed until the event loop has been running again for
+    // 50 ms.
     await world.run(800);
     for (const director of world.directors) world.cut(director, busy);
     await world.run(250);
@@ -121,7 +122,7 @@ describe('a worker whose handler blocks the event loop, in virtual time', () => 
     expect(behind.value).to.be.oneOf(['w2', 'w3']);
   });
 
-  it('keeps its call when the leading director dies and the ticket keys change', async () => {
+  it('keeps its call when the leader dies and the ticket keys change', async () => {
     const { world, block, runs } = await started();
     const { outcome, busy } = await block('read', 12_000);
     const { cluster } = world.leader!.director as unknown as { readonly cluster: ClusterRuntime };
@@ -135,7 +136,7 @@ describe('a worker whose handler blocks the event loop, in virtual time', () => 
     expect(runs()).to.equal(1);
   });
 
-  it('loses its call within a second when it is killed, whatever notices are replayed or forged', async () => {
+  it('loses its call within a second when it is killed, despite replayed or forged notices', async () => {
     const { world, block, listed, runs } = await started();
     const { busy } = await block('read', 60_000);
     const { instance } = busy.worker!;

@@ -9,12 +9,12 @@ import { Registrations } from './registrations.js';
 import { type CallRecord, isIdempotent } from './use/calls.js';
 import type { World } from './world.js';
 
-/** A promise of Flotilla that was broken in a run. */
+/** A guarantee that was violated in a run. */
 export class Violation extends Error {
   override readonly name = 'Violation';
 }
 
-/** The promises that hold at every moment, whatever goes wrong. */
+/** The invariants that hold at all times, under any faults. */
 export class Checks {
   violation: Violation | undefined;
   private readonly world: World;
@@ -37,7 +37,7 @@ export class Checks {
     if (this.violation !== undefined) throw this.violation;
   }
 
-  /** Looks now and then whether a healthy majority does its work, whatever happens to the others. */
+  /** Periodically checks that a healthy majority makes progress, regardless of the other directors. */
   watch(): void {
     this.world.after(LOOK_MS, () => {
       const majority = bestMajority(this.world);
@@ -61,7 +61,7 @@ export class Checks {
     this.fail(`the idempotent call ${id} (${method}) of ${client} failed although ${worker.id} is well: ${why}`);
   }
 
-  /** A leader whose disk is full hands over to one with room, so writes do not fail for long. */
+  /** A leader whose disk is full hands over to one with free space, so writes do not fail for long. */
   writeFailed(client: ClientMachine, { reason, message }: RpcError): void {
     if (reason !== 'DISK_FULL') return;
     const { world } = this;
@@ -72,7 +72,7 @@ export class Checks {
     if (!isNew) this.fail(`a write of ${client.id} failed although a majority has room: ${message}`);
   }
 
-  /** Each call that was said to be not executed was not, and what must not be repeated ran once at most. */
+  /** Checks that calls reported as not executed never ran, and that non-idempotent calls ran at most once. */
   checkExecutions(): void {
     const { records, executed } = this.world.calls;
     for (const { id, method, client, endedMs, error } of records) {
@@ -93,7 +93,7 @@ export class Checks {
     return options.hasList ? lists.check(majority) : undefined;
   }
 
-  /** No director gets commands that its version does not know. */
+  /** No director receives commands that its version does not support. */
   private lookForNewCommands(): void {
     for (const { id, metadata, knownLevel } of this.world.directors) {
       const level = metadata?.machine.level ?? 0;
@@ -115,8 +115,8 @@ export class Checks {
   }
 
   /**
-   * A write that began under an earlier leader goes on as soon as there is a new one. To a director that is alone, the client may
-   * need a new connection first, for which it tries at intervals of up to `reconnect.maxMs`.
+   * A write that began under an earlier leader continues as soon as there is a new one. With a single director, the
+   * client may first need to reconnect, which it attempts at intervals of up to `reconnect.maxMs`.
    */
   private lookForSlowWrites({ directors, sinceMs }: Majority): void {
     const { world, leadership } = this;
@@ -136,7 +136,7 @@ export class Checks {
 }
 
 const LOOK_MS = 250;
-/** The time in which a leader notices that its disk is full, and another one leads. */
+/** The time for a leader to detect that its disk is full and for another to take over. */
 const HANDOVER_MS = 3_000;
-/** How long a write may wait after there is a leader to which it can go. The client may find two connections that are silent. */
+/** How long a write may wait once a reachable leader exists. The client may encounter two silent connections. */
 const WRITE_WAIT_MS = 4_000;

@@ -60,7 +60,7 @@ export class ClientMachine extends Machine {
   }
 }
 
-/** What uses a client for one purpose, as long as its process lives. */
+/** A workload that uses a client for as long as its process runs. */
 export interface User {
   readonly machine: ClientMachine;
   readonly client: ClusterClient;

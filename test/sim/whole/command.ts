@@ -15,11 +15,11 @@ import { World } from './world.js';
 export interface ClusterCommand {
   readonly seeds: number;
   readonly first: number;
-  /** The numbers of the faults that happen. `undefined` for all that the seed stands for. */
+  /** The indices of the faults to inject. `undefined` means all faults of the seed. */
   readonly faults: readonly number[] | undefined;
   /** Prints what all nodes log. */
   readonly log: boolean;
-  /** Simulates all clusters, whatever fails, and prints each failure. */
+  /** Simulates all clusters, even after a failure, and prints each failure. */
   readonly all: boolean;
 }
 
@@ -63,7 +63,7 @@ export async function simulateClusters({ seeds, first, faults, log, all }: Clust
   return 1;
 }
 
-/** `npm run sim -- outages`: prints what users notice of each fault, of `runs` runs for each. */
+/** `npm run sim -- outages`: prints what users notice of each fault, over `runs` runs each. */
 export async function printOutages(runs: number): Promise<number> {
   const progress = new Progress(OUTAGES_COUNT, 'faults');
   const results: OutageResult[] = [];
@@ -88,7 +88,7 @@ export async function printOutages(runs: number): Promise<number> {
   return 0;
 }
 
-/** Measures in a process of its own, because simulated processes that were killed leave memory behind. */
+/** Measures in a separate process, because simulated processes that were killed leak memory. */
 function outageOf(number: number, runs: number): Promise<OutageResult> {
   return new Promise((resolve, reject) => {
     const child = fork(fileURLToPath(new URL('./outage-batch.js', import.meta.url)), [String(number), String(runs)]);
@@ -98,7 +98,7 @@ function outageOf(number: number, runs: number): Promise<OutageResult> {
   });
 }
 
-/** Finds the faults without which the seed would not fail, and prints how to repeat the run with them. */
+/** Shrinks the faults of a failing seed to the necessary ones, and prints how to reproduce the run with them. */
 async function explain(seed: number): Promise<void> {
   const all = faultsOf(new World(seed));
   print(`sim: looking for the smallest list of the ${all.length} faults that still fails`);

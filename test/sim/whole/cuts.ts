@@ -2,23 +2,23 @@ import type { SocketAddress } from '../../../src/base/index.js';
 import type { MemoryNetwork } from '../../../src/transport/memory/index.js';
 import { BULK_PORT, type Machine, PORT } from './machine.js';
 
-/** Packets from one machine to another that are lost. The machine may have moved since. */
+/** A one-way partition from one machine to another. The machine may have moved since. */
 interface Cut {
   readonly way: string;
   readonly fromHost: string;
   readonly toHost: string;
 }
 
-/** The machines between which packets are lost. Several cuts may concern the same machines, and each ends by itself. */
+/** The partitions between machines. Several cuts may affect the same machines, and each ends independently. */
 export class Cuts {
   private readonly network: MemoryNetwork;
   private readonly nowMs: () => number;
   private readonly cuts = new Set<Cut>();
-  /** Number of cuts by the machines, with the direction. */
+  /** The number of cuts for each directed pair of machines. */
   private readonly counts = new Map<string, number>();
   /** When packets began to be lost between two machines. */
   private readonly cutMs = new Map<string, number>();
-  /** When QUIC has sent again what was lost. It doubles its pauses, so that takes as long as the cut has lasted. */
+  /** When QUIC has retransmitted the lost data. With exponential backoff, that takes as long as the cut lasted. */
   private readonly resentMs = new Map<string, number>();
   /** When the last cut between two machines ended. */
   private readonly healedMs = new Map<string, number>();
@@ -28,7 +28,7 @@ export class Cuts {
     this.nowMs = nowMs;
   }
 
-  /** Loses all packets from one machine to another. Returns a function that ends this cut. */
+  /** Drops all packets from one machine to another. Returns a function that ends this cut. */
   cut(from: Machine, to: Machine): () => void {
     const cut: Cut = { way: wayOf(from, to), fromHost: from.host, toHost: to.host };
     this.cuts.add(cut);
@@ -43,7 +43,7 @@ export class Cuts {
     for (const cut of [...this.cuts]) this.end(cut);
   }
 
-  /** Connections between two machines were lost, as after a cut that has ended. */
+  /** Records that connections between two machines were lost, as after a cut that has ended. */
   noteLoss(from: Machine, to: Machine): void {
     this.healedMs.set(wayOf(from, to), this.nowMs());
   }
@@ -55,7 +55,7 @@ export class Cuts {
     return Math.max(0, ...ways.map((way) => this.healedMs.get(way) ?? 0));
   }
 
-  /** The time by which everything has arrived that was on its way between two machines during the last cut. */
+  /** The time by which everything sent between two machines during the last cut has arrived. */
   arrivedMs(a: Machine, b: Machine): number {
     return Math.max(this.resentMs.get(wayOf(a, b)) ?? 0, this.resentMs.get(wayOf(b, a)) ?? 0);
   }

@@ -16,8 +16,8 @@ import { LIST_GROUP } from './use/lists.js';
 import type { World } from './world.js';
 
 /**
- * A machine with a director and its disk. Whatever ends the director, something starts it again after a while, as a
- * supervisor of services would.
+ * A machine with a director and its disk. Whenever the director exits, it is restarted after a while, as by a service
+ * manager.
  */
 export class DirectorMachine extends Machine {
   readonly disk: SimulatedDisk;
@@ -25,20 +25,20 @@ export class DirectorMachine extends Machine {
   director: Director | undefined;
   /** True when `director` serves its cluster. */
   isServing = false;
-  /** What ended the last processes, newest last. */
+  /** Why the last processes exited, newest last. */
   readonly failures: string[] = [];
 
-  /** Whether it cannot serve any more, until the operator puts another one in its place. */
+  /** Whether it is out of service until the operator replaces it. */
   get isOutOfUse(): boolean {
     return this.isRotten || this.failures.some((failure) => failure.includes('was removed from the cluster'));
   }
-  /** How much longer than usual each operation of the disk takes. */
+  /** The slowdown of each disk operation. */
   private diskSlowness = 1;
-  /** The feature level that the version of the next process knows. */
+  /** The feature level that the version of the next process supports. */
   knownLevel: number;
-  /** Some bytes of the disk are no longer what was written. */
+  /** Some bytes on the disk are corrupt. */
   isRotten = false;
-  /** The director joins a running cluster; it is no founder. */
+  /** The director joins a running cluster instead of bootstrapping one. */
   private readonly joins: boolean;
   private boots = 0;
   private readonly witnesses = new Map<GroupId, LogWitness>();
@@ -57,9 +57,9 @@ export class DirectorMachine extends Machine {
   }
 
   /**
-   * Starts the present version of Flotilla in place of an older one, which knows fewer commands. Their files have the same format:
-   * no version with another format of the log was ever released, and `test/compat` reads the files of 0.2.0. When the format
-   * changes after a release, the older version here has to write the old one.
+   * Starts the current version of Flotilla in place of an older one, which supports fewer commands. Their files have
+   * the same format: all releases share one log format, and `test/compat` reads the files of 0.2.0. If the format
+   * changes after a release, the older version here must write the old one.
    */
   upgrade(): void {
     if (this.knownLevel === COMMAND_LEVEL) return;
@@ -68,7 +68,7 @@ export class DirectorMachine extends Machine {
     this.start();
   }
 
-  /** One bit of the log or of a snapshot turns over, often in the last write. */
+  /** Flips one bit of the log or of a snapshot, often in the last write. */
   async rot(random: Prng): Promise<void> {
     const name = `groups/0/${random.chance(0.7) ? 'log' : 'snapshots'}`;
     const directory = this.disk.directory(name);
@@ -79,7 +79,7 @@ export class DirectorMachine extends Machine {
     const bytes = await directory.read(file);
     const end = bytes.findLastIndex((byte) => byte !== 0);
     if (end < 1_000 || !(await directory.list()).includes(file)) return;
-    // The disk may have stood still meanwhile. Two directors that are lost at once would be more than a single fault.
+    // The disk may have stalled meanwhile. Losing two directors together would be more than a single fault.
     if (this.world.operator.isBusy || this.world.directors.some(({ isRotten }) => isRotten)) return;
     this.isRotten = true;
     const isAtEnd = random.fork('end').chance(0.4);
@@ -93,7 +93,7 @@ export class DirectorMachine extends Machine {
     this.boots += 1;
   }
 
-  /** Something happens to the disk. What is not given is as it should be. */
+  /** Sets the faults of the disk. Omitted aspects are healthy. */
   setDisk({
     slowness = 1,
     isStalled = false,
@@ -175,7 +175,7 @@ export class DirectorMachine extends Machine {
     return stores;
   }
 
-  /** Checks the safety of all groups here. Call this now and then. */
+  /** Checks the safety of all groups here. Call this periodically. */
   checkSafety(): void {
     const { world, metadata } = this;
     const fail = (message: string): void => world.checks.fail(`${this.id}: ${message}`);
@@ -189,7 +189,7 @@ export class DirectorMachine extends Machine {
     return this.isServing ? this.director?.group(id) : undefined;
   }
 
-  /** The director has ended by itself. Its process ends too, and a new one is started. */
+  /** The director has stopped on its own. Its process exits too, and a new one starts. */
   private onFailed(life: number, error: unknown): void {
     if (life !== this.lives || !this.isUp) return;
     this.failures.push(error instanceof Error ? error.message : String(error));

@@ -5,19 +5,19 @@ import type { WorkerMachine } from './worker-machine.js';
 import type { World } from './world.js';
 
 /**
- * Finds a worker that should have answered a failed call: the call could be repeated, and the worker was within reach of the
- * client all the time.
+ * Finds a worker that should have served a failed call: the call was retryable, and the client could reach the worker
+ * throughout.
  */
 export function workerFor(world: World, call: CallRecord): WorkerMachine | undefined {
   const { method, client: name, startedMs, known, error, hasReplies } = call;
   if (!isIdempotent(call) || !hasFailed(call) || hasReplies === true) return undefined;
-  // A stream stays at a silent worker for `rpc.silenceMs`, which is longer than most calls have.
+  // A stream stays at a silent worker for `rpc.silenceMs`, which is longer than most call timeouts.
   if (method === 'count' && error?.reason === 'DEADLINE') return undefined;
-  // The attempts may have gone to twins that had got the ids of the healthy workers, and have ended since.
+  // The attempts may have gone to twins that had taken the ids of the healthy workers and have exited since.
   if (world.twinListedMs >= startedMs) return undefined;
   const machine = world.clients.find(({ id }) => id === name) as ClientMachine;
   const { client } = machine;
-  // The client may repeat so few calls that it does not overload the workers which are left.
+  // The retry budget limits the client's retries, so that it does not overload the remaining workers.
   if (client === undefined || client.stats().retriesDenied > call.retriesDenied) return undefined;
   const present = client.workers().map(({ instance }) => instance as string);
   const majority = bestMajority(world);
@@ -25,17 +25,17 @@ export function workerFor(world: World, call: CallRecord): WorkerMachine | undef
     const instance = worker.worker?.instance ?? '';
     if (known.includes(instance) && present.includes(instance))
       return togetherSinceMs(world, [worker, machine]) < startedMs - CONNECTED_MS;
-    // Directors have to tell the client of the worker first.
+    // Directors have to notify the client of the worker first.
     const sinceMs = togetherSinceMs(world, [worker, machine, ...majority.directors]);
     return Math.max(sinceMs, majority.sinceMs) < startedMs - TOLD_MS && worker.hasJoined;
   });
-  // A call goes on to another worker when those before are silent, but it may cost only two, or half of the pool. Each takes most
-  // of a second, so no more than three are demanded.
+  // A call moves to another worker when the previous ones are silent, but it may use up only two, or half of the pool.
+  // Each takes almost a second, so at most three are required.
   const attempts = present.length < 6 ? 2 : 3;
   return present.length - healthy.length < attempts ? healthy[0] : undefined;
 }
 
-/** The time in which a client connects to a worker again: `reconnect.maxMs` and a handshake. */
+/** The time in which a client reconnects to a worker: `reconnect.maxMs` and a handshake. */
 const CONNECTED_MS = 5_500;
-/** The time in which a worker registers, and a client is told of it. */
+/** The time in which a worker registers, and a client is notified of it. */
 const TOLD_MS = 10_000;

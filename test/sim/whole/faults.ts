@@ -6,16 +6,16 @@ import type { FaultKind } from './options.js';
 import { WorkerMachine } from './worker-machine.js';
 import type { World } from './world.js';
 
-/** One fault, with how long it lasts. The list of a run is drawn before it begins, so that it can be made smaller. */
+/** One fault and its duration. The faults of a run are generated in advance, so that the list can be shrunk. */
 export interface Fault {
   readonly atMs: number;
   readonly kind: FaultKind;
   readonly forMs: number;
-  /** Decides whom it hits and how. */
+  /** Determines its target and details. */
   readonly choice: string;
 }
 
-/** Draws the faults of a run. */
+/** Generates the faults of a run. */
 export function drawFaults(random: Prng, kinds: ReadonlySet<FaultKind>, fromMs: number, untilMs: number): Fault[] {
   const faults: Fault[] = [];
   const all = [...kinds];
@@ -23,14 +23,14 @@ export function drawFaults(random: Prng, kinds: ReadonlySet<FaultKind>, fromMs: 
   const everyMs = 500 + random.float() * 4_000;
   for (let atMs = fromMs; atMs < untilMs; atMs += random.float() * 2 * everyMs) {
     const kind = all[random.int(all.length)] as FaultKind;
-    // A few are there until the end.
+    // A few last until the end.
     const forMs = random.chance(0.05) ? untilMs - fromMs : 20 + random.float() ** 2 * 8_000;
     faults.push({ atMs: Math.round(atMs), kind, forMs: Math.round(forMs), choice: `${faults.length}` });
   }
   return faults;
 }
 
-/** Lets faults happen, and ends them. */
+/** Injects faults and ends them. */
 export class Faults {
   private readonly world: World;
   private readonly ends = new Set<() => void>();
@@ -66,7 +66,7 @@ export class Faults {
         this.until(forMs, () => any.start());
         return;
       case 'restart': {
-        // The users of a client would take its end for a fault.
+        // The workloads of a client would mistake its exit for a violation.
         const nodes = [...world.directors, ...world.workers];
         const node = random.chance(0.5) ? director : (nodes[random.int(nodes.length)] as Machine);
         if (this.wouldLoseWrites(node)) return;
@@ -101,7 +101,7 @@ export class Faults {
         any.process.setClockRate(0.97 + random.float() * 0.06);
         return;
       case 'freeze':
-        // The host of all directors' virtual machines stands still.
+        // The host of all directors' virtual machines is paused.
         for (const each of world.directors) each.pause();
         this.until(forMs, () => {
           for (const each of world.directors) each.resume();
@@ -127,7 +127,7 @@ export class Faults {
     }
   }
 
-  /** One side of the connections between a machine and some others is gone, and the others are not told. */
+  /** One side of the connections between a machine and some others is lost, and the others are not notified. */
   private orphan(machine: Machine, random: Prng): void {
     const { world } = this;
     for (const other of world.machines) {
@@ -137,7 +137,10 @@ export class Faults {
     }
   }
 
-  /** A director is replaced by a new one, which may have the same id if others are left when the old one has gone. */
+  /**
+   * A director is replaced by a new one, which may have the same id if other directors remain after the old one is
+   * removed.
+   */
   private replace(director: DirectorMachine, random: Prng): void {
     const { directors, operator } = this.world;
     if (directors.some(({ isRotten }) => isRotten)) return;
@@ -145,7 +148,7 @@ export class Faults {
     operator.replace(director, isSame ? director.id : `d${directors.length + 1 + operator.replaced}`);
   }
 
-  /** A disk rots, which the director finds out when it starts again. The others have to be good then. */
+  /** A disk suffers bit rot, which the director detects at its next start. The other disks must be intact then. */
   private rot(director: DirectorMachine, random: Prng, forMs: number): void {
     const { directors, operator, options, nowMs, movedMs } = this.world;
     if (directors.length < 3 || operator.isBusy || directors.some(({ isRotten }) => isRotten)) return;
@@ -157,19 +160,19 @@ export class Faults {
     });
   }
 
-  /** Whether a majority has not been up for long enough to have all writes again, which are only in its memory. */
+  /** Whether a majority has been up too briefly to have recovered all writes that exist only in its memory. */
   private wouldLoseWrites(machine: Machine): boolean {
     const { nowMs, options, directors } = this.world;
     if (!options.isMemoryFirst || !directors.some((director) => director === machine)) return false;
     return directors.some((other) => other !== machine && nowMs - other.wellSinceMs < CATCH_UP_MS);
   }
 
-  /** Whether the director that everybody can find will not start again, because its disk rots. */
+  /** Whether the director that all nodes can find will fail to restart because of bit rot. */
   private get willLoseFirst(): boolean {
     return this.world.directors[0]?.isRotten === true;
   }
 
-  /** By mistake, somebody starts a second worker with the certificate of another one. */
+  /** A second worker is accidentally started with the certificate of another. */
   private startTwin(random: Prng, forMs: number): void {
     const { workers } = this.world;
     const { id } = workers[random.int(workers.length)] as Machine;
@@ -179,7 +182,10 @@ export class Faults {
     this.until(forMs, () => twin.kill());
   }
 
-  /** A machine comes back at another address. Without names, one director stays where everybody can find it. */
+  /**
+   * A machine restarts at another address. Without DNS names, one director keeps its address so that all nodes can find
+   * it.
+   */
   private move(machine: Machine, forMs: number): void {
     const { world } = this;
     if (!world.options.hasNames && (machine === world.directors[0] || this.willLoseFirst)) return;
@@ -194,8 +200,8 @@ export class Faults {
   }
 
   /**
-   * All directors move at once, and are told the new addresses, as are all other nodes when there are no names. Or the first one
-   * stays, and nobody is told: the others have to find each other through it.
+   * All directors move together and are given the new addresses, as are all other nodes when there are no DNS names.
+   * Alternatively the first one stays, no node is reconfigured, and the others must find each other through it.
    */
   private relocate(random: Prng, forMs: number): void {
     const { world } = this;
@@ -221,7 +227,7 @@ export class Faults {
     }
   }
 
-  /** Halves, a one-way cut, a bridge between two halves, or one machine alone. */
+  /** Two halves, a one-way partition, a bridge between two halves, or one isolated machine. */
   private cut(random: Prng, forMs: number): void {
     const { machines } = this.world;
     const kind = random.int(4);
@@ -245,7 +251,7 @@ export class Faults {
     });
   }
 
-  /** Machines are cut off one after the other, and come back in another order ("swizzled", as FoundationDB calls it). */
+  /** Machines are partitioned one by one, and reconnect in another order ("swizzled", as FoundationDB calls it). */
   private swizzle(random: Prng, forMs: number): void {
     const { world } = this;
     const machines = random.shuffle([...world.machines]);
@@ -262,7 +268,7 @@ export class Faults {
     }
   }
 
-  /** It hangs, crawls or fails for a while. */
+  /** The disk hangs, is slow or fails for a while. */
   private harmDisk(director: DirectorMachine, random: Prng, forMs: number): void {
     const kind = random.int(5);
     if (kind < 2) director.setDisk({ isStalled: true });
@@ -284,13 +290,13 @@ export class Faults {
     const { directors, leader, lists, options } = this.world;
     const one = directors[random.int(directors.length)] as DirectorMachine;
     if (!random.chance(0.5)) return one;
-    // Each group may have another leader.
+    // Each group may have a different leader.
     const other = options.hasList && random.chance(0.5) ? lists.leaderAmong(directors) : undefined;
     return other ?? leader ?? one;
   }
 }
 
-/** Machines that move at once are back within this time of each other. */
+/** Machines that move together restart within this time of each other. */
 const RETURN_MS = 1_000;
-/** A director that has come back has all entries again after this time. */
+/** A restarted director has caught up after this time. */
 const CATCH_UP_MS = 5_000;

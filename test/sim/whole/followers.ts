@@ -1,7 +1,7 @@
 import { type Majority, togetherSinceMs } from './majority.js';
 import type { World } from './world.js';
 
-/** Checks that each director which lives and is connected gets what the leader replicates. */
+/** Checks that each running, connected director receives what the leader replicates. */
 export class Followers {
   private readonly world: World;
   /** What the leader had applied at earlier moments, the latest last. */
@@ -11,7 +11,7 @@ export class Followers {
     this.world = world;
   }
 
-  /** Call this now and then. Returns what is wrong, if something is. */
+  /** Call this periodically. Returns the violation, if any. */
   check(majority: Majority): string | undefined {
     const { world, applied } = this;
     const leader = world.leader;
@@ -34,7 +34,7 @@ export class Followers {
 }
 
 /**
- * The time in which a director that was away, cut off or moved finds the leader and catches up: silence is noticed after 2.5 s,
- * and a connection needs a second attempt.
+ * The time for a director that was down, partitioned or moved to find the leader and catch up. Silence is detected
+ * after 2.5 s, and a connection needs a second attempt.
  */
 const BEHIND_MS = 5_000;

@@ -5,8 +5,8 @@ import { GOOD_WEATHER } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { World } from './world.js';
 
-describe('what a director has forwarded to a leader that is killed', () => {
-  it('has an answer as soon as there is another leader', async () => {
+describe('a request that a director forwarded to a leader that is killed', () => {
+  it('is answered as soon as there is a new leader', async () => {
     await killLeaderOfList();
   });
 
@@ -19,7 +19,7 @@ describe('what a director has forwarded to a leader that is killed', () => {
   });
 });
 
-/** @throws Violation when a promise is broken */
+/** @throws Violation when a guarantee is violated */
 async function killLeaderOfList(): Promise<void> {
   const restoreSignals = usePlainSignals();
   try {
@@ -36,5 +36,5 @@ async function killLeaderOfList(): Promise<void> {
 }
 
 const BEFORE_MS = 8_000;
-/** More than the time after which a connection without answers is given up. */
+/** Longer than the time after which a silent connection is abandoned. */
 const AFTER_MS = 7_000;

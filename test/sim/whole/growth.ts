@@ -4,8 +4,8 @@ import type { Machine } from './machine.js';
 import type { World } from './world.js';
 
 /**
- * Says what has grown too much, if something has. Call this when the cluster has recovered and nobody uses it: whatever happened
- * before, each node then has as many timers and connections as the others explain, and nothing waits.
+ * Reports a resource leak, if there is one. Call this when the cluster has recovered and is idle. Regardless of earlier
+ * faults, each node then has only the timers and connections that its peers account for, and nothing is pending.
  */
 export function growthOf(world: World): string | undefined {
   for (const machine of world.machines) {
@@ -18,7 +18,7 @@ export function growthOf(world: World): string | undefined {
   return waitingCalls(world.clients) ?? queuesAndLogs(world);
 }
 
-/** The calls that are over for the callers are over everywhere. */
+/** Calls that have ended for their callers have ended everywhere. */
 function waitingCalls(clients: readonly ClientMachine[]): string | undefined {
   for (const machine of clients) {
     const { waiting = 0, workers = [] } = machine.client?.stats() ?? {};
@@ -52,9 +52,12 @@ function tooMany({ id }: Machine, what: string, count: number, max: number): str
 
 const TIMERS = 20;
 const TIMERS_PER_PEER = 10;
-/** One in each direction for each of the two sockets, and a later one beside one that is doubted. */
+/** One in each direction for each of the two sockets, plus a replacement alongside a suspect one. */
 const CONNECTIONS_PER_PEER = 6;
-/** Renewals of leases go on. */
+/** Lease renewals continue. */
 const QUEUED = 10;
-/** A log may be so many times as long as the option says: it also has twice the size of the state, and some entries are kept. */
+/**
+ * A log may exceed its configured size by this factor, since it also grows to twice the size of the state and retains
+ * some entries.
+ */
 const LOGS = 8;

@@ -26,7 +26,7 @@ const CAUSES: readonly (readonly [string, Cause, RegExp])[] = [
   ],
 ];
 
-describe('the logs of the old and the new leader both name as the reason for a handover', () => {
+describe('the old and the new leader both log as the reason for a leadership transfer', () => {
   let restoreSignals: () => void;
   before(() => {
     restoreSignals = usePlainSignals();

@@ -1,7 +1,7 @@
 import type { HardState, LogBatch, LogEntry, LogStore } from '../../../src/raft/index.js';
 import type { RaftSafety } from './raft-safety.js';
 
-/** Watches the log of one group at one director: what was durable must be there when the log is opened again. */
+/** Observes the log of one group at one director. Whatever was durable must be present when the log is reopened. */
 export class LogWitness {
   private readonly safety: RaftSafety;
   private readonly isRotten: () => boolean;
@@ -13,7 +13,7 @@ export class LogWitness {
   private hardState: HardState | undefined;
   private durableIndex = 0;
   private durableState: HardState | undefined;
-  /** What was durable before the last write. All batches of one write are reported in the same turn. */
+  /** What was durable before the last write. All batches of one write are reported in the same event-loop iteration. */
   private before: { readonly index: number; readonly state: HardState | undefined } = { index: 0, state: undefined };
   private isInWrite = false;
 
@@ -22,14 +22,15 @@ export class LogWitness {
     this.isRotten = isRotten;
   }
 
-  /** @param fail called with what is wrong */
+  /** @param fail called with the violation */
   watch(store: LogStore, fail: (message: string) => void): void {
     const { open, write } = store;
     if (write === undefined) throw new Error('a log without the method write');
     store.open = async () => {
       const stored = await open.call(store);
       const lastIndex = stored.base + stored.entries.length;
-      // Rot in the last write cannot be told from a crash during it. The store has to say that it has removed something.
+      // Bit rot in the last write is indistinguishable from a crash during it. The store must report that it has
+      // truncated data.
       if (stored.mayLackEntries === true && this.isRotten()) {
         this.durableIndex = Math.min(this.durableIndex, Math.max(lastIndex, this.before.index));
         this.durableState = this.before.state;

@@ -5,8 +5,8 @@ import type { MemoryEndpoint } from '../../../src/transport/memory/endpoint.js';
 import type { World } from './world.js';
 
 /**
- * A machine of the simulation with one node: its process, its clock, its sockets. What it keeps when its process ends
- * belongs to the classes that extend it.
+ * A simulated machine with one node: its process, clock and sockets. State that outlives the process belongs to
+ * subclasses.
  */
 export abstract class Machine {
   readonly id: string;
@@ -20,9 +20,9 @@ export abstract class Machine {
   isUp = false;
   /** Number of processes that have run here. */
   lives = 0;
-  /** The time since which nothing has been wrong with the machine; `Infinity` while something is. */
+  /** The time since which the machine has been healthy; `Infinity` while it has a fault. */
   wellSinceMs = Number.POSITIVE_INFINITY;
-  /** The time since which something has been wrong; `Infinity` while nothing is. */
+  /** The time since which it has had a fault; `Infinity` while it is healthy. */
   illSinceMs = Number.POSITIVE_INFINITY;
   /** When the last process ended. */
   endedMs = Number.NEGATIVE_INFINITY;
@@ -43,12 +43,12 @@ export abstract class Machine {
     return { host: this.host, port: PORT };
   }
 
-  /** The address that other nodes are told: by name where there are names. */
+  /** The address given to other nodes, as a DNS name if names are in use. */
   get place(): string {
     return this.world.options.hasNames ? `${this.id}.sim:${PORT}` : formatAddress(this.address);
   }
 
-  /** Whether nothing is wrong with the machine now. */
+  /** Whether the machine is healthy now. */
   protected get isWell(): boolean {
     return this.isUp && !this.isDraining && !this.process.isPaused && this.starvedShare === 1;
   }
@@ -57,10 +57,10 @@ export abstract class Machine {
   /** Whether the process was ever paused or starved. */
   wasLate = false;
   private isDraining = false;
-  /** The node has left the cluster for good, and is not started again. */
+  /** The node has left the cluster permanently and is not restarted. */
   private isRetired = false;
 
-  /** Starts the process. A machine that is up stays as it is. */
+  /** Starts the process. A machine that is up is unaffected. */
   start(): void {
     if (this.isUp || this.isRetired) return;
     this.isUp = true;
@@ -69,7 +69,7 @@ export abstract class Machine {
     this.run();
   }
 
-  /** The process ends from one moment to the next. */
+  /** Kills the process. */
   kill(): void {
     if (!this.isUp) return;
     this.isUp = false;
@@ -84,7 +84,7 @@ export abstract class Machine {
     this.ended();
   }
 
-  /** Another process takes the place of this one, which ends as after SIGTERM: it finishes its work and takes its leave. */
+  /** Replaces the process with a new one. The old one shuts down as on SIGTERM: it drains and leaves the cluster. */
   restart(): void {
     const life = this.lives;
     if (!this.isUp || this.isDraining) return;
@@ -103,7 +103,7 @@ export abstract class Machine {
     );
   }
 
-  /** The node leaves the cluster for good. */
+  /** The node leaves the cluster permanently. */
   retire({ isPolite = false } = {}): void {
     this.isRetired = true;
     if (isPolite) this.restart();
@@ -124,7 +124,7 @@ export abstract class Machine {
     this.noteHealth();
   }
 
-  /** Gives the process a share of the processor; 1 ends it. */
+  /** Limits the process to a share of the CPU. 1 removes the limit. */
   starve(share: number): void {
     if (!this.isUp) return;
     this.starvedShare = share;
@@ -133,7 +133,7 @@ export abstract class Machine {
   }
 
   /**
-   * Ends this side of some connections to another machine, whose side stays: it is not told, and finds out by its idle
+   * Drops this side of some connections to another machine. The other side is not notified, and detects it by its idle
    * timeout.
    */
   loseConnections(to: Machine, random: Prng): void {
@@ -152,7 +152,7 @@ export abstract class Machine {
     return this.endpoints.reduce((sum, endpoint) => sum + [...endpoint.connections()].length, 0);
   }
 
-  /** Call this after everything that makes the machine ill or well. */
+  /** Call this after every change to the machine's health. */
   protected noteHealth(): void {
     this.wasLate ||= this.process.isPaused || this.starvedShare < 1;
     if (!this.isWell) this.wellSinceMs = Number.POSITIVE_INFINITY;
@@ -163,7 +163,7 @@ export abstract class Machine {
   /** Runs the node in the new process. */
   protected abstract run(): void;
 
-  /** Ends the node, which finishes its work within `timeoutMs`. */
+  /** Stops the node, which finishes its work within `timeoutMs`. */
   protected abstract finish(timeoutMs: number): Promise<unknown>;
 
   /** The process was killed. */
@@ -193,7 +193,7 @@ export abstract class Machine {
 
 const RESTART_MS = 300;
 const DRAIN_MS = 3_000;
-/** What the end of a node may take beyond that: its disk may hang. */
+/** The extra time that a shutdown may take, because the disk may hang. */
 const CLOSE_MS = 16_000;
 export const PORT = 7_400;
 export const BULK_PORT = 7_500;

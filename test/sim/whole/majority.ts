@@ -2,13 +2,13 @@ import type { DirectorMachine } from './director-machine.js';
 import type { Machine } from './machine.js';
 import type { World } from './world.js';
 
-/** Directors that are enough to lead the cluster, and the time since which nothing has been wrong with them. */
+/** A quorum of directors, and the time since which they have been healthy. */
 export interface Majority {
   readonly directors: readonly DirectorMachine[];
   readonly sinceMs: number;
 }
 
-/** The majority that has been well for longest. What happens to the others must not matter then. */
+/** The majority that has been healthy the longest. Faults of the other directors must not matter then. */
 export function bestMajority(world: World): Majority {
   const { directors, operator } = world;
   const size = (directors.length >> 1) + 1;
@@ -24,12 +24,12 @@ export function bestMajority(world: World): Majority {
   return best;
 }
 
-/** The time since which some machines have been well and connected with each other. */
+/** The time since which some machines have been healthy and connected to each other. */
 export function togetherSinceMs(world: World, machines: readonly Machine[]): number {
   return Math.max(connectedSinceMs(world, machines), ...machines.map(({ wellSinceMs }) => wellSinceMs));
 }
 
-/** The same, and what was on its way between them during a cut has arrived too. */
+/** The same, and everything sent between them during a cut has also arrived. */
 export function settledSinceMs(world: World, machines: readonly Machine[]): number {
   let sinceMs = togetherSinceMs(world, machines);
   machines.forEach((machine, index) => {
@@ -38,7 +38,7 @@ export function settledSinceMs(world: World, machines: readonly Machine[]): numb
   return sinceMs;
 }
 
-/** The time since which packets have passed between some machines, whether or not somebody there read them. */
+/** The time since which packets have passed between some machines, whether or not a process there read them. */
 export function connectedSinceMs(world: World, machines: readonly Machine[]): number {
   let sinceMs = 0;
   machines.forEach((machine, index) => {

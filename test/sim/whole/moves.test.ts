@@ -6,7 +6,7 @@ import { usePlainSignals } from './plain-signals.js';
 import type { WorkerMachine } from './worker-machine.js';
 import { World } from './world.js';
 
-/** The machine ends, and comes back at an address that nobody knows. */
+/** The machine stops, and restarts at an address that no node knows. */
 async function move(world: World, machine: DirectorMachine): Promise<void> {
   machine.kill();
   machine.host = world.newHost();
@@ -14,7 +14,7 @@ async function move(world: World, machine: DirectorMachine): Promise<void> {
   machine.start();
 }
 
-describe('a director that comes back at a new address, in virtual time', () => {
+describe('a director that restarts at a new address, in virtual time', () => {
   let restoreSignals: () => void;
   before(() => {
     restoreSignals = usePlainSignals();
@@ -41,7 +41,7 @@ describe('a director that comes back at a new address, in virtual time', () => {
     }
   }).timeout(0);
 
-  it('is found by a client and a worker that were cut off while all directors moved', async () => {
+  it('is found by a client and a worker that were partitioned while all directors moved', async () => {
     const world = new World(1, GOOD_WEATHER);
     for (const machine of world.machines) machine.start();
     await world.run(3_000);
@@ -68,7 +68,7 @@ describe('a director that comes back at a new address, in virtual time', () => {
     expect(world.nowMs - startedMs).to.be.at.most(5_000);
   }).timeout(0);
 
-  it('is found by workers and clients that nobody has told anything, when all directors have moved at once', async () => {
+  it('is found by workers and clients without reconfiguration when all directors have moved together', async () => {
     const world = new World(1, GOOD_WEATHER);
     for (const machine of world.machines) machine.start();
     await world.run(3_000);

@@ -13,10 +13,10 @@ import { ClientLane } from '../../../src/rpc/channel/lane.js';
 import { CallCarrier, methodRef, type NodeChannel } from '../../../src/rpc/index.js';
 import { DataDirLock, type DiskFile, type FileSystem } from '../../../src/storage/disk/index.js';
 
-/** A fault that Flotilla once had. The simulation must notice each when it is put back. */
+/** A known bug. The simulation must detect each one when it is reintroduced. */
 export interface Mutant {
   readonly name: string;
-  /** Puts the fault back. Returns a function that removes it again. */
+  /** Reintroduces the bug. Returns a function that removes it. */
   install(): () => void;
 }
 
@@ -151,7 +151,7 @@ interface OpenRouter {
   readonly parts: { readonly clock: Clock };
 }
 
-/** What a mutant needs of a peer, with its private parts. */
+/** The members of a peer that a mutant needs, including private ones. */
 interface OpenPeer {
   readonly retryMs: number;
   readonly network: { readonly isClosed: boolean };

@@ -3,7 +3,7 @@ import { DirectorMachine } from './director-machine.js';
 import { KNOWN_MS } from './limits.js';
 import type { World } from './world.js';
 
-/** Somebody who replaces directors while faults happen. Each order is repeated until it has been carried out. */
+/** An operator who replaces directors during faults. Each admin request is retried until it succeeds. */
 export class Operator {
   /** Directors that were replaced. */
   replaced = 0;
@@ -26,9 +26,9 @@ export class Operator {
   }
 
   /**
-   * Replaces a director by a new one with an empty disk.
+   * * Replaces a director by a new one with an empty disk.
    *
-   * @param id that of the old one, which is then removed first, or a new one
+   * @param id a new id, or that of the old director, which is then removed first
    */
   replace(old: DirectorMachine, id: string): void {
     if (this.isBusy) return;
@@ -53,7 +53,8 @@ export class Operator {
   private async remove(old: DirectorMachine): Promise<void> {
     const { world } = this;
     const { directors } = world;
-    // Without names, nodes have to learn where the others are before the one that they know is gone.
+    // Without DNS names, nodes must learn the addresses of the other directors before the one that they know is
+    // removed.
     while (!world.options.hasNames && world.nowMs < world.movedMs + KNOWN_MS) await this.pause(RETRY_MS);
     await this.repeat(`remove ${old.id}`, (admin, options) => admin.removeDirector(old.id, options));
     old.retire();

@@ -2,7 +2,7 @@ import type { Prng } from '../../../src/base/index.js';
 import type { Options } from '../../../src/config/index.js';
 import { COMMAND_LEVEL } from '../../../src/metadata/index.js';
 
-/** What the cluster of one run is like, and what happens to it. Drawn once from its seed. */
+/** The configuration and fault kinds of one run, derived once from its seed. */
 export interface WorldOptions {
   readonly directors: number;
   readonly workers: number;
@@ -10,28 +10,30 @@ export interface WorldOptions {
   readonly latencyMsMax: number;
   readonly lossRate: number;
   readonly diskMsMax: number;
-  /** Length of the longest value that is written. With long ones the log soon needs another file. */
+  /** Size of the largest value that is written. With large values the log soon needs another file. */
   readonly valueBytesMax: number;
-  /** Whether nodes have sockets of their own for bulk traffic. */
+  /** Whether nodes have dedicated sockets for bulk traffic. */
   readonly hasBulkSockets: boolean;
-  /** Whether the network tells clients that nobody is at an address. */
+  /** Whether the network notifies clients that nothing listens at an address. */
   readonly hasClosedPorts: boolean;
-  /** Whether a node that was restarted tells clients that it does not know their connections. */
+  /** Whether a restarted node resets the connections that it does not know. */
   readonly hasResets: boolean;
-  /** Whether nodes are told the names of directors, which stay the same when a director moves. */
+  /** Whether nodes are given the DNS names of directors, which stay the same when a director moves. */
   readonly hasNames: boolean;
   /** Whether writes are acknowledged before they are on a disk. */
   readonly isMemoryFirst: boolean;
   /**
-   * How many times as long as in the busiest clusters clients wait before they do the next thing. Their work takes most of the
-   * processor time of a run, and few operations at a time are enough to find most faults.
+   * The clients' pause between operations, as a multiple of that in the busiest clusters. Their work takes most of the
+   * CPU time of a run, and low concurrency is enough to find most bugs.
    */
   readonly pauseFactor: number;
-  /** Whether the directors have a Raft group of the user's own, too. */
+  /** Whether the directors also have a user Raft group. */
   readonly hasList: boolean;
-  /** Whether little is added to that group, so that it is quiet most of the time. */
+  /** Whether that group has few writes, so that it is quiesced most of the time. */
   readonly isListIdle: boolean;
-  /** The feature level that directors know before they are upgraded; `undefined` when all have the present version. */
+  /**
+   * The feature level that directors support before they are upgraded; `undefined` when all have the current version.
+   */
   readonly oldLevel: number | undefined;
   /** The kinds of fault that happen in this run (swarm testing: Groce et al., ISSTA 2012). */
   readonly faults: ReadonlySet<FaultKind>;
@@ -68,8 +70,8 @@ export function drawOptions(random: Prng): WorldOptions {
   // With it, a single director may lose writes when its disk fails.
   const isMemoryFirst = directors > 1 && random.chance(0.15);
   const faults = new Set(FAULT_KINDS.filter(() => random.chance(0.4)));
-  // With it, entries are lost when a director ends while another one is out of reach. So either directors end, one after
-  // the other, or they are out of reach.
+  // With it, entries are lost when a director crashes while another is unreachable. So directors either crash one at a
+  // time or become unreachable, never both.
   if (isMemoryFirst) {
     const excluded = random.chance(0.5)
       ? (['kill', 'restart', 'move'] as const)
@@ -105,7 +107,7 @@ export function drawOptions(random: Prng): WorldOptions {
   };
 }
 
-/** A near and fast network, and directors with fast disks, for runs that look at one fault. */
+/** A low-latency network and fast disks, for runs that examine one fault. */
 export const GOOD_WEATHER = {
   directors: 3,
   workers: 3,

@@ -1,4 +1,4 @@
-/** Measures the fault with the number that the first argument names, as often as the second says, for the parent process. */
+/** Measures a fault for the parent process. The arguments are the index of the fault and the number of runs. */
 import { measureOutage } from './outages.js';
 
 const [number = 0, runs = 1] = process.argv.slice(2).map(Number);

@@ -6,10 +6,10 @@ import { GOOD_WEATHER } from './options.js';
 import { hasFailed, isIdempotent } from './use/calls.js';
 import { World } from './world.js';
 
-/** A fault that happens once to a healthy cluster, and lasts until the end of the run if its name says nothing else. */
+/** A fault that hits a healthy cluster once, and lasts until the end of the run unless its name says otherwise. */
 interface Outage {
   readonly name: string;
-  /** Nodes are told the names of directors instead of their addresses. */
+  /** Nodes are given the DNS names of directors instead of their addresses. */
   readonly hasNames?: boolean;
   begin(world: World, leader: DirectorMachine, random: Prng): void;
 }
@@ -17,7 +17,7 @@ interface Outage {
 /** What users notice of a fault, over all runs. */
 export interface OutageResult {
   readonly name: string;
-  /** The longest time in which no write of the metadata succeeded, in each run in milliseconds, the shortest first. */
+  /** For each run, the longest time without a successful metadata write, in milliseconds and in ascending order. */
   readonly gapsMs: readonly number[];
   readonly calls: { readonly idempotent: FailedCalls; readonly other: FailedCalls };
 }
@@ -82,7 +82,7 @@ const OUTAGES: readonly Outage[] = [
 /** The number of faults that can be measured. */
 export const OUTAGES_COUNT = OUTAGES.length;
 
-/** Lets one of the faults happen `runs` times, at different moments, to clusters with the default options. */
+/** Injects one of the faults `runs` times, at different moments, into clusters with the default options. */
 export async function measureOutage(number: number, runs: number): Promise<OutageResult> {
   const outage = OUTAGES[number] as Outage;
   const gapsMs: number[] = [];

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
 
 /**
- * Replaces `AbortSignal.any` until the returned function is called. Node.js keeps combined signals for ever if somebody still
- * listens to them, as all simulated processes do that are killed, and with them the whole simulated cluster.
+ * Replaces `AbortSignal.any` until the returned function is called. Node.js retains a combined signal for as long as it
+ * has listeners. Killed simulated processes never remove theirs, which would leak the whole simulated cluster.
  */
 export function usePlainSignals(): () => void {
   const original = AbortSignal.any;

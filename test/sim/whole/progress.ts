@@ -1,6 +1,6 @@
 import type { World } from './world.js';
 
-/** When clients last got something done. */
+/** When clients last made progress. */
 export class Progress {
   writes = 0;
   reads = 0;
@@ -13,7 +13,10 @@ export class Progress {
     this.world = world;
   }
 
-  /** Since when a client has tried in vain to write; `Infinity` when it has begun no write since its last success. */
+  /**
+   * Since when a client has been trying to write without success; `Infinity` if it has started no write since its last
+   * success.
+   */
   tryingSinceMs(client: string): number {
     return this.triedMs.get(client) ?? Number.POSITIVE_INFINITY;
   }

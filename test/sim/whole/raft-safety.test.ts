@@ -11,7 +11,7 @@ import { MemoryLogStore } from '../../../src/storage/index.js';
 import { LogWitness } from './log-witness.js';
 import { RaftSafety } from './raft-safety.js';
 
-/** One group at one director: its log, and what the director says about the leader. */
+/** One group at one director: its log, and the leader that the director reports. */
 class Member {
   readonly wrong: string[] = [];
   private readonly log: LogWitness;
@@ -40,7 +40,7 @@ class Member {
   }
 }
 
-describe('the simulation of whole clusters notices', () => {
+describe('the simulation of whole clusters detects', () => {
   let a: Member;
   let b: Member;
   beforeEach(() => {
@@ -57,7 +57,7 @@ describe('the simulation of whole clusters notices', () => {
     expect(b.wrong.join()).to.match(/election safety/);
   });
 
-  it('two entries with the same index and term, or with others before them', () => {
+  it('two different entries with the same index and term, or with different predecessors', () => {
     a.write([
       [1, 1, 'x'],
       [2, 2, 'y'],
@@ -72,7 +72,7 @@ describe('the simulation of whole clusters notices', () => {
     expect(b.wrong.join()).to.match(/log matching/);
   });
 
-  it('a leader without a committed entry', () => {
+  it('a leader that lacks a committed entry', () => {
     a.write([
       [1, 1, 'x'],
       [2, 1, 'y'],

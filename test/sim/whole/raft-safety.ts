@@ -12,10 +12,10 @@ export class RaftSafety {
   private readonly watched = new WeakSet<ReplicatedGroup>();
 
   /**
-   * Log matching: entries with the same index and term are the same everywhere, and so are those before them.
+   * * Log matching: entries with the same index and term are the same everywhere, and so are those before them.
    *
    * @param before term of the entry before this one, where it is known
-   * @returns what is wrong, if something is
+   * @returns the violation, if any
    */
   added({ index, term, type, data }: LogEntry, before: number | undefined): string | undefined {
     const key = index * TERMS_MAX + term;
@@ -29,9 +29,9 @@ export class RaftSafety {
   }
 
   /**
-   * Looks at the group of one director, and at each later change of its leader.
+   * Checks the group of one director, now and at each later leader change.
    *
-   * @param fail called with what is wrong
+   * @param fail called with the violation
    */
   watch(group: ReplicatedGroup, log: LogWitness, fail: (message: string) => void): void {
     this.noteCommitted(group, log);

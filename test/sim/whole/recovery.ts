@@ -11,7 +11,9 @@ import { entryText } from './use/old-reads.js';
 import { textOf } from './use/watches.js';
 import type { World } from './world.js';
 
-/** All faults have ended: now everything has to come back within the promised times, and in the end all agree. */
+/**
+ * After all faults have ended, everything must recover within the guaranteed times, and all nodes must finally agree.
+ */
 export async function demandRecovery(world: World): Promise<void> {
   const endedMs = world.nowMs;
   await demand(world, WRITE_GAP_MS, 'a write succeeds', () => world.progress.lastWriteMs > endedMs);
@@ -23,7 +25,8 @@ export async function demandRecovery(world: World): Promise<void> {
   await demand(world, BACK_MS, 'all workers run', () =>
     world.workers.every(({ wellSinceMs }) => wellSinceMs <= world.nowMs),
   );
-  // A director that is alone lists the workers for a lease after its start, also those that have not found it again by then.
+  // After it starts, a single director lists its workers for one lease period, including those that have not
+  // reconnected yet.
   const [only, second] = world.directors;
   if (second === undefined) await world.run(Math.max(0, (only?.wellSinceMs ?? 0) + 2 * REGISTERED_MS - world.nowMs));
   const running = () => world.workers.map(({ worker }) => worker?.instance).sort();
@@ -76,8 +79,8 @@ function isConnected({ client }: ClientMachine): boolean {
 }
 
 function checkGoodWeather(world: World, calls: readonly CallRecord[]): void {
-  // The first calls on a connection whose other side was lost are how that becomes known. Without resets, that may be any node that
-  // was restarted. A client finds that out once for each worker.
+  // A connection whose other side was lost is detected by its first calls. Without resets, this may concern any
+  // restarted node. A client detects it once for each worker.
   const mayBeLost = world.lostMs > 0 || !world.options.hasResets;
   const knownMs = new Map<string, number[]>();
   for (const call of calls) {
@@ -102,7 +105,7 @@ async function demand(world: World, maxMs: number, what: string | (() => string)
   world.checks.assertNone();
 }
 
-/** Every watch has told all changes since it began, once and in order. */
+/** Every watch has delivered all changes since it began, once and in order. */
 async function checkWatches(world: World): Promise<void> {
   const fromRevision = Math.min(...world.watches.map(({ afterRevision }) => afterRevision)) + 1;
   if (!Number.isFinite(fromRevision)) return;
@@ -132,7 +135,7 @@ async function checkWatches(world: World): Promise<void> {
   if (wrong !== undefined) world.checks.fail(wrong);
 }
 
-/** An `eventual` read may bring an old state, but it is a complete one, as it was after the revision that the answer names. */
+/** An `eventual` read may return a stale state, but a complete one, as of the revision in the reply. */
 function problemOfOldReads(world: World, truth: readonly MetadataEvent[], fromRevision: number): string | undefined {
   const reads = world.oldReads.filter(({ revision }) => revision >= fromRevision);
   reads.sort((a, b) => a.revision - b.revision);
@@ -164,11 +167,11 @@ function stateOf(world: World): string {
 }
 
 const BACK_MS = 15_000;
-/** The longest order is the replacement of a director, whose every step may have to be repeated. */
+/** The longest admin operation is replacing a director, where every step may need a retry. */
 const ORDER_MS = 60_000;
-/** A client gives up a connection whose other side was lost after `rpc.silenceMs`, which is 5 s. */
+/** A client abandons a connection whose other side was lost after `rpc.silenceMs`, which is 5 s. */
 const SILENCE_MS = 6_000;
-/** A handshake that began during a cut runs out, and the next one follows after `reconnect.maxMs` at most. */
+/** A handshake that began during a cut times out, and the next one follows after `reconnect.maxMs` at most. */
 const RECONNECT_MS = 10_000;
 const CALM_MS = 3_000;
 /** The longest calls end in this time. */

@@ -4,12 +4,15 @@ import { connectedSinceMs, type Majority, togetherSinceMs } from './majority.js'
 import type { WorkerMachine } from './worker-machine.js';
 import type { World } from './world.js';
 
-/** Checks that workers which live and can renew their leases stay in the registry. */
+/** Checks that running workers that can renew their leases stay in the registry. */
 export class Registrations {
   private readonly world: World;
   /** The workers that a leader has had in its registry, by id. */
   private readonly known = new Map<string, string>();
-  /** When the id of a worker was last in the registry. A twin may get it while the worker is away, also by a request that arrives late. */
+  /**
+   * When the id of a worker was last in the registry. A twin may take it while the worker is down, even through a
+   * request that arrives late.
+   */
   private readonly takenMs = new Map<string, number>();
   /** The newest term that had a leader, and since when. */
   private newest = { term: 0, sinceMs: 0 };
@@ -18,13 +21,13 @@ export class Registrations {
     this.world = world;
   }
 
-  /** Call this now and then. Returns what is wrong, if something is. */
+  /** Call this periodically. Returns the violation, if any. */
   check({ directors, sinceMs }: Majority): string | undefined {
     const { world } = this;
     const leader = world.leader;
     if (leader?.director === undefined) return undefined;
     const term = leader.metadata?.group.leadership.term ?? 0;
-    if (term < this.newest.term) return undefined; // It stood still, and does not know yet that it leads no longer.
+    if (term < this.newest.term) return undefined; // It was paused, and does not know yet that it was deposed.
     if (term > this.newest.term) this.newest = { term, sinceMs: world.nowMs };
     const records = leader.director.workers();
     const registered = new Map(records.map(({ id, instance }) => [id as string, instance]));
@@ -48,7 +51,7 @@ export class Registrations {
       }
       if (this.known.get(worker.id) !== instance) continue;
       if (!this.canRenew(worker, present === undefined ? LOST_MS : REGISTERED_MS)) {
-        // It was lost for a good reason, whichever directors there are later.
+        // The registration was lost legitimately, regardless of which directors exist later.
         this.known.delete(worker.id);
         continue;
       }
@@ -59,10 +62,10 @@ export class Registrations {
     return undefined;
   }
 
-  /** Whether a worker has been connected with a majority for long enough, and with a director that it knows. */
+  /** Whether a worker has been connected long enough to a majority, and to a director that it knows. */
   private canRegister(worker: WorkerMachine, majority: readonly DirectorMachine[]): boolean {
     const { world } = this;
-    // A new worker has to be told first who may call it.
+    // A new worker must first receive the access rules.
     const forMs = worker.hasJoined ? REGISTERED_MS : LOST_MS;
     const isSince = (directors: readonly DirectorMachine[]) =>
       togetherSinceMs(world, [worker, ...directors]) <= world.nowMs - forMs;
@@ -70,14 +73,14 @@ export class Registrations {
   }
 
   /**
-   * Whether a worker could keep its lease, because it has been well and connected for a while. Directors that stand still are no
-   * excuse: in that time nobody can renew, and it must not count. But a worker may ask two in turn that have just ended, and then its
-   * lease is over.
+   * Whether a worker could keep its lease, because it has been healthy and connected for a while. Paused directors are
+   * no excuse, since nobody can renew during that time and it must not count. But a worker may try two directors in a
+   * row that have just exited, and then its lease expires.
    */
   private canRenew(worker: WorkerMachine, forMs: number): boolean {
     const { world } = this;
     const { directors, nowMs, operator } = world;
-    // A lease begins again when a director is back, and a handshake with its old address may take as long again.
+    // A lease restarts when a director returns, and a handshake with its old address may take as long again.
     const isRecent = (atMs: number) => atMs > nowMs - 2 * REGISTERED_MS;
     const removed = operator.isBusy || isRecent(operator.changedMs) ? 1 : 0;
     const ended = directors.filter(({ endedMs }) => isRecent(endedMs)).length;
@@ -86,5 +89,5 @@ export class Registrations {
   }
 }
 
-/** The time in which a new worker registers, and in which leases are found out that were lost while a worker was not well. */
+/** The time for a new worker to register, and for a worker to detect a lease that it lost while unhealthy. */
 const LOST_MS = 10_000;

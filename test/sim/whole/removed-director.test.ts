@@ -13,7 +13,7 @@ describe('a director that was removed from the cluster, in virtual time', () => 
   });
   after(() => restoreSignals());
 
-  it('hands leadership over before it ends, and answers for its removal', async () => {
+  it('transfers leadership before it exits, and replies to the request for its removal', async () => {
     for (const seed of [1, 2]) {
       const world = new World(seed, GOOD_WEATHER);
       for (const machine of world.machines) machine.start();
@@ -32,7 +32,7 @@ describe('a director that was removed from the cluster, in virtual time', () => 
     }
   }).timeout(0);
 
-  it('while it was cut off tells a new client and a new worker, who know no other, where the others are', async () => {
+  it('while it was partitioned redirects a new client and a new worker that know no other director', async () => {
     const world = new World(1, GOOD_WEATHER);
     for (const machine of world.machines) machine.start();
     await world.run(3_000);
@@ -49,7 +49,7 @@ describe('a director that was removed from the cluster, in virtual time', () => 
     expect(await world.run(5_000, () => newcomers.every(({ hasJoined }) => hasJoined))).to.equal(true);
   }).timeout(0);
 
-  it('while it was down says so when it is started again, and serves nobody', async () => {
+  it('while it was down reports that when it restarts, and serves nobody', async () => {
     const world = new World(1, GOOD_WEATHER);
     for (const machine of world.machines) machine.start();
     await world.run(3_000);

@@ -10,7 +10,7 @@ import { usePlainSignals } from './plain-signals.js';
 import { World } from './world.js';
 
 export interface Replacements {
-  /** The directors that were gone for long, one after the other. */
+  /** The directors that had a long outage, in order. */
   readonly gone: readonly string[];
   /** The voters at the end. */
   readonly voters: readonly string[];
@@ -18,10 +18,10 @@ export interface Replacements {
 }
 
 /**
- * A cluster of three voters and two waiting learners. One voter after the other is gone for long and then returns, while others
- * are away for a moment.
+ * A cluster of three voters and two waiting learners. Each voter in sequence has a long outage and then returns, while
+ * others have brief ones.
  *
- * @throws Violation when a director is not replaced, there are not three voters, or what clients read is wrong
+ * @throws Violation when a director is not replaced, there are not three voters, or clients read wrong data
  */
 export async function simulateReplacements(seed: number, rounds: number): Promise<Replacements> {
   const restoreSignals = usePlainSignals();
@@ -77,7 +77,7 @@ async function addDirector(world: World, id: string): Promise<void> {
   machine.start();
 }
 
-/** Somebody is away for less time than the option allows, which changes no voters. */
+/** A director is down for less time than the option allows, which changes no voters. */
 async function disturb(world: World, random: Prng): Promise<void> {
   const before = votersOf(world).join();
   const one = world.directors.filter(({ isUp }) => isUp)[random.int(VOTERS)] as DirectorMachine;
@@ -115,7 +115,7 @@ async function demand(world: World, what: string, isSo: () => boolean): Promise<
   );
 }
 
-/** The voters by name. There are none while they are being changed, when only both the old and the new ones are enough. */
+/** The voters by name. Empty during a joint configuration, when both the old and the new voters are needed. */
 function votersOf(world: World): string[] {
   const status = statusOf(world);
   if (status === undefined || status.config.outgoing.length > 0 || status.configIndex > status.commit) return [];
@@ -128,7 +128,7 @@ function hasSpare(world: World): boolean {
   return status?.peers.some(({ id, isCaughtUp }) => isCaughtUp && status.config.learners.includes(id)) === true;
 }
 
-/** A director that stood still may not know yet that another one leads, in a later term. */
+/** A director that was paused may not know yet that another one leads in a later term. */
 function leaderOf(world: World): DirectorMachine | undefined {
   const termOf = ({ metadata }: DirectorMachine): number => metadata?.group.leadership.term ?? 0;
   const [leader] = world.directors

@@ -1,4 +1,4 @@
-/** The command that repeats the run of a seed exactly. */
+/** The command that reproduces the run of a seed exactly. */
 export function replayCommand(seed: number, more = ''): string {
   return `npm run sim -- clusters --seeds 1 --first ${seed}${more}`;
 }

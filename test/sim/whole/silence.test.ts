@@ -7,7 +7,7 @@ import { GOOD_WEATHER, type WorldOptions } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { World } from './world.js';
 
-describe('nodes notice, and log, in virtual time', () => {
+describe('nodes detect and log, in virtual time', () => {
   let restoreSignals: () => void;
   before(() => {
     restoreSignals = usePlainSignals();
@@ -34,7 +34,7 @@ describe('nodes notice, and log, in virtual time', () => {
     expect(await world.run(3_000, warns)).to.equal(true);
   });
 
-  it('a restarted director soon, also when the first new handshake came too early', async () => {
+  it('a restarted director promptly, even if the first new handshake came too early', async () => {
     const { world } = await started({ directors: 1, hasResets: false });
     const [director] = world.directors as [DirectorMachine];
     const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };
@@ -53,7 +53,7 @@ describe('nodes notice, and log, in virtual time', () => {
     expect(await world.run(1_500, () => hasEnded)).to.equal(true);
   });
 
-  it('a silent leader, and for how long the director itself had stood still', async () => {
+  it('a silent leader, and how long the director itself was paused', async () => {
     const { world, says } = await started();
     const leader = world.leader as DirectorMachine;
     const followers = world.directors.filter((director) => director !== leader);

@@ -10,7 +10,7 @@ import { World } from './world.js';
 
 export interface WholeRun {
   readonly seed: number;
-  /** Replaces what the seed would choose. */
+  /** Overrides what the seed would choose. */
   readonly options?: Partial<WorldOptions>;
   readonly faults?: readonly Fault[];
   readonly logger?: World['logger'];
@@ -32,9 +32,9 @@ export type WholeCounts = Record<
 >;
 
 /**
- * One run of a whole cluster: it is founded, faults happen for a while, then they end and everything has to work again.
+ * One run of a whole cluster: it bootstraps, faults are injected for a while, and then everything must recover.
  *
- * @throws Violation when a promise is broken
+ * @throws Violation when a guarantee is violated
  */
 export async function simulateWhole(run: WholeRun): Promise<WholeCounts> {
   const restoreSignals = usePlainSignals();
@@ -79,13 +79,13 @@ async function simulate({ seed, options, faults: given, logger }: WholeRun): Pro
   };
 }
 
-/** The directors are upgraded one after the other, while faults happen. */
+/** The directors are upgraded one at a time, during faults. */
 function planUpgrades(world: World): void {
   const random = world.random.fork('upgrades');
   for (const director of world.directors) world.after(random.float() * FAULTY_MS, () => director.upgrade());
 }
 
-/** In some clusters, workers with new ids come while faults happen, and others leave for good, also without a word. */
+/** In some clusters, workers with new ids join during faults, and others leave permanently, sometimes by crashing. */
 function planWorkers(world: World): void {
   const random = world.random.fork('workers');
   const count = random.chance(0.3) ? 1 + random.int(2) : 0;
@@ -97,7 +97,7 @@ function planWorkers(world: World): void {
       const leaving = world.workers[random.int(world.workers.length - 1)];
       if (leaving === undefined || leaving.wellSinceMs > world.nowMs - WELL_MS) return;
       world.workers.splice(world.workers.indexOf(leaving), 1);
-      // A worker that had been starved or paused has a long lease, which a new leader begins again.
+      // A worker that had been starved or paused has a long lease, which a new leader restarts.
       if (leaving.wasLate) world.listedUntilMs = world.nowMs + FAULTY_MS + 2 * LONGEST_LEASE_MS;
       leaving.retire({ isPolite });
     });
@@ -110,7 +110,7 @@ function startWorker(world: World, id: string): WorkerMachine {
   return worker;
 }
 
-/** The faults that the seed of a world stands for. */
+/** The faults that the seed of a world generates. */
 export function faultsOf(world: World): Fault[] {
   return drawFaults(world.random.fork('faults'), world.options.faults, 0, FAULTY_MS);
 }

@@ -8,14 +8,14 @@ import { GOOD_WEATHER } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { World } from './world.js';
 
-describe('the trust in certificates, in virtual time', () => {
+describe('certificate trust, in virtual time', () => {
   let restoreSignals: () => void;
   before(() => {
     restoreSignals = usePlainSignals();
   });
   after(() => restoreSignals());
 
-  it('gives owners even to the first sessions of a new cluster, whose feature level is not raised yet', async () => {
+  it('assigns owners even to the first sessions of a new cluster, before its feature level is raised', async () => {
     const world = new World(1, { ...GOOD_WEATHER, diskMsMax: 100 });
     for (const machine of world.machines) machine.start();
     const serving = () => world.directors.find(({ isServing }) => isServing);
@@ -31,7 +31,7 @@ describe('the trust in certificates, in virtual time', () => {
     expect(isOwnedLease(id), `lease ${id}`).to.equal(true);
   }).timeout(0);
 
-  it('ends for the keys of session tickets when a certificate is denied', async () => {
+  it('is withdrawn from the session ticket keys when a certificate is denied', async () => {
     const world = await started();
     const keyOf = () => world.leader?.cluster?.ticketKeys.forWorker(nodeId('w1'), nodeId('w1'))?.key;
     const before = keyOf();
@@ -41,7 +41,7 @@ describe('the trust in certificates, in virtual time', () => {
     expect(keyOf()).to.have.lengthOf(48).and.not.deep.equal(before);
   }).timeout(0);
 
-  it('does not reach the gossip keys at a director that is starting and has no deny list yet', async () => {
+  it('does not extend to the gossip keys at a director that is starting and has no deny list yet', async () => {
     const world = await started();
     const [first] = world.directors as [DirectorMachine];
     const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };

@@ -3,12 +3,12 @@ import { measureOutage } from './outages.js';
 import { replayCommand } from './replay.js';
 import { simulateWhole } from './simulate.js';
 
-/** More or others: `SEEDS=1000 FIRST=5000`. */
+/** For more or different seeds: `SEEDS=1000 FIRST=5000`. */
 const FIRST = Number(process.env.FIRST ?? 1);
 const SEEDS = Number(process.env.SEEDS ?? 5);
 
 describe('a simulated cluster of directors, workers and clients', () => {
-  it('does exactly the same when it runs again', async function () {
+  it('behaves identically when it runs again', async function () {
     this.timeout(0);
     expect(await simulateWhole({ seed: FIRST })).to.deep.equal(await simulateWhole({ seed: FIRST }));
   });
@@ -21,7 +21,7 @@ describe('a simulated cluster of directors, workers and clients', () => {
     expect(calls.idempotent.failed).to.equal(0);
   });
 
-  it(`keeps its promises in ${SEEDS} runs from seed ${FIRST} on, and recovers when the faults end`, async function () {
+  it(`keeps its guarantees in ${SEEDS} runs from seed ${FIRST} on, and recovers when the faults end`, async function () {
     this.timeout(0);
     for (let seed = FIRST; seed < FIRST + SEEDS; seed += 1) {
       await simulateWhole({ seed }).catch((error: Error) => {

@@ -23,7 +23,7 @@ export interface Part {
   readonly value: number;
 }
 
-/** What the workers of the simulation do: they say who they are, after some work. */
+/** The service of the simulated workers. They do some work and return their id. */
 export const Jobs = defineService('jobs', {
   /** May run twice. */
   read: unary<Job, string>({ idempotent: true }),
@@ -33,7 +33,7 @@ export const Jobs = defineService('jobs', {
   count: serverStream<Job, number>({ idempotent: true }),
   /** Adds the values that the client sends. */
   add: clientStream<Part, number>(),
-  /** Answers each value with twice as much. */
+  /** Replies with double each value. */
   double: bidiStream<Part, number>(),
 });
 
@@ -42,14 +42,14 @@ export class WorkerMachine extends Machine {
   worker: Worker | undefined;
   readonly thread = new BusyThread(this);
 
-  /** The directors that the process was told of when it started. */
+  /** The directors that the process was configured with at startup. */
   private told: readonly string[] = [];
 
   get hasJoined(): boolean {
     return this.worker !== undefined && this.worker.stats().registration.registrations > 0;
   }
 
-  /** The directors that the worker knows: all, or those it was told of when it has found none yet. */
+  /** The directors that the worker knows: all, or only the configured ones until it has reached one. */
   get knownDirectors(): readonly DirectorMachine[] {
     const { directors } = this.world;
     return this.hasJoined ? directors : directors.filter(({ place }) => this.told.includes(place));

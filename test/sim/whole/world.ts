@@ -20,15 +20,15 @@ import type { WatchRecord } from './use/watches.js';
 import { WorkerMachine } from './worker-machine.js';
 
 /**
- * A whole cluster in one process and in virtual time: directors, workers and clients as in production, on simulated
- * machines, disks and networks. Every random choice follows from the seed.
+ * * A whole cluster in one process and in virtual time: directors, workers and clients as in production, on simulated
+ * machines, disks and networks. Every random choice derives from the seed.
  */
 export class World {
   readonly clock = new SimulatedClock({ isClosedWorld: true });
   readonly random: Prng;
   readonly options: WorldOptions;
   readonly network: MemoryNetwork;
-  /** The present members of the cluster. */
+  /** The current members of the cluster. */
   readonly directors: DirectorMachine[] = [];
   private readonly founders: readonly DirectorMachine[];
   readonly workers: WorkerMachine[] = [];
@@ -44,19 +44,19 @@ export class World {
   readonly oldReads: OldRead[] = [];
   readonly lists = new Lists(this);
   readonly operator = new Operator(this);
-  /** Makes a logger for a machine, for a person who looks at one run. */
+  /** Creates a logger for a machine, for debugging a single run. */
   readonly logger: ((machine: Machine) => Logger) | undefined;
-  /** Clients begin nothing new. */
+  /** Clients start no new operations. */
   isQuiet = false;
-  /** Directors are always started with the present addresses of the others, because too many have moved. */
+  /** Directors are always started with the current addresses of the others, because too many have moved. */
   knowsPlaces = false;
   /** When one side of a connection was last lost. */
   lostMs = Number.NEGATIVE_INFINITY;
-  /** When a director last came to a new address. */
+  /** When a director last moved to a new address. */
   movedMs = Number.NEGATIVE_INFINITY;
-  /** When a twin was last seen in the registry, in the place of a worker that had been away. */
+  /** When a twin was last seen in the registry, in the place of a worker that had been down. */
   twinListedMs = Number.NEGATIVE_INFINITY;
-  /** Until when the registry may list workers that have left without a word. */
+  /** Until when the registry may list workers that have left silently. */
   listedUntilMs = 0;
   private readonly cuts: Cuts;
   /** By group. */
@@ -74,7 +74,7 @@ export class World {
       random,
       latencyMs: MIN_LATENCY_MS,
       extraDelayMs: () => {
-        // QUIC sends a lost packet again after about one round trip, or after a timeout if it was the last one.
+        // QUIC retransmits a lost packet after about one round trip, or after a timeout if it was the last one.
         const resendMs = random.chance(lossRate) ? (random.chance(0.5) ? 2 : 6) * latencyMsMax + 10 : 0;
         return random.float() * latencyMsMax + resendMs;
       },
@@ -127,22 +127,25 @@ export class World {
   }
 
   /**
-   * The option `peers` of a founder.
+   * The `peers` option of a bootstrap director.
    *
-   * @param isOld whether nobody has changed it since the cluster was founded, although directors have moved
+   * @param isOld whether it is unchanged since bootstrap, although directors have moved
    */
   peersOf(self: DirectorMachine, isOld: boolean): string[] {
     if (!isOld || this.knowsPlaces) return this.directors.map(({ id, place }) => `${id}=${place}`);
     return this.founders.map(({ id, place, firstPlace }) => `${id}=${id === self.id ? place : firstPlace}`);
   }
 
-  /** The option `join` of a later director: where the others are, or where the founders were when there are no others. */
+  /**
+   * The `join` option of a later director: the addresses of the others, or of the bootstrap directors if there are no
+   * others.
+   */
   placesToJoin(self: DirectorMachine): string[] {
     const others = this.directors.filter((director) => director !== self);
     return others.length > 0 ? others.map(({ place }) => place) : this.founders.map(({ firstPlace }) => firstPlace);
   }
 
-  /** One or two directors that a worker or client is told of. One of them can start, if any can. */
+  /** One or two directors to configure a worker or client with. One of them can start, if any can. */
   someDirectors(random: Prng): string[] {
     const all = random.shuffle([...this.directors]).slice(0, 1 + random.int(2));
     if (all.every(({ isOutOfUse }) => isOutOfUse)) all.push(...this.directors.filter(({ isOutOfUse }) => !isOutOfUse));
@@ -170,8 +173,8 @@ export class World {
   }
 
   /**
-   * Expects that something which a machine has begun ends within its timeout. Time in which the machine stands still or is
-   * starved does not count.
+   * Expects an operation of a machine to end within its timeout. Time during which the machine is paused or starved
+   * does not count.
    */
   expectEnd(machine: Machine, timeoutMs: number, what: string, hasEnded: () => boolean): void {
     const { lives } = machine;
@@ -186,7 +189,7 @@ export class World {
     this.after(timeoutMs * CLOCK_TOLERANCE + TOLERANCE_MS, look);
   }
 
-  /** Loses all packets from one machine to another. Returns a function that ends this cut. */
+  /** Drops all packets from one machine to another. Returns a function that ends this cut. */
   cut(from: Machine, to: Machine): () => void {
     return from === to ? () => undefined : this.cuts.cut(from, to);
   }
@@ -201,7 +204,7 @@ export class World {
     return this.cuts.connectedSinceMs(a, b);
   }
 
-  /** The time by which everything has arrived that was on its way between two machines during the last cut. */
+  /** The time by which everything sent between two machines during the last cut has arrived. */
   arrivedMs(a: Machine, b: Machine): number {
     return this.cuts.arrivedMs(a, b);
   }
@@ -216,6 +219,6 @@ export class World {
 }
 
 const MIN_LATENCY_MS = 0.1;
-/** What a call may take beyond its timeout. */
+/** How long a call may exceed its timeout. */
 const TOLERANCE_MS = 300;
 const CLOCK_TOLERANCE = 1.1;

@@ -10,13 +10,13 @@ export function isIdempotent({ method }: { readonly method: Method }): boolean {
   return method === 'read' || method === 'count';
 }
 
-/** Calls with a short timeout may end when it is over without any fault, because the work takes that long. */
+/** Calls with a short timeout may time out without any fault, because the work takes that long. */
 export function hasFailed({ error, startedMs, endedMs = startedMs, timeoutMs }: CallRecord): boolean {
   const isLate = error?.reason === 'DEADLINE' || endedMs - startedMs >= timeoutMs;
   return error !== undefined && (!isLate || timeoutMs > PATIENT_MS);
 }
 
-/** A call and what became of it. */
+/** A call and its outcome. */
 export interface CallRecord {
   readonly id: number;
   readonly method: Method;
@@ -31,7 +31,7 @@ export interface CallRecord {
   isAlive(): boolean;
   endedMs?: number;
   error?: RpcError;
-  /** Whether a reply of a stream has reached the caller. After that, the stream is not opened again at another worker. */
+  /** Whether a reply of a stream has reached the caller. After that, the stream is not reopened at another worker. */
   hasReplies?: boolean;
 }
 
@@ -47,7 +47,7 @@ export class Calls {
   }
 }
 
-/** Calls workers again and again. */
+/** Calls workers in a loop. */
 export function startCalls(user: User): void {
   const { machine, random, client, isAlive } = user;
   const { world, process } = machine;

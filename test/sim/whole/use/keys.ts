@@ -5,17 +5,17 @@ import type { User } from '../client-machine.js';
 const KEYS = 3;
 export const KEY_PREFIX = 'k/';
 
-/** The part of a value that differs from all others. Dots make long values of it. */
+/** The unique part of a value. Large values are padded with dots. */
 export function withoutPadding(value: string): string {
   const end = value.indexOf('.');
   return end < 0 ? value : value.slice(0, end);
 }
 
-/** Reads and writes a few keys that all clients share, and writes down what it saw. */
+/** Reads and writes a few keys that all clients share, and records the history. */
 export function startKeys(user: User): void {
   const { machine, random, client, isAlive } = user;
   const { world, process } = machine;
-  /** What this client last saw of each key. */
+  /** The last value of each key that this client observed. */
   const known = new Map<string, string | undefined>();
   const next = (): void => void process.setTimer(random.float() * 200 * world.options.pauseFactor, begin);
   const begin = (): void => {

@@ -4,27 +4,27 @@ import type { DirectorMachine } from '../director-machine.js';
 import { type Majority, settledSinceMs } from '../majority.js';
 import type { World } from '../world.js';
 
-/** A Raft group of the user's own, to which every director adds texts. */
+/** A user Raft group to which every director appends texts. */
 export const LIST_GROUP = 7;
 
-/** What became of a text that a director has added. */
+/** The outcome of a text that a director has appended. */
 interface Addition {
   readonly text: string;
   readonly director: DirectorMachine;
   readonly startedMs: number;
-  /** Whom the director took for the leader at that time. */
+  /** The leader according to the director at that time. */
   leader?: string | undefined;
   /** When another leader first answered a later text of this director. */
   overtakenMs?: number;
-  /** Its place in the list, from 1 on; `undefined` when that is not known. */
+  /** Its 1-based position in the list; `undefined` if unknown. */
   place?: number;
-  /** It was said to be not in the list. */
+  /** It was reported as not appended. */
   isRefused?: boolean;
 }
 
 export class Lists {
   private readonly additions: Addition[] = [];
-  /** What has no answer yet. */
+  /** The appends that have no reply yet. */
   private readonly waiting = new Set<Addition>();
   private readonly machines = new Map<DirectorMachine, ListMachine>();
   private leadership: { readonly leader: DirectorMachine | undefined; readonly sinceMs: number };
@@ -42,7 +42,7 @@ export class Lists {
     return machine;
   }
 
-  /** Adds texts for as long as the process of the director lives. */
+  /** Appends texts for as long as the director's process runs. */
   start(director: DirectorMachine): void {
     const { world } = this;
     const life = director.lives;
@@ -73,7 +73,7 @@ export class Lists {
     );
   }
 
-  /** Whether all directors know the same leader of the group, although nobody adds anything any more. */
+  /** Whether all directors agree on the group's leader, although nothing is being appended. */
   hasLeader(): boolean {
     const views = this.world.directors.map(({ director }) => director?.group(LIST_GROUP).leadership);
     const leaders = new Set(views.map((view) => view?.leader));
@@ -81,8 +81,8 @@ export class Lists {
   }
 
   /**
-   * A text that was on its way to an earlier leader goes to the next one as soon as its director knows it. Call this now and
-   * then. Returns what is wrong, if something is.
+   * A text that was in flight to an earlier leader must go to the next one as soon as its director knows that leader.
+   * Call this periodically. Returns the violation, if any.
    */
   check({ directors, sinceMs }: Majority): string | undefined {
     const { world, waiting } = this;
@@ -100,7 +100,7 @@ export class Lists {
     return undefined;
   }
 
-  /** Says what is wrong when all directors have applied everything, if something is. */
+  /** Returns the violation, if any, once all directors have applied everything. */
   problem(): string | undefined {
     const lists = this.world.directors.map((director) => this.machines.get(director)?.items ?? []);
     const [list = []] = lists;
@@ -134,7 +134,7 @@ export class Lists {
 }
 
 const TIMEOUT_MS = 8_000;
-/** How long an addition may wait after there is a leader to which it can go: a dead connection is noticed after 2.5 s of silence. */
+/** How long an append may wait once a reachable leader exists. A dead connection is detected after 2.5 s of silence. */
 const ANSWER_MS = 3_000;
-/** The same when a later text has shown that the way to the new leader is open. Lost packets may have to be sent again. */
+/** The same when a later text has shown that the new leader is reachable. Lost packets may need retransmission. */
 const OVERTAKEN_MS = 400;

@@ -7,7 +7,7 @@ export class HeldLocks {
   private lastToken = 0;
   acquired = 0;
 
-  /** @returns what is wrong, if something is */
+  /** @returns the violation, if any */
   add(lock: MetadataLock, user: User): string | undefined {
     this.acquired += 1;
     const who = `${user.machine.id} got the lock with token ${lock.fencingToken}`;
@@ -28,7 +28,7 @@ export class HeldLocks {
   }
 }
 
-/** Acquires a lock that all clients want, holds it for a while, and releases it. */
+/** Acquires a contended lock, holds it for a while, and releases it. */
 export function startLocks(user: User): void {
   const { machine, client, random } = user;
   const { world, process } = machine;
@@ -44,7 +44,7 @@ export function startLocks(user: User): void {
     const wrong = lock.isHeld ? world.locks.add(lock, user) : undefined;
     if (wrong !== undefined) world.checks.fail(wrong);
     await new Promise<void>((resolve) => void process.setTimer(random.float() * 1_500, resolve));
-    // Others may have it as soon as the release is under way.
+    // Others may acquire it as soon as the release is in flight.
     world.locks.remove(lock);
     next();
     await lock.release().catch(() => undefined);

@@ -1,7 +1,7 @@
 import type { User } from '../client-machine.js';
 import { KEY_PREFIX, withoutPadding } from './keys.js';
 
-/** What a client read with the consistency `eventual`: all shared keys as they were after a revision. */
+/** The result of an `eventual` read: all shared keys as of one revision. */
 export interface OldRead {
   readonly client: string;
   readonly revision: number;
@@ -9,7 +9,7 @@ export interface OldRead {
   readonly entries: readonly string[];
 }
 
-/** Now and then reads all shared keys from any director, also from one that is behind or cut off. */
+/** Periodically reads all shared keys from any director, even one that is lagging or partitioned. */
 export function startOldReads(user: User): void {
   const { machine, random, client } = user;
   const { world, process } = machine;

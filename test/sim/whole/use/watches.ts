@@ -2,22 +2,22 @@ import type { MetadataEvent } from '../../../../src/metadata/client/watch.js';
 import type { User } from '../client-machine.js';
 import { KEY_PREFIX, withoutPadding } from './keys.js';
 
-/** What one client was told about the keys that all share. */
+/** The events that one client received for the shared keys. */
 export interface WatchRecord {
   readonly client: string;
   /** The revision that the client had read before the watch began. */
   readonly afterRevision: number;
   readonly events: string[];
   lastRevision: number;
-  /** The keys that are watched begin with this. */
+  /** The prefix of the watched keys. */
   readonly prefix: string;
   /** The watch was closed, or the process of the client has ended. */
   isOver(): boolean;
 }
 
 /**
- * Watches the shared keys for as long as the process lives. Two more watches share its stream: one of a single key, and one whose
- * reader is slow, and which is replaced now and then.
+ * * Watches the shared keys for as long as the process runs. Two more watches share its stream: one of a single key,
+ * and one whose reader is slow, and which is replaced periodically.
  */
 export function startWatches(user: User): void {
   startWatch(user, KEY_PREFIX, false);
@@ -73,6 +73,6 @@ export function textOf({ revision, key, type, entry }: MetadataEvent): string {
 }
 
 const RETRY_MS = 500;
-/** After this part of its events, the restless reader pauses for up to `PAUSE_MS`, or leaves its watch. */
+/** After this fraction of its events, the slow reader pauses for up to `PAUSE_MS`, or closes its watch. */
 const PAUSE_SHARE = 0.03;
 const PAUSE_MS = 3_000;
