@@ -1,12 +1,12 @@
 import { CLOSE_CODES, type Reason } from '../base/index.js';
 import type { CloseReason } from './connection.js';
 
-/** The reason for a close that this node has decided or found out. */
+/** The reason for a close that this node initiated or detected. */
 export function closedHere(by: CloseReason['by'], code: number, message: string, wasOpen: boolean): CloseReason {
   return { by, code, message, reason: wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED', wasOpen };
 }
 
-/** The reason for a close with one of `CLOSE_CODES` and a text, as they were sent. */
+/** The reason for a close that carried one of `CLOSE_CODES` and a message. */
 export function closedWithCode(by: 'local' | 'peer', code: number, sent: Uint8Array, wasOpen: boolean): CloseReason {
   const message = printable(sent) || `closed by ${by === 'peer' ? 'the peer' : 'this node'} with code ${code}`;
   const closed = closedHere(by, code, message, wasOpen);
@@ -17,12 +17,12 @@ export function certificateRefused(message: string, wasOpen: boolean): CloseReas
   return { by: 'local', code: CLOSE_CODES.UNAUTHENTICATED, message, reason: 'UNAUTHENTICATED', wasOpen };
 }
 
-/** The text of a close as the peer gets it. It has to fit in one datagram. */
+/** The close message as sent to the peer, truncated to fit in one datagram. */
 export function peerText(message: string): Buffer {
   return Buffer.from(message).subarray(0, CLOSE_REASON_BYTES_MAX);
 }
 
-/** The text of a peer, made safe for logs: one line of at most 200 characters. */
+/** Sanitises text from a peer for logs: one line of at most 200 characters. */
 export function printable(text: Uint8Array): string {
   return Buffer.from(text)
     .toString('utf8', 0, 400)

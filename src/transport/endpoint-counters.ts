@@ -1,24 +1,24 @@
 import type { TrafficClass } from './connection.js';
 
-/** What an endpoint has counted since it was made. The numbers change in place and may be read at any time. */
+/** An endpoint's cumulative counters. They are updated in place and may be read at any time. */
 export interface EndpointCounters {
   datagramsReceived: number;
   datagramsSent: number;
   bytesReceived: number;
   bytesSent: number;
-  /** Bytes of streams by traffic class, without what QUIC adds and repeats. */
+  /** Stream bytes by traffic class, excluding QUIC overhead and retransmissions. */
   controlBytesSent: number;
   dataBytesSent: number;
   bulkBytesSent: number;
   controlBytesReceived: number;
   dataBytesReceived: number;
   bulkBytesReceived: number;
-  /** Packets that had to be sent again, as of the last seconds. */
+  /** Packets that had to be retransmitted. May lag by a few seconds. */
   packetsLost: number;
-  /** Datagrams that the kernel has cut from a longer message, or joined to one. They are part of the numbers above. */
+  /** Datagrams sent with UDP GSO (cut) and received with UDP GRO (joined). Included in the totals above. */
   datagramsCut: number;
   datagramsJoined: number;
-  /** Datagrams with a part of a long packet. They are part of the numbers above as well. */
+  /** Datagrams that carry a fragment of a long packet. Included in the totals above. */
   fragmentsSent: number;
   fragmentsReceived: number;
   /** Datagrams that were dropped on arrival, by cause. */
@@ -27,11 +27,11 @@ export interface EndpointCounters {
   droppedUnknownConnection: number;
   droppedAddressMismatch: number;
   droppedOverLimit: number;
-  /** Dropped because too many datagrams of the same source, or of all, have led to no connection. */
+  /** Dropped because too many datagrams, from this source or overall, have not led to a connection. */
   droppedOverBudget: number;
   /**
-   * Datagrams of a connection that QUIC could not use, as of the last seconds: duplicates, forgeries, and those that were cut wrongly
-   * from a message that the kernel had joined.
+   * Datagrams of a connection that QUIC could not process: duplicates, forgeries, and wrongly split GRO buffers. May
+   * lag by a few seconds.
    */
   droppedUnreadable: number;
   /** Datagrams of the protocol that shares the port with QUIC (see `Endpoint.datagrams`). */
@@ -39,7 +39,7 @@ export interface EndpointCounters {
   foreignSent: number;
   /** Datagrams of that protocol that were dropped, in either direction. */
   foreignDropped: number;
-  /** Answers to datagrams of connections that this process does not know, and connections that such an answer has ended. */
+  /** Stateless resets sent for unknown connections, and connections ended by a stateless reset. */
   resetsSent: number;
   resetsReceived: number;
   retriesSent: number;

@@ -1,8 +1,8 @@
 import { type Clock, loopBudget, READ_MS, STALL_MS, type Timer } from '../base/index.js';
 
 /**
- * Looks after the connections of an endpoint at intervals, as long as there are some. A connection whose peer has opened and
- * left many streams can take 10 ms, and a peer can have many such connections, so other events get their turn in between.
+ * Runs periodic maintenance on an endpoint's connections, while it has any. A connection whose peer has opened and
+ * abandoned many streams can take 10 ms, and a peer can have many of those, so it yields between connections.
  */
 export class Housekeeping<Connection> {
   private readonly clock: Clock;
@@ -12,7 +12,7 @@ export class Housekeeping<Connection> {
   private readonly run: (connection: Connection, nowMs: number) => void;
   private isDue = false;
 
-  /** @param run looks after one connection, and must not throw */
+  /** @param run maintains one connection; must not throw */
   constructor(
     clock: Clock,
     timers: EndpointTimers,
@@ -27,16 +27,16 @@ export class Housekeeping<Connection> {
     this.run = run;
   }
 
-  /** There is a connection. */
+  /** Schedules the next pass. Call it when a connection is added. */
   schedule(): void {
     if (this.isDue) return;
     this.isDue = true;
     const dueMs = this.clock.nowMs() + this.intervalMs;
-    const keepHouse = (): void => this.runSome([...this.connections]);
+    const runPass = (): void => this.runSome([...this.connections]);
     this.timers.after(this.intervalMs, () => {
-      // After this process has stood still, it first reads what has arrived, before it judges any handshake.
-      if (this.clock.nowMs() - dueMs > STALL_MS) this.timers.after(READ_MS, keepHouse);
-      else keepHouse();
+      // After a pause of this process, read pending input first, so that no handshake times out spuriously.
+      if (this.clock.nowMs() - dueMs > STALL_MS) this.timers.after(READ_MS, runPass);
+      else runPass();
     });
   }
 
@@ -59,7 +59,7 @@ export class Housekeeping<Connection> {
   }
 }
 
-/** The timers of an endpoint. They do not keep the process alive, and all of them end together. */
+/** The timers of an endpoint. They do not keep the process alive, and are cancelled together. */
 export class EndpointTimers {
   private readonly clock: Clock;
   private readonly timers = new Set<Timer>();
@@ -69,7 +69,7 @@ export class EndpointTimers {
     this.clock = clock;
   }
 
-  /** Calls `run` after each interval. */
+  /** Calls `run` every `intervalMs`. */
   every(intervalMs: number, run: () => void): void {
     this.after(intervalMs, () => {
       run();
@@ -91,7 +91,7 @@ export class EndpointTimers {
     this.timers.add(timer);
   }
 
-  /** Nothing is called any more. */
+  /** Cancels all current and future timers. */
   cancel(): void {
     this.isCancelled = true;
     for (const timer of this.timers) timer.cancel();

@@ -15,12 +15,12 @@ import { TcpPeers } from './tcp-peers.js';
 export type FallbackEndpointParts = {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Why this endpoint accepts no TCP connections although it accepts others. */
+  /** Why this endpoint accepts no TCP connections although it is listening. */
   readonly whyNoTcp?: string | undefined;
 } & (
   | {
       readonly quic: Part;
-      /** A function opens it when it is first needed. `undefined` turns the fallback off. */
+      /** A function opens the endpoint lazily. `undefined` disables the fallback. */
       readonly tcp?: Part | (() => Promise<Part>) | undefined;
     }
   | {
@@ -35,11 +35,11 @@ export type FallbackEndpointParts = {
 type Part = NodeEndpoint & { readonly identity: PeerIdentity; reloadTls?(): Promise<boolean> };
 
 /**
- * An endpoint that prefers QUIC and falls back to TLS over TCP. It accepts both at one port number, and hands out the connections
- * of those transports as they are.
+ * An endpoint that prefers QUIC and falls back to TLS over TCP. It accepts both on the same port number, and exposes
+ * the connections of those transports unwrapped.
  */
 export class FallbackEndpoint implements NodeEndpoint {
-  /** The sums over both protocols. */
+  /** The totals of both protocols. */
   readonly counters: Readonly<EndpointCounters>;
   readonly datagrams: Endpoint['datagrams'];
   readonly segmentation: string;
@@ -48,7 +48,9 @@ export class FallbackEndpoint implements NodeEndpoint {
   /** The endpoints that are open. */
   private readonly parts: Part[];
   private readonly race: RaceContext | undefined;
-  /** Accepted TCP connections with a stream. Others may only be part of a caller's {@link ProtocolRace}. */
+  /**
+   * Accepted TCP connections that have had a stream. Others may be mere attempts of a caller's {@link ProtocolRace}.
+   */
   private readonly used = new WeakSet<Connection>();
   private openingTcp: Promise<Part> | undefined;
   private denied: readonly string[] = [];
@@ -128,7 +130,7 @@ export class FallbackEndpoint implements NodeEndpoint {
     for (const part of this.parts) part.denyCertificates(fingerprints);
   }
 
-  /** Reads the certificate files again, and returns whether anything has changed. */
+  /** Reloads the certificate files, and returns whether anything changed. */
   async reloadTls(): Promise<boolean> {
     return (await Promise.all(this.parts.map((part) => part.reloadTls?.()))).includes(true);
   }
@@ -142,14 +144,14 @@ export class FallbackEndpoint implements NodeEndpoint {
     return this.closing;
   }
 
-  /** A long stream keeps its TCP connection after the return to QUIC, so those to a peer with a QUIC connection are left out. */
+  /** Excludes peers that also have a QUIC connection: a long-lived stream stays on TCP after QUIC has recovered. */
   private connectionsInPlaceOfQuic(): Connection[] {
     const { quic } = this.given;
     const tcp = this.parts.find((part) => part !== quic);
     const inUse = openOf(tcp).filter((connection) => connection.initiator || this.used.has(connection));
     if (inUse.length === 0) return inUse;
-    const withQuic = new Set(openOf(quic).map(placeOf));
-    return inUse.filter((connection) => !withQuic.has(placeOf(connection)));
+    const withQuic = new Set(openOf(quic).map(addressOf));
+    return inUse.filter((connection) => !withQuic.has(addressOf(connection)));
   }
 
   private async openTcp(open: () => Promise<Part>): Promise<Part> {
@@ -183,11 +185,11 @@ function openOf(part: Part | undefined): Connection[] {
   return [...(part?.connections() ?? [])].filter(({ state }) => state === 'open');
 }
 
-function placeOf({ remote }: Connection): string {
+function addressOf({ remote }: Connection): string {
   return formatAddress(unmappedAddress(remote));
 }
 
-/** Counters that add up those of `sources` whenever they are read. */
+/** Counters that sum those of `sources` on every read. */
 function sumOf(sources: () => readonly Pick<NodeEndpoint, 'counters'>[]): Readonly<EndpointCounters> {
   const sums = newEndpointCounters();
   for (const name of Object.keys(sums) as (keyof EndpointCounters)[]) {

@@ -27,18 +27,18 @@ export interface RaceContext {
 }
 
 /**
- * Connects with QUIC, and with TCP if the peer answers only there. The handler gets the connection of the transport itself, so no
- * message passes through this class, which forwards to that connection.
+ * Connects over QUIC, or over TCP if the peer responds only there. The handler receives the underlying connection, so
+ * no message passes through this class; its members delegate to that connection.
  *
- * Silence alone proves nothing: the peer may be starting or busy, or a packet may be lost. So TCP wins only after these steps, and
- * any QUIC packet of the peer ends them:
+ * A missing response proves nothing: the peer may be starting or busy, or a packet may be lost. So TCP wins only after
+ * these steps, which any QUIC packet from the peer cancels:
  *
- * 1. QUIC is silent for `TCP_DELAY_MS`.
+ * 1. QUIC gets no response for `TCP_DELAY_MS`.
  * 2. A TCP handshake completes, so the peer is running.
  * 3. `QUIC_RETRIES` new QUIC handshakes start, so that a single loss does not decide.
- * 4. A second TCP handshake completes, so the event loops of both sides have run since those packets were sent.
+ * 4. A second TCP handshake completes, so both event loops have run since those packets were sent.
  *
- * With a peer that has fallen back before, both protocols start together and the first to open wins.
+ * For a peer that is known to need the fallback, both protocols start together and the first to open wins.
  */
 export class ProtocolRace implements Connection {
   readonly initiator = true;
@@ -47,13 +47,13 @@ export class ProtocolRace implements Connection {
   private readonly handler: ConnectionHandler;
   private readonly isKnown: boolean;
   private readonly first: Connection;
-  /** The running QUIC handshakes, each with its `heardMs` at the start. */
+  /** The pending QUIC handshakes, each with its initial `heardMs`. */
   private readonly quicAttempts = new Map<Connection, number>();
   private tcpAttempt: Connection | undefined;
-  /** The connection that the handler has. With 0-RTT data it gets one before the race is decided. */
+  /** The connection passed to the handler. With 0-RTT data, that happens before the race is decided. */
   private chosen: Connection | undefined;
   private tcpAnsweredMs = 0;
-  /** Whether the steps after the first TCP answer are running. They end the race even if all QUIC handshakes time out. */
+  /** Whether steps 3 and 4 are running. They decide the race even if all QUIC handshakes time out. */
   private isTcpLeading = false;
   private tcpFailure: string | undefined;
   private tcpDelayMs = TCP_DELAY_MS;
@@ -179,7 +179,7 @@ export class ProtocolRace implements Connection {
   private readonly onTcpOpen = (connection: Connection): void => {
     if (this.isOver || this.yieldsToQuic()) return;
     if (this.isKnown || this.isTcpLeading) this.fallBack(connection);
-    else this.doubtTcp();
+    else this.confirmTcp();
   };
 
   private readonly onTcpClosed = (connection: Connection, reason: CloseReason): void => {
@@ -188,10 +188,10 @@ export class ProtocolRace implements Connection {
       this.handler.onClosed(connection, reason);
     }
     if (this.isOver || connection !== this.tcpAttempt || this.yieldsToQuic()) return;
-    // A rejection needs the same proof as a success, because the TCP port may belong to another program.
+    // A rejection needs the same confirmation as a success, because another program may own the TCP port.
     if (reason.reason !== 'UNAUTHENTICATED') this.onTcpFailure(reason.message);
     else if (this.isTcpLeading) this.fail(reason);
-    else this.doubtTcp();
+    else this.confirmTcp();
   };
 
   private onTcpFailure(message: string): void {
@@ -204,8 +204,8 @@ export class ProtocolRace implements Connection {
     this.tcpDelayMs *= 2;
   }
 
-  /** The peer has answered over TCP for the first time. */
-  private doubtTcp(): void {
+  /** Starts steps 3 and 4, after the peer's first response over TCP. */
+  private confirmTcp(): void {
     this.tcpAnsweredMs = this.context.clock.nowMs();
     this.tcpFailure = undefined;
     this.isTcpLeading = true;
@@ -227,7 +227,7 @@ export class ProtocolRace implements Connection {
       handler.onOpen(connection);
       return;
     }
-    // The handler has written 0-RTT data to QUIC, so it has to connect again. That attempt finds the peer known.
+    // The handler has written 0-RTT data to QUIC, so it must reconnect. By then the peer is known to need TCP.
     this.context.peers.onTcp(target, undefined);
     handler.onWornOut?.(early);
     this.fail(connectFailed('the peer answers over TCP, but not over UDP'));
@@ -239,7 +239,7 @@ export class ProtocolRace implements Connection {
     attempt?.close(CLOSE_CODES.NONE, NOT_NEEDED);
   }
 
-  /** Gives up TCP if a QUIC packet of the peer has arrived, and returns whether it has. */
+  /** Abandons TCP if a QUIC packet has arrived from the peer, and returns whether one has. */
   private yieldsToQuic(): boolean {
     if (![...this.quicAttempts].some(([{ heardMs = 0 }, startMs]) => heardMs > startMs)) return false;
     this.isTcpLeading = false;
@@ -247,7 +247,7 @@ export class ProtocolRace implements Connection {
     return true;
   }
 
-  /** Takes the next step towards TCP, unless QUIC has answered by then. */
+  /** Schedules the next step towards TCP, which is skipped if QUIC has responded by then. */
   private after(delayMs: number, step: () => void): void {
     this.timer = this.context.clock.setTimer(delayMs, () => {
       if (!this.yieldsToQuic()) step();
@@ -293,7 +293,7 @@ function connectFailed(message: string): CloseReason {
 
 /** The delay between attempts that RFC 8305 recommends (section 5). */
 const TCP_DELAY_MS = 250;
-/** Once a peer has fallen back, others probably will. The first gossip probe of each has to succeed within its interval. */
+/** Once one peer has fallen back, others probably will, and the first gossip probe of each must succeed in time. */
 const TCP_DELAY_MS_SHORT = 25;
 const QUIC_RETRIES = 3;
 const QUIC_RETRY_MS = 50;

@@ -10,8 +10,8 @@ import { type Connection, type ConnectionHandler, SILENT_CONNECTION_HANDLER } fr
 import type { ConnectTarget, StreamEndpoint } from '../endpoint.js';
 
 /**
- * The peers that answer over TCP but not over QUIC. While one has a TCP connection, QUIC is tried at growing intervals. When that
- * works, the owners of its connections are told to replace them, which loses no call.
+ * The peers that respond over TCP but not over QUIC. While one has a TCP connection, QUIC is probed with exponential
+ * backoff. When a probe succeeds, the owners of those connections are asked to replace them, which loses no calls.
  */
 export class TcpPeers {
   private readonly quic: Pick<StreamEndpoint, 'connect'>;
@@ -19,7 +19,7 @@ export class TcpPeers {
   private readonly logger: Logger;
   private readonly peers = new Map<string, TcpPeer>();
   private warnedMs = Number.NEGATIVE_INFINITY;
-  private owesReturnLine = false;
+  private shouldLogRecovery = false;
 
   constructor(quic: TcpPeers['quic'], clock: Clock, logger: Logger) {
     this.quic = quic;
@@ -36,10 +36,10 @@ export class TcpPeers {
     return this.peers.size > 0 && this.peers.get(formatAddress(address))?.hasQuic === false;
   }
 
-  /** The peer has answered only over TCP. */
+  /** Records that the peer responded only over TCP. */
   onTcp(target: ConnectTarget, used: { connection: Connection; handler: ConnectionHandler } | undefined): void {
     const key = formatAddress(target.address);
-    if (!this.owesReturnLine) this.warn(key);
+    if (!this.shouldLogRecovery) this.warn(key);
     const peer = this.peers.get(key) ?? { key, target, connections: new Map(), hasQuic: false, pauseMs: PAUSE_MS_MIN };
     this.peers.set(key, peer);
     peer.target = target;
@@ -54,8 +54,8 @@ export class TcpPeers {
     if (peer === undefined || peer.hasQuic) return;
     peer.hasQuic = true;
     this.schedule(peer);
-    if (!this.owesReturnLine || [...this.peers.values()].some(usesTcp)) return;
-    this.owesReturnLine = false;
+    if (!this.shouldLogRecovery || [...this.peers.values()].some(usesTcp)) return;
+    this.shouldLogRecovery = false;
     this.logger.info({ peer: peer.key }, 'QUIC works again, so calls switch back from TCP');
   }
 
@@ -73,7 +73,7 @@ export class TcpPeers {
     const nowMs = this.clock.nowMs();
     if (nowMs - this.warnedMs < WARNING_INTERVAL_MS) return;
     this.warnedMs = nowMs;
-    this.owesReturnLine = true;
+    this.shouldLogRecovery = true;
     this.logger.warn(
       { peer },
       'a peer answers over TCP but not over QUIC, so calls use TLS over TCP: to use QUIC, allow UDP to and from its port, ' +
@@ -86,14 +86,14 @@ export class TcpPeers {
     const wait = (delayMs: number, then: () => void): void => {
       peer.timer = this.clock.setTimer(delayMs, then, { unref: true });
     };
-    if (peer.connections.size === 0) wait(MEMORY_MS, () => this.forget(peer));
+    if (peer.connections.size === 0) wait(RETENTION_MS, () => this.forget(peer));
     else if (peer.hasQuic) wait(PAUSE_MS_MIN, () => this.replace(peer));
     else wait(peer.pauseMs, () => this.probe(peer));
   }
 
   private forget({ key }: TcpPeer): void {
     this.peers.delete(key);
-    if (this.peers.size === 0) this.owesReturnLine = false;
+    if (this.peers.size === 0) this.shouldLogRecovery = false;
   }
 
   private replace(peer: TcpPeer): void {
@@ -122,11 +122,11 @@ export class TcpPeers {
 interface TcpPeer {
   readonly key: string;
   target: ConnectTarget;
-  /** The open TCP connections that this node has made to it. */
+  /** This node's open outbound TCP connections to the peer. */
   readonly connections: Map<Connection, ConnectionHandler>;
   /** Whether QUIC works again. */
   hasQuic: boolean;
-  /** The time before the next QUIC probe. */
+  /** The delay before the next QUIC probe. */
   pauseMs: number;
   timer?: Timer;
 }
@@ -138,6 +138,6 @@ function usesTcp({ hasQuic, connections }: TcpPeer): boolean {
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 15_000;
 /** How long a peer without connections is remembered. */
-const MEMORY_MS = 600_000;
-/** A path that comes and goes causes one warning in this time. */
+const RETENTION_MS = 600_000;
+/** A flapping path causes at most one warning per interval. */
 const WARNING_INTERVAL_MS = 60_000;

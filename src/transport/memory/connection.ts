@@ -17,15 +17,13 @@ import { type StreamCarrier, type StreamContext, StreamSet } from './stream-set.
 export interface Handshake {
   /** See `Connection.earlyData`. */
   readonly earlyData: boolean;
-  /** Returns true if a packet came before the handshake was complete. The handshake then delivers it later. */
+  /** Returns true if the packet arrived before the handshake completed. The handshake then delivers it later. */
   putsOff(frames: readonly Frame[]): boolean;
   onFrame(frame: Frame): void;
   cancel(): void;
 }
 
-/**
- * One side of a connection. Its endpoint makes it, a {@link Handshake} opens it, and the other side sends it frames.
- */
+/** One side of a connection. Its endpoint creates it, a {@link Handshake} opens it, and the peer sends it frames. */
 export class MemoryConnection implements Connection, StreamCarrier {
   readonly initiator: boolean;
   readonly endpoint: ConnectionHost;
@@ -37,20 +35,20 @@ export class MemoryConnection implements Connection, StreamCarrier {
   handler: ConnectionHandler;
   handshake: Handshake = NO_HANDSHAKE;
   heardMs: number;
-  /** 0-RTT data that has arrived at a server whose process stands still. */
+  /** 0-RTT data that has arrived at a paused server. */
   private readonly unread: (readonly Frame[])[] = [];
-  /** The other side, from the time when the server has received the client's hello. */
+  /** The other side, set once the server has received the client's hello. */
   other: MemoryConnection | undefined;
   private wasOpen = false;
-  /** The way of this side's packets. */
+  /** The path of outgoing packets. */
   readonly path: Path;
-  /** The idle timeout. It runs while the peer cannot be heard. */
+  /** The idle timer. It runs while nothing can arrive from the peer. */
   private silence: Timer | undefined;
   private keptOpenUntilMs = Number.NEGATIVE_INFINITY;
-  /** The next transmission of a packet to which there is no answer. */
+  /** The timer that retransmits an unanswered packet. */
   private resend: Timer | undefined;
   private readonly silentBecause = new Set<Silence>();
-  /** Whether the connection was closed during a cut. Its packets that wait for the end of the cut are then dropped. */
+  /** Whether the connection was closed during a partition. Its packets held by the partition are then dropped. */
   private isLost = false;
 
   constructor(endpoint: ConnectionHost, remote: SocketAddress, initiator: boolean, handler: ConnectionHandler) {
@@ -110,7 +108,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
     this.end('local', CLOSE_CODES.UNAUTHENTICATED, message, 'UNAUTHENTICATED');
   }
 
-  /** The handshake is complete, or on a server far enough to receive 0-RTT data. */
+  /** The handshake is complete or, on a server, far enough along to receive 0-RTT data. */
   open(peer: PeerIdentity): void {
     this.peer = peer;
     this.state = 'open';
@@ -125,7 +123,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
     counters.datagramsSent += 1;
     counters.bytesSent += sizeOf(frames);
     this.path.send(() => {
-      // A connection that has ended sends nothing again after a cut.
+      // A closed connection does not retransmit after a partition.
       const isLost = this.isLost || (this.state === 'closed' && this.endpoint.network.isCut(this.local, this.remote));
       if (isLost) return;
       if (this.other === undefined) this.unread.push(frames);
@@ -134,13 +132,13 @@ export class MemoryConnection implements Connection, StreamCarrier {
     });
   }
 
-  /** Sends something again after a pause, unless the connection has ended or {@link helloWasRead}. */
+  /** Schedules a retransmission. Closing the connection or {@link helloWasRead} cancels it. */
   sendAgain(pauseMs: number, send: () => void): void {
     this.resend?.cancel();
     if (this.state !== 'closed') this.resend = this.endpoint.clock.setTimer(pauseMs, send, { unref: true });
   }
 
-  /** The server has read the client's hello, and now reads the 0-RTT data that has arrived after it. */
+  /** The server has read the client's hello. Delivers the 0-RTT data that followed it. */
   helloWasRead(): void {
     this.resend?.cancel();
     for (const frames of this.unread.splice(0)) this.other?.receive(frames);
@@ -169,7 +167,10 @@ export class MemoryConnection implements Connection, StreamCarrier {
     if (acknowledgedBytes > 0 && this.usable) this.streams.credits.acknowledge(acknowledgedBytes);
   }
 
-  /** The peer cannot be heard from now on, so the idle timeout begins. {@link peerIsBack} stops it, unless the peer is gone. */
+  /**
+   * Starts the idle timeout, because nothing can arrive from the peer. {@link peerIsBack} stops it, unless the peer is
+   * gone.
+   */
   peerFellSilent(because: Silence): void {
     if (this.state === 'closed') return;
     this.silentBecause.add(because);
@@ -192,13 +193,13 @@ export class MemoryConnection implements Connection, StreamCarrier {
     if (this.silentBecause.size === 0) this.endSilence();
   }
 
-  /** Ends the connection without telling the peer, who finds out by its idle timeout. */
+  /** Ends the connection without notifying the peer, whose side ends at its idle timeout. */
   fail(by: 'timeout' | 'transport', message: string, reason?: Reason): void {
     this.other?.peerFellSilent('gone');
     this.end(by, 0, message, reason ?? (this.wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED'));
   }
 
-  /** Ends the connection as the death of the process would: neither the handler nor the peer is told. */
+  /** Ends the connection as a process crash would: neither the handler nor the peer is notified. */
   vanish(): void {
     this.other?.peerFellSilent('gone');
     this.dispose();
@@ -210,7 +211,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
       this.end('transport', 0, 'the peer does not know this connection: it was restarted', 'CONNECTION_LOST');
   }
 
-  /** A close is not repeated (RFC 9000, section 10.2). If a cut loses it, the peer finds out by its idle timeout. */
+  /** A close is not retransmitted (RFC 9000, section 10.2). If a partition drops it, the peer times out. */
   private sendClose(code: number, message: string): void {
     this.isLost = this.endpoint.network.isCut(this.local, this.remote);
     if (this.isLost) this.other?.peerFellSilent('gone');
@@ -239,7 +240,7 @@ export class MemoryConnection implements Connection, StreamCarrier {
     return REASON_OF_CODE[code] ?? (this.wasOpen ? 'CONNECTION_LOST' : 'CONNECT_FAILED');
   }
 
-  /** Tells the user that the connection has ended. Only the first call counts. */
+  /** Notifies the handler that the connection has ended. Idempotent. */
   private end(by: CloseReason['by'], code: number, message: string, reason: Reason): void {
     if (this.state === 'closed') return;
     const { wasOpen, handler } = this;
@@ -266,30 +267,30 @@ export class MemoryConnection implements Connection, StreamCarrier {
   }
 }
 
-/** Why the peer cannot be heard: packets do not arrive, its process stands still, or its side has ended. */
+/** Why nothing arrives from the peer: a network partition, a paused process, or a closed connection. */
 export type Silence = 'cut' | 'standstill' | 'gone';
 
-/** What a connection needs of its endpoint. */
+/** What a connection needs from its endpoint. */
 export interface ConnectionHost extends StreamContext {
   readonly address: SocketAddress;
   readonly counters: EndpointCounters;
   readonly denied: ReadonlySet<string>;
   readonly network: PacketNetwork;
-  /** Calls `run` when the process reads what has arrived. */
+  /** Calls `run` when the process next reads from its sockets. */
   whenRead(run: () => void): void;
   ended(connection: MemoryConnection): void;
 }
 
-/** What a connection needs of the network. */
+/** What a connection needs from the network. */
 export interface PacketNetwork {
   isCut(from: SocketAddress, to: SocketAddress): boolean;
   openPath(from: SocketAddress, to: SocketAddress): Path;
   closePath(from: SocketAddress, to: SocketAddress, path: Path): void;
-  /** A packet of a client has arrived where nobody knows its connection. */
+  /** A client's packet has arrived at an address where its connection is unknown. */
   reset(client: MemoryConnection): void;
 }
 
-/** The reasons for close codes, which are the same as those of the QUIC transport. */
+/** Maps close codes to reasons, as the QUIC transport does. */
 const REASON_OF_CODE: Partial<Record<number, Reason>> = {
   [CLOSE_CODES.UNAUTHENTICATED]: 'UNAUTHENTICATED',
   [CLOSE_CODES.EXCESSIVE_LOAD]: 'OVERLOADED',
@@ -297,5 +298,5 @@ const REASON_OF_CODE: Partial<Record<number, Reason>> = {
   [CLOSE_CODES.VERSION_UNSUPPORTED]: 'PEER_VIOLATION',
 };
 
-/** Stands in until the endpoint sets the handshake of a connection. */
+/** A placeholder until the endpoint sets the connection's handshake. */
 const NO_HANDSHAKE: Handshake = { earlyData: false, putsOff: () => false, onFrame() {}, cancel() {} };

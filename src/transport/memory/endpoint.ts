@@ -11,32 +11,32 @@ import {
 import { type EndpointCounters, newEndpointCounters } from '../endpoint-counters.js';
 import type { SessionStore } from '../session-store.js';
 import { type ConnectionHost, MemoryConnection, type PacketNetwork } from './connection.js';
-import { ClientHandshake, type ClientHello, objectionTo, ServerHandshake } from './handshake.js';
+import { ClientHandshake, type ClientHello, reasonToReject, ServerHandshake } from './handshake.js';
 import type { MemoryNetworkOptions } from './options.js';
 import { addressKey } from './path.js';
 
 export interface MemoryEndpointOptions {
-  /** The address of the endpoint. Port 0 takes a free one. Default: 127.0.0.1 and a free port. */
+  /** The address of the endpoint. Port 0 picks a free one. Default: 127.0.0.1 and a free port. */
   readonly address?: SocketAddress;
   /** The identity that a real endpoint would have in its certificate. */
   readonly identity: PeerIdentity;
-  /** Where sessions are kept. A restarted client has the same store again. Default: a new one. */
+  /** The session store. Pass the same one to simulate a client restart. Default: a new one. */
   readonly sessions?: SessionStore;
   /** The 48-byte key for tickets. Endpoints with the same key resume each other's sessions. Default: random. */
   readonly ticketKey?: Uint8Array;
-  /** The process that the endpoint belongs to. Default: one that always runs, with the clock of the network. */
+  /** The process that owns the endpoint. Default: one that is never paused and uses the network's clock. */
   readonly process?: EndpointProcess | undefined;
 }
 
-/** What an endpoint needs of a simulated process. */
+/** What an endpoint needs from a simulated process. */
 export interface EndpointProcess extends Clock {
-  /** Calls `run` in the next turn of the process. */
+  /** Calls `run` in the process's next event-loop iteration. */
   defer(run: () => void): void;
   /** Calls `run` when the process reads from its sockets. */
   receive(run: () => void): void;
 }
 
-/** An endpoint in a `MemoryNetwork`, which makes it by `createEndpoint`. */
+/** An endpoint in a `MemoryNetwork`, created by `createEndpoint`. */
 export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   readonly address: SocketAddress;
   readonly identity: PeerIdentity;
@@ -101,7 +101,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   denyCertificates(fingerprints: readonly string[]): void {
     this.denied = new Set(fingerprints);
     for (const connection of [...this.live]) {
-      const why = connection.peer === undefined ? undefined : objectionTo(connection.peer, this);
+      const why = connection.peer === undefined ? undefined : reasonToReject(connection.peer, this);
       if (why !== undefined) connection.refuse(why);
     }
   }
@@ -124,8 +124,8 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   }
 
   /**
-   * Ends the endpoint as SIGKILL would. Neither its handlers nor its peers are told, so the peers find out by their
-   * idle timeout. The address is free again.
+   * Ends the endpoint as SIGKILL would, and frees its address. Neither handlers nor peers are notified, so the peers'
+   * connections end at their idle timeout.
    */
   vanish(): void {
     this.closed = true;
@@ -175,8 +175,8 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   }
 
   /**
-   * Tells the peers that nothing comes from this endpoint any more, because its process stands still. They give it up
-   * after their idle timeouts unless {@link goOn} is called before.
+   * Simulates a paused process for the peers: their connections time out unless {@link goOn} is called before their
+   * idle timeouts expire.
    */
   standStill(): void {
     for (const connection of this.live) connection.other?.peerFellSilent('standstill');
@@ -206,8 +206,8 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   }
 
   private sendForeign(bytes: Uint8Array, to: SocketAddress, bytesMax: number): void {
-    const isFit = bytes.length > 0 && bytes.length <= bytesMax && !isQuicByte(bytes[0] as number);
-    if (!isFit || this.closed) {
+    const isValid = bytes.length > 0 && bytes.length <= bytesMax && !isQuicByte(bytes[0] as number);
+    if (!isValid || this.closed) {
       this.counters.foreignDropped += 1;
       return;
     }
@@ -222,7 +222,7 @@ export class MemoryEndpoint implements NodeEndpoint, ConnectionHost {
   }
 }
 
-/** What an endpoint needs of its `MemoryNetwork`. */
+/** What an endpoint needs from its `MemoryNetwork`. */
 interface EndpointNetwork extends PacketNetwork {
   readonly clock: Clock;
   readonly options: MemoryNetworkOptions;

@@ -1,9 +1,6 @@
 import type { Reason } from '../../base/index.js';
 
-/**
- * What one side of a connection sends to the other. Each names the QUIC frame that it stands for (RFC 9000, section
- * 19).
- */
+/** What one side of a connection sends to the other. Each names the QUIC frame it models (RFC 9000, section 19). */
 export type Frame =
   /** STREAM. `opens` is true for the first frame of a stream. The receiver owns `data`. */
   | {
@@ -17,17 +14,17 @@ export type Frame =
   | { readonly type: 'reset'; readonly id: number; readonly opens: boolean; readonly code: number }
   /** STOP_SENDING. */
   | { readonly type: 'stop'; readonly id: number; readonly opens: boolean; readonly code: number }
-  /** ACK. So many bytes of stream data are no longer in flight. */
+  /** ACK. `bytes` of stream data have left the congestion window. */
   | { readonly type: 'acknowledged'; readonly bytes: number }
-  /** MAX_STREAM_DATA. The handler has got so many bytes. */
+  /** MAX_STREAM_DATA. The handler has consumed `bytes`. */
   | { readonly type: 'consumed'; readonly id: number; readonly bytes: number }
-  /** MAX_STREAMS. So many streams of the receiver of this frame have ended. */
+  /** MAX_STREAMS. `count` streams opened by the frame's receiver have ended. */
   | { readonly type: 'streamsEnded'; readonly kind: StreamKind; readonly count: number }
   /** CONNECTION_CLOSE. */
   | { readonly type: 'close'; readonly code: number; readonly message: string }
-  /** The first flight of the server. `resumed` tells whether it has accepted the ticket. */
+  /** The server's first flight. `resumed` is true if it accepted the ticket. */
   | { readonly type: 'serverHello'; readonly resumed: boolean; readonly ticket: Uint8Array }
-  /** The last flight of the client. */
+  /** The client's last flight. */
   | { readonly type: 'finished' }
   /** The server does not accept the connection. */
   | { readonly type: 'refused'; readonly message: string; readonly reason: Reason };

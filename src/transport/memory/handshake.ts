@@ -7,7 +7,7 @@ import type { Frame } from './frame.js';
 import { addressKey } from './path.js';
 
 /**
- * The client's side of a handshake. It has the flights of TLS 1.3 (RFC 8446, section 2), so that resumption and 0-RTT
+ * The client's side of a handshake. It models the TLS 1.3 flights (RFC 8446, section 2), so that resumption and 0-RTT
  * data need as many round trips as in production:
  *
  * ```
@@ -36,9 +36,7 @@ export class ClientHandshake implements Handshake {
     this.timer = clock.setTimer(options.handshakeTimeoutMs, () => connection.fail('timeout', message), { unref: true });
   }
 
-  /**
-   * Sends the first flight. If there is a session for the target, the connection can be used at once (state `early`).
-   */
+  /** Sends the first flight. With a session for the target, the connection is usable immediately (state `early`). */
   start(hello: (hello: ClientHello) => void, identity: PeerIdentity): void {
     const { connection } = this;
     if (connection.state !== 'connecting') return;
@@ -61,7 +59,7 @@ export class ClientHandshake implements Handshake {
     const { connection } = this;
     this.timer.cancel();
     const ticket = decodeTicket(frame.ticket);
-    const why = ticket === undefined ? 'the session ticket cannot be read' : this.objection(ticket.server);
+    const why = ticket === undefined ? 'the session ticket cannot be read' : this.reasonToRejectServer(ticket.server);
     if (ticket === undefined || why !== undefined) {
       connection.refuse(why ?? '');
       return;
@@ -78,11 +76,11 @@ export class ClientHandshake implements Handshake {
     this.timer.cancel();
   }
 
-  private objection(server: PeerIdentity): string | undefined {
+  private reasonToRejectServer(server: PeerIdentity): string | undefined {
     const { role, id } = this.target;
     if (server.role !== role) return `the peer is ${server.role} ${server.id}, not a ${role}`;
     if (id !== undefined && !certifies(server, id)) return `the peer is ${server.role} ${server.id}, not ${id}`;
-    return objectionTo(server, this.connection.endpoint);
+    return reasonToReject(server, this.connection.endpoint);
   }
 }
 
@@ -94,7 +92,7 @@ export class ServerHandshake implements Handshake {
   private readonly offersEarlyData: boolean;
   private readonly ticket: Ticket | undefined;
   private confirmed = false;
-  /** Packets that came before the handshake was complete. */
+  /** Packets that arrived before the handshake completed. */
   private early: (readonly Frame[])[] = [];
 
   constructor(connection: MemoryConnection, server: ServerSide, hello: ClientHello) {
@@ -114,7 +112,7 @@ export class ServerHandshake implements Handshake {
   /** Answers the client's hello. */
   start(): void {
     const { connection, client, server } = this;
-    const why = objectionTo(client, connection.endpoint);
+    const why = reasonToReject(client, connection.endpoint);
     if (why !== undefined) {
       connection.refuse(why);
       return;
@@ -160,20 +158,20 @@ export class ServerHandshake implements Handshake {
 /** A client's first flight. */
 export interface ClientHello {
   readonly identity: PeerIdentity;
-  /** The session that the client wants to resume. */
+  /** The session that the client offers to resume. */
   readonly ticket: Ticket | undefined;
   readonly offersEarlyData: boolean;
 }
 
-/** What a server's handshake needs of its endpoint. */
+/** What a server's handshake needs from its endpoint. */
 interface ServerSide {
   readonly identity: PeerIdentity;
   readonly ticketKey: string;
   accept(connection: Connection): ConnectionHandler;
 }
 
-/** Why an endpoint does not accept a certificate; `undefined` when it does. */
-export function objectionTo(
+/** Why an endpoint rejects a certificate; `undefined` if it accepts it. */
+export function reasonToReject(
   { role, id, notAfterMs, fingerprint }: PeerIdentity,
   { clock, denied }: Pick<ConnectionHost, 'clock' | 'denied'>,
 ): string | undefined {
@@ -188,7 +186,7 @@ function count(connection: MemoryConnection): void {
   if (connection.resumed && connection.earlyData) counters.handshakesEarlyData += 1;
 }
 
-/** What a session ticket keeps of the handshake that made it. */
+/** What a session ticket retains from the original handshake. */
 interface Ticket {
   /** The server's ticket key in hexadecimal. A server with another key does not accept the ticket. */
   readonly key: string;
@@ -201,7 +199,7 @@ export function encodeTicket(ticket: Ticket): Uint8Array {
   return Buffer.from(JSON.stringify(ticket));
 }
 
-/** Decodes a ticket. Returns `undefined` for bytes that {@link encodeTicket} has not made. */
+/** Decodes a ticket. Returns `undefined` for bytes that {@link encodeTicket} did not produce. */
 export function decodeTicket(bytes: Uint8Array): Ticket | undefined {
   try {
     const value = JSON.parse(Buffer.from(bytes).toString()) as Ticket;
@@ -211,7 +209,7 @@ export function decodeTicket(bytes: Uint8Array): Ticket | undefined {
   }
 }
 
-/** The key of the sessions with a peer. Like the QUIC transport, it keeps them by role and address. */
+/** The session store key for a peer: its role and address, as in the QUIC transport. */
 function sessionKey(target: ConnectTarget): string {
   return `${target.role}@${addressKey(target.address)}`;
 }

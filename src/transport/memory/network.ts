@@ -6,21 +6,21 @@ import type { MemoryNetworkOptions } from './options.js';
 import { addressKey, Path } from './path.js';
 
 /**
- * A network within one process, for simulations and for users' tests of their services. Its endpoints behave like those
- * of the QUIC transport, without sockets: turns, order within a stream, windows, stream limits, codes, resumption and
+ * An in-process network, for simulations and for testing services. Its endpoints use no sockets but behave like those
+ * of the QUIC transport: write batching, ordering within a stream, windows, stream limits, close codes, resumption and
  * 0-RTT data are the same. Both transports pass `transportContract`.
  *
  * These differences help tests:
  *
- * - A connection to an unused port fails at once, not after a timeout.
+ * - A connection to an unused port fails immediately, not after a timeout.
  * - Received data is overwritten after `onData`.
- * - Errors of handlers are not caught.
- * - `cut`, `heal` and `MemoryEndpoint.vanish` cause faults.
+ * - Errors thrown by handlers are not caught.
+ * - `cut`, `heal` and `MemoryEndpoint.vanish` inject faults.
  */
 export class MemoryNetwork {
   readonly clock: Clock;
   readonly options: MemoryNetworkOptions;
-  /** Calls a function in the next turn of the simulated clock, or of the event loop if the clock is a real one. */
+  /** Calls a function in the next step of a simulated clock or, with a real clock, the next event-loop iteration. */
   readonly defer: (run: () => void) => void;
   private readonly endpoints = new Map<string, MemoryEndpoint>();
   /** The paths of all connections from one address to another. */
@@ -49,8 +49,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Stops all packets between two addresses. Packets wait until `heal`, as retransmissions would; only the close of a
-   * connection is lost. Connections between the two addresses end with `timeout` after `idleTimeoutMs`.
+   * Partitions two addresses. Packets are held until `heal`, which models retransmission; only connection closes are
+   * lost. Connections between the two addresses end with `timeout` after `idleTimeoutMs`.
    */
   cut(a: SocketAddress, b: SocketAddress): void {
     this.cutOneWay(a, b);
@@ -95,7 +95,7 @@ export class MemoryNetwork {
     return path;
   }
 
-  /** What is still on the path arrives, but is not sent again after a cut. */
+  /** Packets in flight still arrive, but are not retransmitted after a partition. */
   closePath(from: SocketAddress, to: SocketAddress, path: Path): void {
     const name = pathName(from, to);
     const others = this.paths.get(name);
@@ -103,7 +103,7 @@ export class MemoryNetwork {
     if (others?.size === 0) this.paths.delete(name);
   }
 
-  /** Delivers a datagram of another protocol. It may be lost by a cut or by `datagramLossRate`. */
+  /** Delivers a datagram of another protocol, subject to partitions and `datagramLossRate`. */
   datagram(from: SocketAddress, name: SocketAddress, bytes: Uint8Array): void {
     const to = this.resolve(name);
     const { latencyMs, datagramLossRate, datagramDuplicateRate = 0, extraDelayMs, random } = this.options;
@@ -120,8 +120,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Delivers the first flight of a client to the endpoint that has the address when it arrives. If nobody is there or reads it, QUIC
-   * sends it again after ever longer pauses (RFC 9002, section 6.2).
+   * Delivers a client's first flight to whichever endpoint has the address on arrival. Until a server reads it, it is
+   * retransmitted with exponential backoff, as in QUIC (RFC 9002, section 6.2).
    */
   hello(client: MemoryConnection, hello: ClientHello, pauseMs = FIRST_TIMEOUT_MS): void {
     if (client.state === 'closed') return;
@@ -139,8 +139,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Tells a client that its connection is not known, if somebody accepts connections there. If nobody does, the client repeats its
-   * packet, and may hear it then.
+   * Sends a client a stateless reset, if an endpoint is listening at its peer's address. Otherwise the client
+   * retransmits its packet, and may be reset then.
    */
   reset(client: MemoryConnection, pauseMs = PROBE_MS): void {
     if (this.options.resets === false) return;
@@ -179,16 +179,16 @@ export class MemoryNetwork {
   }
 }
 
-/** The probe timeout without a measured round trip: RFC 9002, section 6.2.2. */
+/** The probe timeout without an RTT sample (RFC 9002, section 6.2.2). */
 const FIRST_TIMEOUT_MS = 1_000;
-/** One with a measured round trip. */
+/** The probe timeout with an RTT sample. */
 const PROBE_MS = 50;
 
 function pathName(from: SocketAddress, to: SocketAddress): string {
   return `${addressKey(from)}>${addressKey(to)}`;
 }
 
-/** A simulated clock has its own `defer`, because turns of the event loop are not related to its time. */
+/** A simulated clock has its own `defer`, because event-loop iterations are unrelated to virtual time. */
 function deferringWith(clock: Clock): (run: () => void) => void {
   if (typeof clock.defer === 'function') return (run) => clock.defer?.(run);
   return (run) => void setImmediate(run);

@@ -2,7 +2,7 @@ import { type Clock, formatAddress, type SocketAddress, type Timer } from '../..
 
 export interface PathOptions {
   readonly clock: Clock;
-  /** Calls a function in the next turn. Used for packets without delay. */
+  /** Calls a function in the next event-loop iteration. Used for packets without delay. */
   readonly defer: (run: () => void) => void;
   /** Returns the delay of the next packet. */
   readonly delayMs: () => number;
@@ -11,8 +11,8 @@ export interface PathOptions {
 }
 
 /**
- * The path of the packets of one connection in one direction. It delivers them in order, each when its delay has passed,
- * and all that are due in one turn. While a cut holds the path, packets wait, as they would for a retransmission.
+ * Carries the packets of one connection in one direction. It delivers them in order once their delay has passed, all
+ * due packets in the same event-loop iteration. During a partition packets are held, which models retransmission.
  */
 export class Path {
   private readonly options: PathOptions;
@@ -21,7 +21,7 @@ export class Path {
   private scheduled = false;
   private heldSinceMs: number | undefined;
   private lastArrivalMs = 0;
-  /** Packets wait for the timeout after which they are sent again. */
+  /** Whether packets are waiting for their retransmission timeout. */
   private isResending = false;
 
   constructor(options: PathOptions) {
@@ -59,7 +59,7 @@ export class Path {
     this.schedule();
   }
 
-  /** The acknowledgement of a new packet shows what was lost, so that it is sent again without waiting any longer. */
+  /** The acknowledgement of a new packet reveals the loss, so held packets are retransmitted before their timeout. */
   private resendBy(atMs: number): void {
     this.isResending = false;
     for (const packet of this.waiting) packet.atMs = Math.min(packet.atMs, atMs);
@@ -84,7 +84,7 @@ export class Path {
     this.timer = undefined;
     this.isResending = false;
     const nowMs = this.options.clock.nowMs();
-    // Packets that are sent during a delivery arrive in the next turn at the earliest.
+    // Packets sent during a delivery arrive in the next event-loop iteration at the earliest.
     for (let left = this.waiting.length; left > 0 && this.heldSinceMs === undefined; left -= 1) {
       const next = this.waiting[0];
       if (next === undefined || next.atMs > nowMs) break;
@@ -100,7 +100,7 @@ interface Departure {
   readonly deliver: () => void;
 }
 
-/** Returns the same text for all forms of an address; `localhost` means 127.0.0.1. */
+/** Returns the same key for all forms of an address; `localhost` means 127.0.0.1. */
 export function addressKey(address: SocketAddress): string {
   return formatAddress(address.host === 'localhost' ? { host: '127.0.0.1', port: address.port } : address);
 }

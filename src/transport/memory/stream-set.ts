@@ -5,8 +5,9 @@ import type { Frame, StreamKind } from './frame.js';
 import type { MemoryNetworkOptions } from './options.js';
 
 /**
- * The streams of one side of a connection. Once per turn it asks the scheduler which streams may send how much, and sends
- * all of it as one packet. Data in flight is limited by a window, which acknowledgements open again.
+ * The streams of one side of a connection. In each turn (see {@link SendScheduler}) it asks the scheduler which streams
+ * may send how much, and sends all of it as one packet. A window, reopened by acknowledgements, limits the data in
+ * flight.
  */
 export class StreamSet {
   readonly carrier: StreamCarrier;
@@ -20,7 +21,7 @@ export class StreamSet {
   private frames: Frame[] = [];
   private readonly finishing: MemoryStream[] = [];
   private inFlightBytes = 0;
-  /** Bytes that wait in all streams. */
+  /** Pending bytes of all streams. */
   unsentBytes = 0;
   private turnRequested = false;
   private inTurn = false;
@@ -36,7 +37,7 @@ export class StreamSet {
     this.scheduler.setWindow(context.options.windowBytes);
   }
 
-  /** Returns `undefined` if the peer allows no further stream now. */
+  /** Returns `undefined` if the peer's stream limit is reached. */
   open(kind: StreamKind, trafficClass: TrafficClass, handler: StreamHandler): Stream | undefined {
     if (this.openCounts[kind] >= this.context.options.streamsMax) return undefined;
     const id = this.nextIds[kind];
@@ -73,7 +74,7 @@ export class StreamSet {
     }
   }
 
-  /** Counts memory for messages that have arrived in part. Returns false, and counts nothing, if it would be too much. */
+  /** Reserves memory for partially received messages. Returns false, and reserves nothing, if over the limit. */
   keep(bytes: number): boolean {
     if (bytes > 0 && this.keptBytes + bytes > LIMITS.reassemblyBytesMax) return false;
     this.keptBytes += bytes;
@@ -96,7 +97,7 @@ export class StreamSet {
     this.scheduler.setClass(stream.id, stream.trafficClass);
   }
 
-  /** Bytes or a FIN wait on the stream. */
+  /** The stream has pending bytes or a pending FIN. */
   ready(stream: MemoryStream): void {
     const waitingBytes = stream.out.length;
     this.unsentBytes += waitingBytes - stream.countedBytes;
@@ -132,7 +133,7 @@ export class StreamSet {
     }
   }
 
-  /** Sends everything that may leave now. */
+  /** Sends everything that the windows and the scheduler allow. */
   turn(): void {
     if (!this.carrier.usable || this.inTurn) return;
     this.inTurn = true;
@@ -152,7 +153,7 @@ export class StreamSet {
     this.turn();
   };
 
-  /** Returns the stream of a frame. The first frame of a stream opens it on this side. An ended stream is not found. */
+  /** Returns a frame's stream, or `undefined` if it has ended. A stream's first frame opens it on this side. */
   private streamOf(frame: { readonly id: number; readonly opens: boolean }): MemoryStream | undefined {
     if (!frame.opens) return this.byId.get(frame.id);
     const stream = this.add(frame.id, 'data', SILENT_STREAM_HANDLER);
@@ -215,7 +216,7 @@ export class StreamSet {
   }
 }
 
-/** What streams need of their connection. */
+/** What streams need from their connection. */
 export interface StreamCarrier {
   readonly initiator: boolean;
   readonly usable: boolean;
@@ -229,7 +230,7 @@ export interface StreamCarrier {
 export interface StreamContext {
   readonly options: MemoryNetworkOptions;
   readonly clock: Clock;
-  /** Calls `run` in the next turn. */
+  /** Calls `run` in the next event-loop iteration. */
   defer(run: () => void): void;
 }
 
@@ -243,7 +244,7 @@ class MemoryStream implements Stream {
    * stream of the peer.
    */
   localDone: boolean;
-  /** The handler will get no more data. */
+  /** The handler will receive no more data. */
   remoteDone: boolean;
   /** `end()` was called. */
   ending = false;
@@ -256,11 +257,11 @@ class MemoryStream implements Stream {
   private handler: StreamHandler;
   private paused = false;
   private drainOwed = false;
-  /** What the handler uses for a message that has arrived in part. */
+  /** The memory that the handler has reserved for a partially received message. */
   private keptBytes = 0;
   /** Data that has arrived while the stream was paused. The stream window limits it. */
   private readonly unread = new FixedQueue<{ readonly data: Buffer; readonly fin: boolean }>();
-  /** What the handler has put back, to get it again in a later turn. */
+  /** Data that the handler has put back, for redelivery in a later event-loop iteration. */
   private held: { readonly data: Buffer; readonly fin: boolean } | undefined;
   private readonly set: StreamSet;
 
@@ -275,7 +276,7 @@ class MemoryStream implements Stream {
     this.remoteDone = this.unidirectional && this.isLocal;
   }
 
-  /** Whether this side has opened the stream. Streams of clients have even ids (RFC 9000, section 2.1). */
+  /** Whether this side opened the stream. Client-initiated streams have even ids (RFC 9000, section 2.1). */
   get isLocal(): boolean {
     return ((this.id & 1) === 0) === this.set.carrier.initiator;
   }
@@ -353,7 +354,7 @@ class MemoryStream implements Stream {
     return opens;
   }
 
-  /** Bytes have left `out`. Tells the handler if it may write again. */
+  /** Bytes from `out` were sent. Notifies the handler if it may write again. */
   onSent(): void {
     if (!this.drainOwed || this.out.length > LIMITS.streamBufferLowWaterBytes) return;
     this.drainOwed = false;
@@ -404,7 +405,7 @@ class MemoryStream implements Stream {
       this.remoteDone = false;
       this.set.context.defer(this.deliverUnread);
     }
-    // Data is valid only during the call. A handler that keeps it is found out here instead of in production.
+    // Data is valid only during the call. Overwriting it exposes a handler that keeps it, before production does.
     data.fill(STALE);
     if (fin && this.remoteDone) this.set.retire(this);
     else if (creditBytes > 0) this.set.credits.consume(this.id, creditBytes);
@@ -427,9 +428,9 @@ class MemoryStream implements Stream {
 }
 
 /**
- * Collects the frames of a connection that let the peer send more. They leave with the next packet, but no later than
- * after `ACK_DELAY_MS`, as the acknowledgements of QUIC do (RFC 9000, section 13.2.1). When they are worth a good part
- * of a window, they leave in the next turn.
+ * Collects the frames that grant the peer more credit. Like QUIC acknowledgements (RFC 9000, section 13.2.1), they are
+ * sent with the next packet, or after `ACK_DELAY_MS` at the latest. Once they amount to a large part of a window, they
+ * are sent in the next event-loop iteration.
  */
 class Credits {
   private readonly context: StreamContext;
@@ -440,19 +441,19 @@ class Credits {
   private isTimed = false;
   private isEmpty = true;
 
-  /** @param send sends a packet, immediately or in the next turn */
+  /** @param send sends a packet, immediately or in the next event-loop iteration */
   constructor(context: StreamContext, send: (now: boolean) => void) {
     this.context = context;
     this.send = send;
   }
 
-  /** So many bytes of streams have arrived. */
+  /** `bytes` of stream data have arrived. */
   acknowledge(bytes: number): void {
     this.acknowledgedBytes += bytes;
     this.added(this.acknowledgedBytes, this.context.options.windowBytes);
   }
 
-  /** The handler of a stream has got so many bytes. */
+  /** A stream's handler has consumed `bytes`. */
   consume(streamId: number, bytes: number): void {
     const total = (this.consumedBytes.get(streamId) ?? 0) + bytes;
     this.consumedBytes.set(streamId, total);
@@ -500,5 +501,5 @@ const NOTHING = Buffer.alloc(0);
 const STALE = 0xdd;
 /** The default of `max_ack_delay` (RFC 9000, section 18.2). */
 const ACK_DELAY_MS = 25;
-/** Credit for one of so many parts of a window leaves without delay. */
+/** Credit for `1 / URGENT_PARTS` of a window is sent without delay. */
 const URGENT_PARTS = 4;

@@ -2,18 +2,18 @@ import { CLOSE_CODES, LIMITS, Quota } from '../../base/index.js';
 import type { CloseReason } from '../connection.js';
 
 /**
- * Limits the memory of a node for bytes that its peers have not read yet, for messages that have arrived in part, for
- * the streams that they have opened, and for what quiche holds. All connections of all sockets of the node share it.
- * When it is full, the peer that holds most loses the connection that holds most. Connections are added up by certificate,
- * because a peer can have many.
+ * Limits a node's memory for data that its peers have not read yet, partially received messages, peer-initiated
+ * streams, and quiche's buffers. All connections on all of the node's sockets share it. When it is full, the largest
+ * connection of the peer that uses the most is closed. Usage is summed by certificate, because a peer can have many
+ * connections.
  *
- * Messages whose calls are in progress count, too ({@link take}). No peer gets more memory for them than is left for the others,
- * and at least a quarter of the budget is always left for the connections.
+ * The messages of in-flight calls count too ({@link take}). No peer gets more memory for them than remains for the
+ * others, and at least 25 % of the budget is always left for connections.
  */
 export class BufferBudget {
   readonly bytesMax: number;
   usedBytes = 0;
-  /** Connections that were closed to make room. */
+  /** Connections that were closed to free memory. */
   evictions = 0;
   private readonly accounts = new Set<BufferAccount>();
   private readonly requests: Quota;
@@ -23,14 +23,14 @@ export class BufferBudget {
     this.requests = new Quota(bytesMax * REQUESTS_SHARE);
   }
 
-  /** Counts a message whose call begins. Returns false when there is no memory left for messages of this peer. */
+  /** Reserves memory for the message of a new call. Returns false if this peer's quota is exhausted. */
   take(fingerprint: string, bytes: number): boolean {
     if (!this.requests.take(fingerprint, bytes)) return false;
     this.makeRoom();
     return true;
   }
 
-  /** The call has ended. */
+  /** Releases that memory when the call has ended. */
   give(fingerprint: string, bytes: number): void {
     this.requests.give(fingerprint, bytes);
   }
@@ -41,7 +41,7 @@ export class BufferBudget {
     return account;
   }
 
-  /** Closes connections until the rest fits. O(connections), but only when the budget is full. */
+  /** Closes connections until usage is within the budget. O(connections), but only when the budget is full. */
   makeRoom(): void {
     while (this.isFull) {
       const largest = this.largest();
@@ -70,16 +70,16 @@ export class BufferBudget {
   }
 }
 
-/** A connection, as far as the budget knows it. */
+/** What the budget needs from a connection. */
 export interface BufferOwner {
   readonly peer: { readonly fingerprint: string } | undefined;
   refuse(reason: CloseReason): void;
 }
 
-/** What one connection holds. */
+/** The memory that one connection uses. */
 export class BufferAccount {
   bytes = 0;
-  /** The part of `bytes` for messages that have arrived in part. */
+  /** The part of `bytes` used by partially received messages. */
   keptBytes = 0;
   private hiddenBytes = 0;
   private isOpen = true;
@@ -97,7 +97,7 @@ export class BufferAccount {
     return this.owner.peer?.fingerprint ?? '';
   }
 
-  /** Counts bytes that are held (positive) or were freed (negative). This may close connections, also this one. */
+  /** Records allocated (positive) or freed (negative) bytes. May close connections, including this one. */
   change(bytes: number): void {
     if (!this.isOpen) return;
     const { budget } = this;
@@ -106,7 +106,7 @@ export class BufferAccount {
     if (bytes > 0 && budget.isFull) budget.makeRoom();
   }
 
-  /** Like `change`, for messages that have arrived in part. Returns false, and counts nothing, if there are too many. */
+  /** Like `change`, for partially received messages. Returns false, and records nothing, if over their limit. */
   keep(bytes: number): boolean {
     if (bytes > 0 && this.keptBytes + bytes > LIMITS.reassemblyBytesMax) return false;
     this.keptBytes += bytes;
@@ -115,9 +115,9 @@ export class BufferAccount {
   }
 
   /**
-   * Estimates what quiche holds for the peer: bytes that have arrived and that nobody has read. They belong to streams that
-   * are paused or have gaps, or to frames of which quiche keeps any number (CVE-2024-1765). A quarter of the traffic counts
-   * as headers, acknowledgements and repeated packets. Called about once a second.
+   * Estimates what quiche buffers for the peer: bytes that were received but not read. They belong to streams that are
+   * paused or have gaps, or to frames that quiche queues without limit (CVE-2024-1765). 25 % of the traffic is assumed
+   * to be headers, acknowledgements and retransmissions. Called about once a second.
    */
   countHidden(receivedBytes: number, readBytes: number, sentBytes: number): void {
     const hiddenBytes = Math.max(0, receivedBytes - readBytes - (readBytes + sentBytes) / 4 - HIDDEN_BYTES_MIN);
@@ -126,7 +126,7 @@ export class BufferAccount {
     if (change !== 0) this.change(change);
   }
 
-  /** The connection has ended, and frees everything. */
+  /** Releases everything when the connection has ended. */
   close(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
@@ -147,7 +147,7 @@ export class BufferAccount {
   }
 }
 
-/** Handshakes, and what an idle connection exchanges in its life. */
+/** An allowance for the handshake and the lifetime traffic of an idle connection. */
 const HIDDEN_BYTES_MIN = 1024 * 1024;
-/** The part of the budget that messages of calls in progress may use. */
+/** The fraction of the budget that the messages of in-flight calls may use. */
 const REQUESTS_SHARE = 0.75;

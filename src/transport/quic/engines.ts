@@ -41,7 +41,7 @@ async function load(choice: EngineName | 'auto', logger: Logger | undefined): Pr
   throw new FlotillaError('NATIVE_UNAVAILABLE', `no QUIC engine loads: ${message}`, { cause: errors.at(-1) });
 }
 
-/** The flag `--no-addons` and the permission model make `dlopen` fail before it looks at its arguments. */
+/** With `--no-addons` or the permission model, `dlopen` fails before it checks its arguments. */
 function areAddonsDisabled(): boolean {
   try {
     (process.dlopen as () => void)();

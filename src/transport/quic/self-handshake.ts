@@ -6,17 +6,17 @@ import { closeReasonOf } from './connection/close-reason.js';
 import type { NativeConfig, NativeConnection } from './native.js';
 
 /**
- * Proves key material with a handshake in memory, in which the node is both client and server. That finds what only BoringSSL
- * checks, such as name constraints, path lengths and critical extensions.
+ * Tests key material with an in-memory handshake, with the node as both client and server. This detects what only
+ * BoringSSL checks, such as name constraints, path lengths and critical extensions.
  *
  * @throws FlotillaError `CERT_INVALID`, naming the files and the cause
  */
-export async function proveByHandshake(
+export async function verifyByHandshake(
   material: TlsMaterial,
   clientConfig: NativeConfig,
   serverConfig: NativeConfig,
 ): Promise<void> {
-  // BoringSSL reads the system's time. The material is valid by the endpoint's clock, which may be another one.
+  // BoringSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
   if (Date.now() > material.identity.notAfterMs) return;
   const name = serverNameOf(material.identity.role);
   const client = clientConfig.connect(name, randomBytes(20));
@@ -38,7 +38,7 @@ export async function proveByHandshake(
   throw new FlotillaError('CERT_INVALID', `${cert} fails a TLS handshake with the authorities of ${ca}: ${cause}`);
 }
 
-/** Delivers all that one side has to send. Returns the number of datagrams. */
+/** Delivers everything that one side has to send. Returns the number of datagrams. */
 function pass(from: NativeConnection, to: NativeConnection): number {
   const datagram = Buffer.allocUnsafe(DATAGRAM_BYTES);
   let count = 0;
@@ -49,7 +49,10 @@ function pass(from: NativeConnection, to: NativeConnection): number {
   return count;
 }
 
-/** BoringSSL reports only a TLS alert, which stands for many causes. The OpenSSL of Node.js names the cause, if it finds one too. */
+/**
+ * BoringSSL reports only a TLS alert, which covers many causes. Node.js's OpenSSL names the cause, if it also rejects
+ * the material.
+ */
 async function causeByOpenSsl({ ca, cert, key, identity }: TlsMaterial): Promise<string | undefined> {
   const { connect, TLSSocket, createSecureContext } = await import('node:tls');
   const [near, far] = duplexPair();
@@ -61,7 +64,7 @@ async function causeByOpenSsl({ ca, cert, key, identity }: TlsMaterial): Promise
     return await new Promise((resolve) => {
       const client = connect({ socket: near, ca, checkServerIdentity: () => undefined }, () => resolve(undefined));
       far.on('close', () => resolve(undefined));
-      // The certificate of a client need not be good for a server.
+      // A client's certificate need not be valid for a server.
       client.on('error', ({ code, message }) =>
         resolve(code === 'INVALID_PURPOSE' && identity.role === 'client' ? undefined : message),
       );

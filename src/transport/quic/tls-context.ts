@@ -3,16 +3,16 @@ import { Credentials } from '../tls/credentials.js';
 import { loadTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls/key-material.js';
 import type { Engine, NativeConfig } from './native.js';
 import type { TransportOptions } from './options.js';
-import { proveByHandshake } from './self-handshake.js';
+import { verifyByHandshake } from './self-handshake.js';
 
-/** The credentials of an endpoint, and the configurations of its engine that are made of them. */
+/** The credentials of an endpoint, and the engine configurations built from them. */
 export class TlsContext extends Credentials {
   private readonly engine: Engine;
   private readonly options: TransportOptions;
-  /** One for each packet size, shared by client and server connections. A connection keeps the one that it began with. */
+  /** One per packet size, shared by client and server connections. A connection keeps the one it started with. */
   private configs = new Map<number, NativeConfig>();
-  /** Whether the material in use has passed a handshake as both client and server. */
-  private isProved = false;
+  /** Whether the current material has passed a self-test handshake as both client and server. */
+  private isVerified = false;
 
   private constructor(
     engine: Engine,
@@ -43,7 +43,7 @@ export class TlsContext extends Credentials {
     return context;
   }
 
-  /** The private key as PEM. It stays the same when the node is restarted. */
+  /** The private key as PEM. It is stable across restarts. */
   get privateKey(): string {
     return this.material.key;
   }
@@ -62,35 +62,35 @@ export class TlsContext extends Credentials {
     for (const config of this.configs.values()) config.setTicketKey(key);
   }
 
-  /** Uses the material for new connections, after a handshake with it has succeeded. @throws FlotillaError `CERT_INVALID` */
+  /** Tests the material with a handshake, then uses it for new connections. @throws FlotillaError `CERT_INVALID` */
   protected async adopt(material: TlsMaterial): Promise<void> {
     const packetBytes = datagramBytesFor('127.0.0.1', this.options.datagramBytesMax);
     const config = this.build(material, packetBytes);
-    await this.prove(material, config, packetBytes);
-    // The ticket key may have changed meanwhile.
+    await this.selfTest(material, config, packetBytes);
+    // The ticket key may have changed in the meantime.
     config.setTicketKey(this.effectiveTicketKey(material));
     this.configs = new Map([[packetBytes, config]]);
     this.use(material);
   }
 
-  /** Warns of a certificate that works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
-  private async prove(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
+  /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
+  private async selfTest(material: TlsMaterial, config: NativeConfig, packetBytes: number): Promise<void> {
     const unverifying = (): NativeConfig => this.build(material, packetBytes, false);
     let cause = material.distrust ?? material.usage.asServer ?? material.usage.asClient;
     if (cause === undefined && material.identity.role === 'client') {
-      // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
-      if (material !== this.material) await proveByHandshake(material, unverifying(), config);
+      // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
+      if (material !== this.material) await verifyByHandshake(material, unverifying(), config);
     } else if (cause === undefined) {
       try {
-        await proveByHandshake(material, config, config);
+        await verifyByHandshake(material, config, config);
       } catch (error) {
-        if (this.isProved) throw error;
-        // An authority may be restricted to servers, which is enough for a node that connects to nobody.
-        await proveByHandshake(material, config, unverifying());
+        if (this.isVerified) throw error;
+        // A CA may be restricted to servers, which suffices for a node without outbound connections.
+        await verifyByHandshake(material, config, unverifying());
         cause = `${material.names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
       }
     }
-    this.isProved = cause === undefined;
+    this.isVerified = cause === undefined;
     if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
   }
 
@@ -124,7 +124,7 @@ export class TlsContext extends Credentials {
   }
 }
 
-/** The largest datagram for the path to `host`. Over IPv6 loopback, the MTU of the interface (65,536) limits it. */
+/** The maximum datagram size for the path to `host`. Over IPv6 loopback, the interface MTU (65,536) limits it. */
 export function datagramBytesFor(host: string, option: 'auto' | number): number {
   if (option !== 'auto') return option;
   if (!isLoopback(host)) return LIMITS.datagramBytesWan;
@@ -132,7 +132,7 @@ export function datagramBytesFor(host: string, option: 'auto' | number): number 
 }
 
 const ALPN = 'flotilla/1';
-/** Those of TLS 1.3 that BoringSSL has. By default it accepts neither Ed25519 nor P-521. */
+/** The TLS 1.3 algorithms that BoringSSL supports. By default it accepts neither Ed25519 nor P-521. */
 const SIGNATURE_ALGORITHMS = [
   'ecdsa_secp256r1_sha256',
   'ecdsa_secp384r1_sha384',
@@ -143,7 +143,7 @@ const SIGNATURE_ALGORITHMS = [
   'rsa_pss_rsae_sha512',
 ].join(':');
 const DATAGRAM_QUEUE_LENGTH = 64;
-/** Jumbo frames. Larger packets are those of loopback, whose size is known, and long packets, which leave in fragments. */
+/** Jumbo frames. Larger packets need no probing: the loopback MTU is known, and long packets are fragmented. */
 const PROBE_BYTES_MAX = 9_000;
-/** The MTU of 65,536 less the headers of IPv6 (40) and UDP (8). */
+/** The MTU of 65,536 minus the IPv6 (40) and UDP (8) headers. */
 const IPV6_LOOPBACK_BYTES = 65_488;

@@ -2,9 +2,9 @@ import type { Clock, LoopBudget } from '../../base/index.js';
 import type { InboxPlace } from './socket/inbox.js';
 
 /**
- * Calls `runTurn` of each scheduled connection once at the end of a turn of the event loop (`setImmediate`), after all
- * datagrams and callbacks. So everything that was written in the turn leaves together. With 64 calls in flight over
- * loopback this gave 133,000 calls per second, and a flush in each microtask 36,000.
+ * Gives each scheduled connection one turn (`runTurn`) at the end of an event-loop iteration (`setImmediate`), after
+ * all datagrams and callbacks. Everything written in that iteration is thus sent together. With 64 calls in flight over
+ * loopback, this is almost 4 times as fast as flushing in each microtask.
  */
 export class TurnQueue<Connection extends Queued> {
   private readonly clock: Clock;
@@ -14,13 +14,13 @@ export class TurnQueue<Connection extends Queued> {
   private readonly isShortTurn: () => boolean;
   private current: Connection[] = [];
   private turn = 0;
-  /** Connections whose peers have had their share of a turn. The others come first. */
+  /** Connections whose peers have used up their time slice. They run after the others. */
   private behind: Connection[] = [];
   private next: Connection[] = [];
   private blocked: Connection[] = [];
   private isScheduled = false;
 
-  /** @param isShortTurn whether connections that are behind have to wait for another turn */
+  /** @param isShortTurn whether connections that are behind must wait for a later event-loop iteration */
   constructor(
     clock: Clock,
     budget: LoopBudget,
@@ -43,7 +43,7 @@ export class TurnQueue<Connection extends Queued> {
     this.scheduleTurn();
   }
 
-  /** Schedules a connection for the time when the kernel's send buffer has room. */
+  /** Schedules a connection for when the socket's send buffer has space. */
   addBlocked(connection: Connection): void {
     this.blocked.push(connection);
     if (this.blocked.length === 1) this.clock.setTimer(RETRY_MS, this.retryBlocked, { unref: true });
@@ -79,10 +79,10 @@ export class TurnQueue<Connection extends Queued> {
   };
 
   /**
-   * Runs connections that are behind for as long as one of them may read in a turn, but at least one. So the event loop
-   * soon gets to the datagrams of others, however many connections keep it busy.
+   * Runs connections that are behind for one read time slice, but at least one of them. The event loop thus returns to
+   * other peers' datagrams quickly, however many connections keep it busy.
    *
-   * @param length how many were behind before this turn; one that has become so in it has had its share
+   * @param length how many were behind before this iteration; those that fell behind during it have had their share
    */
   private runBehind(length: number): void {
     const { clock, behind } = this;
@@ -121,11 +121,11 @@ export class TurnQueue<Connection extends Queued> {
   };
 }
 
-/** What the queue needs of a connection. */
+/** What the queue needs from a connection. */
 export interface Queued {
   /** Whether the connection is in the queue. Only the queue sets it. */
   scheduled: boolean;
-  /** Whether its last turn was too short to read everything. */
+  /** Whether its last turn ended with data left to read. */
   readonly isBehind: boolean;
   readonly inboxPlace: InboxPlace;
 }

@@ -3,18 +3,17 @@ import type { TrafficClass } from '../connection.js';
 import type { SendPick, SendScheduler } from '../send-scheduler.js';
 
 /**
- * The send scheduler of a connection; see {@link SendScheduler} for the contract. The classes leave in this order:
+ * The send scheduler of a connection; see {@link SendScheduler} for the contract. Classes have strict priority:
  *
- * - `control` leaves first. Only the capacity of the connection limits it.
- * - `data` leaves next. It never uses the last `controlReserveBytes` of the capacity.
- * - `bulk` leaves last, without the reserve either, and all bulk streams together hand over at most `bulkQuantumBytes`
- *   in each turn. While control or data uses the whole capacity, bulk waits.
+ * - `control` is sent first, limited only by the connection's capacity.
+ * - `data` is next. It never uses the last `controlReserveBytes` of the capacity.
+ * - `bulk` is last and leaves the reserve free too. All bulk streams together send at most `bulkQuantumBytes` per turn.
+ *   Bulk waits while control or data uses the whole capacity.
  *
- * A control frame that becomes ready therefore finds the reserve free, and at most one quantum of bulk was handed over
- * before it in the same turn.
+ * A new control frame therefore finds the reserve free, and at most one bulk quantum ahead of it in the same turn.
  *
  * The streams of a class share its capacity by deficit round robin (Shreedhar and Varghese, SIGCOMM 1995). A stream
- * keeps its place until its quantum is used up, also across turns of the event loop, so the shares are equal in bytes.
+ * keeps its position until its quantum is used up, even across turns, so the shares are equal in bytes.
  */
 export class ClassScheduler implements SendScheduler {
   turnLimited = false;
@@ -123,14 +122,14 @@ export class ClassScheduler implements SendScheduler {
     return this.picked;
   }
 
-  /** Holds the invariant that a stream is in a list if and only if bytes wait on it. */
+  /** Maintains the invariant that a stream is in a list if and only if it has pending bytes. */
   private place(stream: ScheduledStream): void {
     if (stream.bytesWaiting < 1) stream.unlink();
     else if (!stream.linked) stream.queue.append(stream, stream.blockedTurn === this.turn);
   }
 }
 
-/** The streams of one class on which bytes wait. */
+/** The streams of one class that have pending bytes. */
 class ClassQueue {
   readonly ready: ReadyList = new ReadyList(this);
   private readonly blocked: ReadyList = new ReadyList(this);
@@ -155,9 +154,9 @@ function reserveWithin(windowBytes: number, controlReserveBytes: number): number
 }
 
 /**
- * The reserve is at most this share of a datagram, and at most this part of the headers of all datagrams in a window, which have
- * 42 bytes or more each. With a larger one, the data and their headers leave a part of the window free. quiche 0.18 then
- * considers the window as not fully used and never lets it grow, so that a transfer has 10 datagrams in each round trip.
+ * The reserve is at most `DATAGRAM_SHARE` of a datagram, and at most `HEADER_BYTES` per datagram in the window (real
+ * headers take 42 bytes or more). With a larger reserve, the data and its headers leave part of the window free. quiche
+ * 0.18 then treats the window as underused and never grows it, which caps a transfer at 10 datagrams per RTT.
  */
 const DATAGRAM_SHARE = 0.4;
 const HEADER_BYTES = 24;
@@ -167,33 +166,31 @@ const WINDOW_BYTES_MIN = 2_400;
 /** How the traffic classes share the send capacity of a connection. */
 export interface SchedulerOptions {
   /**
-   * Bytes of the send capacity that data and bulk never use, so that a control frame always finds room. The reserve is
-   * never more than a quarter of the congestion window and two fifths of a datagram, because the window would not grow
-   * otherwise.
+   * Send capacity in bytes that data and bulk never use, so that a control frame always fits. It is capped at 25 % of
+   * the congestion window and 40 % of a datagram, because the window would not grow otherwise.
    *
-   * With a larger value, more control frames leave at once while the connection is saturated. With a smaller value,
-   * more of a small window is left for data. With 0, a control frame may have to wait a round trip for an
-   * acknowledgement.
+   * A larger value lets more control frames through immediately on a saturated connection. A smaller value leaves more
+   * of a small window for data. With 0, a control frame may wait a round trip for an acknowledgement.
    */
   readonly controlReserveBytes: number;
   /**
-   * Bytes that a control or data stream may hand over before the next ready stream of its class.
+   * Bytes that a control or data stream may send before yielding to the next ready stream of its class.
    *
-   * A larger value means fewer and longer hand-overs, each of which is a native call. A smaller value means finer
-   * shares between saturated streams. A lane frame above the value is split and interleaved with frames of other lanes.
+   * A larger value means fewer, larger writes, each of which is a native call. A smaller value interleaves saturated
+   * streams more finely. A lane frame above this size is split and interleaved with frames of other lanes.
    */
   readonly streamQuantumBytes: number;
   /**
-   * Bytes that all bulk streams together may hand over in each turn of the event loop.
+   * Bytes that all bulk streams together may send per event-loop iteration.
    *
-   * A larger value raises the throughput of bulk. With a smaller value, a control or data frame that becomes ready
-   * right after the hand-over waits less, because at most so many bytes leave before it.
+   * A larger value raises bulk throughput. A smaller value lowers the latency of control and data frames, because fewer
+   * bulk bytes can be queued ahead of them.
    */
   readonly bulkQuantumBytes: number;
 }
 
 /**
- * A stream of the scheduler, which is also a node of the list that it is in:
+ * A scheduled stream, which is also a node of an intrusive doubly linked list:
  *
  * ```
  *   +-> head -> stream -> stream -> stream -+
@@ -206,11 +203,11 @@ export interface SchedulerOptions {
 class ScheduledStream {
   readonly streamId: number;
   queue: ClassQueue;
-  /** Bytes that wait on the stream according to the transport. A stream in a list has at least 1. */
+  /** Pending bytes, as reported by the transport. At least 1 while the stream is in a list. */
   bytesWaiting = 0;
-  /** Bytes that it may still hand over before the next stream of its class. A ready stream has at least 1. */
+  /** Bytes that it may still send before yielding to the next stream of its class. At least 1 while it is ready. */
   quantumLeftBytes = 0;
-  /** The last turn in which its flow control accepted no more. The stream is blocked only during that turn. */
+  /** The last turn in which flow control blocked the stream. It is blocked only during that turn. */
   blockedTurn = -1;
   next: ScheduledStream = this;
   previous: ScheduledStream = this;
@@ -246,7 +243,7 @@ class ReadyList {
     return first === this.head ? undefined : first;
   }
 
-  /** Moves a stream from its present list, if any, to the end of this one. */
+  /** Moves a stream from its current list, if any, to the end of this one. */
   append(stream: ScheduledStream): void {
     stream.unlink();
     const last = this.head.previous;

@@ -30,9 +30,10 @@ import { type StreamCarrier, StreamSet } from './stream-set.js';
 import type { Greeting } from './wire.js';
 
 /**
- * A connection over TCP. It has a link for each traffic class, so that control never waits behind other bytes in a kernel's buffer.
- * The first link carries control. The client makes each other one, to the same port, when a stream needs it. If that fails, for example
- * because a load balancer has chosen another node, the first link carries that class too. The end of an open link ends the connection.
+ * A connection over TCP. It has one link per traffic class, so that control never waits behind other bytes in a socket
+ * buffer. The first link carries control. The client opens the others on demand, to the same port. If that fails, for
+ * example because a load balancer picks another node, the first link carries that class too. The connection ends when
+ * any open link ends.
  */
 export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
   readonly protocol = 'tcp';
@@ -42,23 +43,23 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
   state: ConnectionState = 'connecting';
   peer: PeerIdentity | undefined;
   resumed = false;
-  /** The secret by which further links join. */
+  /** The secret with which additional links join the connection. */
   token: string | undefined;
   private readonly host: ConnectionHost;
   private readonly target: ConnectTarget | undefined;
   private readonly streams: StreamSet;
   private readonly startedMs: number;
-  /** The open links, the first one first. */
+  /** The open links, starting with the control link. */
   private readonly links: Link[] = [];
   private readonly byClass = new Map<TrafficClass, Link>();
   private readonly dials = new Map<TrafficClass, Dial>();
   private handler: ConnectionHandler;
   private idleTimeoutMs: number;
-  private excusedUntilMs = 0;
-  /** The peer has closed a link, and the others may still bring data. */
+  private keptOpenUntilMs = 0;
+  /** Set once the peer has closed a link, while the others may still deliver data. */
   private closing: { readonly reason: CloseReason; readonly timer: Timer } | undefined;
 
-  /** An accepted connection has no `target`, and gets its handler with {@link accept}. */
+  /** An accepted connection has no `target`, and gets its handler from {@link accept}. */
   constructor(
     host: ConnectionHost,
     remote: SocketAddress,
@@ -90,7 +91,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
   }
 
   keepOpen(untilMs: number): void {
-    this.excusedUntilMs = untilMs;
+    this.keptOpenUntilMs = untilMs;
   }
 
   rttMs(): number {
@@ -131,7 +132,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     });
   }
 
-  /** Whether another link, on which the peer has shown this identity, may join. */
+  /** Whether another link, authenticated with this identity, may join. */
   admits({ id, role }: PeerIdentity): boolean {
     return id === this.peer?.id && role === this.peer.role && this.links.length < TRAFFIC_CLASSES.length;
   }
@@ -185,7 +186,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     if (this.links.every(({ isEnded }) => isEnded)) this.refuse(this.closing.reason);
   }
 
-  /** Ends overdue handshakes and a silent or old connection, and keeps a quiet one alive. */
+  /** Times out handshakes, closes the connection if it is idle or too old, and sends keep-alives. */
   housekeep(nowMs: number): void {
     const { handshakeTimeoutMs, keepAliveMs, connectionAgeMsMax } = this.host.options;
     for (const dial of this.dials.values()) {
@@ -195,7 +196,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     for (const link of this.links) {
       link.checkSession();
       const silentMs = nowMs - link.heardMs;
-      if (silentMs > this.idleTimeoutMs && nowMs >= this.excusedUntilMs) {
+      if (silentMs > this.idleTimeoutMs && nowMs >= this.keptOpenUntilMs) {
         this.refuse(closedHere('timeout', 0, `nothing received from the peer for ${this.idleTimeoutMs} ms`, true));
       } else if (this.initiator && keepAliveMs > 0 && silentMs >= Math.min(keepAliveMs, this.idleTimeoutMs / 2))
         link.ping();
@@ -221,7 +222,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     this.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, message, this.state === 'open'));
   }
 
-  /** Tells the peer and the handler that the connection has ended. Every end passes here, and only the first one counts. */
+  /** Closes the connection and notifies the peer and the handler. All closes go through here; only the first counts. */
   refuse(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { host, handler, target } = this;
@@ -238,7 +239,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     queueMicrotask(() => this.guarded(() => handler.onClosed(this, reason)));
   }
 
-  /** Makes the link of a class. The one of control opens the connection. */
+  /** Opens the link for a class. The control link opens the connection. */
   dial(trafficClass: TrafficClass): void {
     const { target, host } = this;
     if (target === undefined || this.state === 'closed') return;
@@ -286,7 +287,7 @@ export class TcpConnection implements Connection, LinkOwner, StreamCarrier {
     this.handler.onOpen(this);
   }
 
-  /** No error in a connection or its handlers may end the process. */
+  /** An error in a connection or its handlers must not crash the process. */
   private guarded(step: () => void): void {
     try {
       step();
@@ -300,10 +301,10 @@ export type Accept = (connection: Connection) => ConnectionHandler;
 
 /** The endpoint. */
 export interface ConnectionHost extends TcpContext {
-  /** The connection has ended for its user. Its links are closing. */
+  /** The connection has ended for its handler. Its links are still closing. */
   ended(connection: TcpConnection, links: readonly Link[]): void;
 }
 
-/** How long the other links may take to bring their last data, after the peer has closed one. */
+/** How long the other links may take to deliver their remaining data after the peer has closed one. */
 const CLOSING_MS = 1_000;
 const AGE_GRACE = 1.1;

@@ -37,7 +37,7 @@ export interface Buffers {
   }): Account;
 }
 
-/** What one connection holds of that budget. Counting may close connections, also this one. */
+/** One connection's share of that budget. Charging it may close connections, including this one. */
 export interface Account {
   change(bytes: number): void;
   keep(bytes: number): boolean;

@@ -9,7 +9,7 @@ import { ignoreError, Link } from './link.js';
 import { whyUnauthorized } from './tls-context.js';
 import { ALPN, GREETING_PATH, type Greeting, greetingHeaders, readGreeting, sessionOptions } from './wire.js';
 
-/** The handshake of a link that this side makes: TCP, TLS, the check of the server, and the greetings. */
+/** The handshake of an outbound link: TCP, TLS, verification of the server, and the greetings. */
 export class Dial {
   readonly link: Link;
   readonly startedMs: number;
@@ -19,8 +19,8 @@ export class Dial {
   private isAnswered = false;
 
   /**
-   * @param to the address of `target`, or the IP address at which an earlier link has reached it
-   * @param token names the connection that the link joins; `undefined` for its first link
+   * @param to the address of `target`, or the IP address at which an earlier link reached it
+   * @param token identifies the connection that the link joins; `undefined` for its first link
    * @throws if the address is malformed
    */
   constructor(
@@ -48,7 +48,7 @@ export class Dial {
     });
   }
 
-  /** Names the probable cause of a handshake that is not complete after `waitedMs`. */
+  /** Describes the likely reason why the handshake has not completed after `waitedMs`. */
   whyNotOpen(waitedMs: number): string {
     const late = `no connection within ${waitedMs} ms`;
     if (this.isAnswered) return `${late}: the TCP port accepts connections, but the peer is paused or overloaded`;
@@ -67,7 +67,7 @@ export class Dial {
       link.close(peer);
       return;
     }
-    // A server sends two tickets. One that sends more must not keep the store busy.
+    // Servers send two tickets. Store only the first, so that a flood of them cannot keep the store busy.
     const { sessionOwner } = credentials;
     link.socket.once('session', (ticket) => {
       if (!link.isEnded && credentials.sessionOwner === sessionOwner) credentials.saveSession(target, ticket, chain);
@@ -99,7 +99,7 @@ export interface DialHandler {
   onFailed(reason: CloseReason): void;
 }
 
-/** Connects from the address of the endpoint, as QUIC does, because peers compare it with the one that a node advertises. */
+/** Connects from the endpoint's address, as QUIC does, because peers compare it with the advertised address. */
 function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) {
   const [from, host] = [unmapped(context.address.host), unmapped(to.host)];
   const isBound = isIp(from) && !isWildcard(from);
@@ -116,10 +116,10 @@ function connect(context: TcpContext, target: ConnectTarget, to: SocketAddress) 
   }
 }
 
-/** The server's certificate and those above it, in DER. */
+/** The server's certificate and its issuers, in DER. */
 function chainOf(socket: tls.TLSSocket): Buffer[] {
   const chain = new Set<tls.DetailedPeerCertificate>();
-  // An authority is its own issuer.
+  // A root CA is its own issuer.
   for (let next = socket.getPeerCertificate(true); next?.raw && !chain.has(next); next = next.issuerCertificate) {
     chain.add(next);
   }

@@ -30,7 +30,7 @@ import { type Greeting, greetingHeaders } from './wire.js';
 /** The members mean the same as those of `QuicEndpointOptions`. */
 export interface TcpEndpointOptions {
   readonly listen: SocketAddress;
-  /** With false no port is bound, and the endpoint's address is `listen` as given. Default true. */
+  /** If false, no port is bound, and the endpoint's address is `listen` as given. Default true. */
   readonly accepts?: boolean | undefined;
   readonly tls: TlsOptions;
   readonly transport: TcpOptions;
@@ -44,7 +44,7 @@ export interface TcpEndpointOptions {
 }
 
 /**
- * Makes an endpoint for TLS over TCP.
+ * Creates an endpoint for TLS over TCP.
  *
  * @throws FlotillaError `CERT_MISSING`, `CERT_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`, `OPTION_INVALID`
  */
@@ -55,7 +55,10 @@ export async function createTcpEndpoint(options: TcpEndpointOptions): Promise<Tc
   return new TcpEndpoint(options, tls, options.accepts === false ? listen : await bind(tls.server, listen));
 }
 
-/** The endpoint for machines and networks without QUIC. It has no 0-RTT data and no datagrams. `createTcpEndpoint` makes it. */
+/**
+ * The endpoint for hosts and networks without QUIC, created by `createTcpEndpoint`. It supports neither 0-RTT data nor
+ * datagrams.
+ */
 export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
   readonly address: SocketAddress;
   readonly options: TcpOptions;
@@ -70,7 +73,7 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
   private readonly timers: EndpointTimers;
   private readonly housekeeping: Housekeeping<TcpConnection | Listener>;
   private readonly live = new Set<TcpConnection>();
-  /** What housekeeping looks after: the connections, and the listener while it has handshakes. */
+  /** What needs housekeeping: the connections, and the listener while it has pending handshakes. */
   private readonly kept = new Set<TcpConnection | Listener>();
   private readonly byToken = new Map<string, TcpConnection>();
   /** The links of ended connections, until their sockets are closed. */
@@ -102,7 +105,7 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
     return this.tls.identity;
   }
 
-  /** What the certificates of peers are checked against. */
+  /** What peer certificates are verified against. */
   get trust(): PeerTrust {
     return this.tls.trust;
   }
@@ -138,7 +141,7 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
     return this.live.values();
   }
 
-  /** TCP has no datagrams: none arrives, and all that are sent are dropped and counted. */
+  /** TCP has no datagrams: none are received, and outgoing ones are dropped and counted. */
   datagrams(): DatagramChannel {
     return {
       send: () => {
@@ -148,10 +151,10 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
   }
 
   /**
-   * Reads the certificate files again and uses them for new connections. Connections whose peer is now on the deny list
-   * are closed. If the files cannot be used, the error is logged and the old ones stay in use.
+   * Reloads the certificate files for new connections, and closes connections whose peer is now on the deny list. If
+   * the files are unusable, the error is logged and the old ones stay in use.
    *
-   * @returns whether anything has changed
+   * @returns whether anything changed
    */
   async reloadTls(): Promise<boolean> {
     const hasChanged = await this.tls.reload();
@@ -246,6 +249,6 @@ export class TcpEndpoint implements NodeEndpoint, ConnectionHost, ListenerHost {
 }
 
 const TOKEN_BYTES = 16;
-/** How long `close` waits until the peers have closed their sides. */
+/** How long `close` waits for the peers to close their sides. */
 const CLOSE_WAIT_MS = 200;
 const CLOSE_POLL_MS = 2;

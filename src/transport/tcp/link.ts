@@ -9,21 +9,21 @@ import { SocketPipe } from './socket-pipe.js';
 import { closeFrame, EMPTY_SETTINGS, encodeNotice, NOTICE, readClose, readNotices } from './wire.js';
 
 /**
- * One TCP connection with TLS and an HTTP/2 session. A `TcpConnection` has one for each traffic class in use.
+ * One TCP connection with TLS and an HTTP/2 session. A `TcpConnection` has one per traffic class in use.
  *
- * After the TLS handshake, the side that dials or accepts it calls `start`, exchanges the greetings, and calls `open`, which hands
- * it to its connection. Until then its end is reported to `onFailed`.
+ * After the TLS handshake, the dialler or listener calls `start`, exchanges greetings, and calls `open`, which hands
+ * the link to its connection. If it ends before that, `onFailed` is called.
  */
 export class Link {
   /** Resolves when the socket is closed. */
   readonly gone: Promise<void>;
   readonly socket: TLSSocket;
   session: Http2Session | undefined;
-  /** The identity that the peer has shown on this link. After a renewal, links differ in their certificates. */
+  /** The identity that the peer presented on this link. After a renewal, links may have different certificates. */
   peer: PeerIdentity | undefined;
   rttMs = 0;
   isEnded = false;
-  /** Writes of streams that the session has not sent yet. */
+  /** Stream writes that the session has not sent yet. */
   pendingWrites = 0;
   private readonly context: TcpContext;
   private readonly isClient: boolean;
@@ -65,12 +65,12 @@ export class Link {
     return this.backlogBytes > BACKLOG_BYTES;
   }
 
-  /** Node.js cannot start a TLS key update. */
+  /** Whether the keys are nearing their usage limit. Node.js cannot initiate a TLS key update. */
   get isWornOut(): boolean {
     return this.socket.bytesRead + this.socket.bytesWritten > KEY_BYTES_MAX;
   }
 
-  /** Starts HTTP/2 with the session that `begin` makes. */
+  /** Starts HTTP/2 with the session that `begin` creates. */
   start<Session extends Http2Session>(begin: (pipe: Duplex) => Session): Session {
     this.pipe = new SocketPipe(this.socket, this.context, this.onBacklog);
     const session = begin(this.pipe);
@@ -82,7 +82,7 @@ export class Link {
       if (reason === undefined) this.violation(`the peer has ended HTTP/2 with error ${code}`);
       else this.end(reason);
     });
-    // The connection window begins with 65,535 bytes, whatever the settings are.
+    // The connection window starts at 65,535 bytes, regardless of the settings.
     session.setLocalWindowSize(Math.max(65_535, this.context.options.connectionWindowBytes));
     return session;
   }
@@ -95,7 +95,7 @@ export class Link {
     this.peer = peer;
     if (this.socket.isSessionReused()) counters.handshakesResumed += 1;
     else counters.handshakesFull += 1;
-    // A notice may name a stream whose request came just before it, and Node.js reports requests on the next tick.
+    // A notice may refer to a stream whose request just preceded it, and Node.js emits requests on the next tick.
     notices.on('data', (chunk: Buffer) => queueMicrotask(() => this.onNotices(chunk)));
     notices.on('close', () => this.onStreamBroken());
     owner.onBacklog(this, this.backlogBytes);
@@ -116,7 +116,7 @@ export class Link {
     }
   }
 
-  /** The kernel acknowledges data even while this process is paused, so the sender needs another sign of life. */
+  /** The kernel acknowledges data even while this process is paused, so the sender needs another liveness signal. */
   onStreamData(): void {
     this.writeCountAtData = this.pipe?.writeCount;
     this.aliveTimer ??= this.context.clock.setTimer(ALIVE_DELAY_MS, this.answerData, { unref: true });
@@ -128,7 +128,7 @@ export class Link {
     if (this.session?.destroyed === false) this.violation('the peer has reset an HTTP/2 stream');
   }
 
-  /** Makes the peer answer, and measures the round trip. */
+  /** Elicits a response from the peer, and measures the RTT. */
   ping(): void {
     if (this.isPinging || this.isEnded || this.session?.destroyed !== false) return;
     this.isPinging = true;
@@ -143,7 +143,7 @@ export class Link {
     this.close(this.owner === undefined ? reason : { ...reason, reason: 'PEER_VIOLATION' });
   }
 
-  /** Ends the link by a decision of this node. The peer first gets what was written before, then the reason. */
+  /** Closes the link from this side. The peer receives pending writes first, then the reason. */
   close(reason: CloseReason): void {
     if (!this.report(reason)) return;
     if (this.session !== undefined) this.flush(reason, FLUSH_POLLS, FLUSH_ITERATIONS);
@@ -151,7 +151,7 @@ export class Link {
     else this.flush(reason, 0, 0);
   }
 
-  /** After some protocol errors a session sends GOAWAY and stops reading, without an event. Call this at intervals. */
+  /** After some protocol errors a session sends GOAWAY and stops reading, without an event. Call this periodically. */
   checkSession(): void {
     const { pipe } = this;
     // A session also stops reading during each write.
@@ -171,16 +171,16 @@ export class Link {
       if (socket.writable && this.session === undefined) socket.write(EMPTY_SETTINGS);
       if (socket.writable) socket.end(closeFrame(reason, this.isClient));
       this.release();
-      // Closing a socket with unread data resets the connection, and the peer may lose the reason. So the peer closes first.
+      // Closing a socket with unread data sends RST, and the peer may lose the reason. So let the peer close first.
       const linger = clock.setTimer(LINGER_MS, () => socket.destroy(), { unref: true });
       void this.gone.then(() => linger.cancel());
     }
   }
 
-  /** Ends the link without a word, because the peer has ended it. */
+  /** Ends the link without sending anything, because the peer has closed it. */
   private end(reason: CloseReason): void {
     if (!this.report(reason)) return;
-    // The streams still have to report their ends.
+    // Let the streams emit their end events first.
     setImmediate(() => {
       this.socket.destroy();
       this.release();
@@ -195,7 +195,7 @@ export class Link {
     else this.end(closedHere('transport', 0, cause, this.owner !== undefined));
   }
 
-  /** Every end passes here. Returns whether it is the first one. */
+  /** All closes go through here. Returns whether this is the first. */
   private report(reason: CloseReason): boolean {
     if (this.isEnded) return false;
     this.isEnded = true;
@@ -235,27 +235,27 @@ export interface LinkOwner {
   onLinkEnded(link: Link, reason: CloseReason): void;
 }
 
-/** Listens to the errors of HTTP/2 streams, whose `close` event follows. */
+/** A no-op `error` listener for HTTP/2 streams, whose `close` event follows. */
 export function ignoreError(): void {}
 
-/** The messages of OpenSSL have several lines, and name its source files. */
+/** OpenSSL's error messages span several lines and include its source file names. */
 function causeOf(error: NodeJS.ErrnoException & { readonly reason?: string }): string {
   return printable(Buffer.from(error.reason ?? (error.message || String(error.code))));
 }
 
-/** Above this backlog, streams pass nothing more to the session. */
+/** Above this backlog, streams stop writing to the session. */
 const BACKLOG_BYTES = 256 * 1024;
-/** The delay of an acknowledgement in QUIC (RFC 9000, section 18.2). */
+/** QUIC's default `max_ack_delay` (RFC 9000, section 18.2). */
 const ALIVE_DELAY_MS = 25;
-/** The limit of unsent notices. A stream causes at most four. */
+/** Maximum size of unsent notices. A stream causes at most four. */
 const NOTICES_BYTES = 64 * 1024;
 const NOTICES_BYTES_PER_STREAM = 128;
-/** How often a close waits a millisecond for writes that flow control blocks. */
+/** How many 1 ms polls a close waits for writes that are blocked by flow control. */
 const FLUSH_POLLS = 50;
 /** How long it then waits for the peer's close. */
 const LINGER_MS = 1_000;
-/** A session completes a write in one event-loop iteration, and sends the frames that have gathered in the next. */
+/** A session completes a write in one event-loop iteration, and sends the accumulated frames in the next. */
 const FLUSH_ITERATIONS = 3;
-/** A third of what one AES-GCM key may protect (RFC 8446, section 5.5). */
+/** About 33 % of the usage limit of an AES-GCM key (RFC 8446, section 5.5). */
 const KEY_BYTES_MAX = 2 ** 37;
 const READ_ITERATIONS_MAX = 100;

@@ -16,13 +16,13 @@ import { whyUnauthorized } from './tls-context.js';
 import { ALPN, GREETING_PATH, type Greeting, readGreeting, sessionOptions } from './wire.js';
 
 /**
- * Takes accepted sockets through TLS, the check of the client and its greeting. At most `halfOpenMax` are in that phase, each for at
- * most `handshakeTimeoutMs`.
+ * Takes accepted sockets through the TLS handshake, client verification and the greeting. At most `halfOpenMax` sockets
+ * are in that phase, each for at most `handshakeTimeoutMs`.
  */
 export class Listener {
   private readonly context: TcpContext;
   private readonly host: ListenerHost;
-  /** By {@link keyOf}, oldest first. */
+  /** Keyed by {@link keyOf}, oldest first. */
   private readonly halfOpen = new Map<string, HalfOpen>();
 
   constructor(context: TcpContext, host: ListenerHost) {
@@ -35,7 +35,7 @@ export class Listener {
       .on('error', ({ message }) => context.logger.warn({ error: message }, 'TCP socket error'));
   }
 
-  /** Ends the handshakes that began at `startedMs` or earlier. Returns how many remain. */
+  /** Aborts the handshakes that started at or before `startedMs`. Returns how many remain. */
   endHandshakes(startedMs: number): number {
     for (const [key, entry] of this.halfOpen) if (entry.startedMs <= startedMs) this.drop(key, entry);
     return this.halfOpen.size;
@@ -44,7 +44,7 @@ export class Listener {
   private onSocket(socket: Socket): void {
     const { counters, clock } = this.context;
     const { remoteAddress: host } = socket;
-    if (host === undefined || !this.host.isServing || !this.makeRoom(host)) {
+    if (host === undefined || !this.host.isServing || !this.ensureSlot(host)) {
       counters.connectionsRefused += 1;
       if (host !== undefined && this.host.isServing) counters.droppedOverLimit += 1;
       socket.destroy();
@@ -64,8 +64,8 @@ export class Listener {
     entry.socket.destroy();
   }
 
-  /** A stranger can fill all slots and send nothing. So the host with the most handshakes loses its oldest one to a newcomer. */
-  private makeRoom(newcomer: string): boolean {
+  /** An attacker can fill all slots and send nothing, so evict the oldest handshake of the host that has the most. */
+  private ensureSlot(newcomer: string): boolean {
     const { options, clock } = this.context;
     if (this.halfOpen.size < options.halfOpenMax) return true;
     const counts = new Map<string, number>();
@@ -119,7 +119,7 @@ export class Listener {
 /** The endpoint. */
 export interface ListenerHost {
   readonly isServing: boolean;
-  /** A handshake has begun, which may need {@link Listener.endHandshakes}. */
+  /** A handshake has started, and may have to be timed out with {@link Listener.endHandshakes}. */
   onHandshake(): void;
   /** Opens the link or closes it. */
   onGreeted(link: Link, notices: ServerHttp2Stream, peer: PeerIdentity, greeting: Greeting): void;
@@ -154,7 +154,7 @@ export function bind(server: Server, listen: SocketAddress): Promise<SocketAddre
   });
 }
 
-/** A TLS socket does not name the socket below it, but both have the same addresses. */
+/** A TLS socket does not expose its underlying socket, but both have the same addresses. */
 function keyOf({ remoteAddress, remotePort, localAddress }: Socket): string {
   return `${remoteAddress} ${remotePort} ${localAddress}`;
 }

@@ -3,18 +3,18 @@ import { Duplex } from 'node:stream';
 import type { TcpContext } from './context.js';
 
 /**
- * Stands between a TLS socket and its HTTP/2 session.
+ * Sits between a TLS socket and its HTTP/2 session.
  *
- * `node:http2` reads nothing while one of its writes is incomplete. With windows larger than the kernel's buffers, two nodes that
- * both send would wait for each other forever. So this stream completes each write immediately, and reports the backlog to its
- * owner, which pauses the streams. It also limits how long the session parses in one event-loop iteration.
+ * `node:http2` reads nothing while one of its writes is incomplete. With windows larger than the socket buffers, two
+ * nodes that both send would deadlock. So this stream completes each write immediately and reports the backlog to its
+ * owner, which pauses the streams. It also limits the session's parsing time per event-loop iteration.
  */
 export class SocketPipe extends Duplex {
   /** When bytes last arrived. */
   heardMs: number;
   /** The number of writes so far. */
   writeCount = 0;
-  /** The memory of the writes that the kernel has not accepted yet. */
+  /** The memory used by writes that the kernel has not accepted yet. */
   backlogBytes = 0;
   private readonly socket: Socket;
   private readonly context: TcpContext;
@@ -42,7 +42,7 @@ export class SocketPipe extends Duplex {
 
   override _writev(chunks: { chunk: Buffer }[], done: () => void): void {
     if (this.socket.writable) {
-      // One buffer gives full TLS records, and one system call.
+      // A single buffer yields full TLS records and one system call.
       const bytes =
         chunks.length === 1 ? (chunks[0]?.chunk as Buffer) : Buffer.concat(chunks.map(({ chunk }) => chunk));
       const heldBytes = bytes.length + WRITE_BYTES;
@@ -69,13 +69,13 @@ export class SocketPipe extends Duplex {
     const { clock, budget, counters } = this.context;
     this.heardMs = clock.nowMs();
     counters.bytesReceived += chunk.length;
-    const hasRoom = this.push(chunk);
+    const acceptsMore = this.push(chunk);
     this.spentMs += clock.nowMs() - this.heardMs;
     if (!this.isYielding && this.spentMs >= budget.sliceMs('peerConnections')) {
       this.isYielding = true;
       setImmediate(this.endYield);
     }
-    if (!this.destroyed && (!hasRoom || this.isYielding)) this.socket.pause();
+    if (!this.destroyed && (!acceptsMore || this.isYielding)) this.socket.pause();
   };
 
   private readonly endYield = (): void => {
@@ -86,7 +86,7 @@ export class SocketPipe extends Duplex {
   };
 }
 
-/** About what a waiting write takes in addition to its bytes. A peer can cause many small ones. */
+/** The approximate memory overhead of a pending write. A peer can cause many small ones. */
 const WRITE_BYTES = 256;
-/** What is read from the socket while the session waits for a write to complete. */
+/** How much is read from the socket while the session waits for a write to complete. */
 const READ_AHEAD_BYTES = 64 * 1024;

@@ -21,23 +21,23 @@ export class StreamSet implements StreamHost {
   /** How many streams this side may open now. */
   readonly left = { bidirectional: 0, unidirectional: 0 };
   isOpen = true;
-  /** Bytes of streams that the kernel has not accepted yet. */
+  /** Stream bytes that the kernel has not accepted yet. */
   unsentBytes = 0;
   private readonly carrier: StreamCarrier;
   private readonly context: TcpContext;
   private readonly byId = new Map<number, TcpStream>();
   private readonly nextId: Record<Kind, number>;
-  /** The peer's streams that count against its limit, and those among them that have ended since the last credit. */
+  /** The peer's streams that count against its limit, and how many of them have ended since the last credit. */
   private readonly accepted = { bidirectional: 0, unidirectional: 0 };
   private readonly ended = { bidirectional: 0, unidirectional: 0 };
   private readonly toSend = new Set<TcpStream>();
   private readonly toRead = new Set<TcpStream>();
   private readonly toAnnounce = new Set<TcpStream>();
-  /** Streams that wait for their link to open, and for its backlog to shrink. */
+  /** Streams waiting for their link to open, and streams waiting for its backlog to shrink. */
   private readonly unplaced = new Map<TcpStream, TrafficClass>();
   private readonly congested = new Set<TcpStream>();
   private isScheduled = false;
-  /** The time that handlers have taken in this event-loop iteration, and when the running one began. */
+  /** The time spent in handlers in this event-loop iteration, and when the current one started. */
   private spentMs = 0;
   private readingSinceMs = 0;
   private isSliceOver = false;
@@ -50,12 +50,12 @@ export class StreamSet implements StreamHost {
     this.nextId = carrier.initiator ? { bidirectional: 0, unidirectional: 2 } : { bidirectional: 1, unidirectional: 3 };
   }
 
-  /** Whether a handler has more to get. */
+  /** Whether any stream has undelivered data. */
   get isBehind(): boolean {
     return this.toRead.size > 0;
   }
 
-  /** Returns `undefined` if the peer allows no further stream now. */
+  /** Returns `undefined` if the peer's stream limit is reached. */
   open(trafficClass: TrafficClass, handler: StreamHandler, kind: Kind): Stream | undefined {
     if (this.left[kind] <= 0) return undefined;
     const stream = new TcpStream(this, this.nextId[kind], true, trafficClass, handler);
@@ -65,7 +65,7 @@ export class StreamSet implements StreamHost {
     return stream;
   }
 
-  /** The client has made the request for a stream of its own, or for one that this side has announced. */
+  /** The client has sent the request for a stream that it opened, or for one that this side announced. */
   onRequest(link: Link, wire: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
     const id = streamIdIn(headers);
     let stream: TcpStream | undefined;
@@ -93,7 +93,7 @@ export class StreamSet implements StreamHost {
     } else if (this.byId.get(id)?.link === link) this.byId.get(id)?.onNotice(type, value);
   }
 
-  /** The link of a class has opened, or has failed so that another one stands in. */
+  /** The link for a class has opened, or has failed and another link carries the class. */
   onLinkSettled(): void {
     for (const [stream, trafficClass] of [...this.unplaced]) {
       this.unplaced.delete(stream);
@@ -106,13 +106,13 @@ export class StreamSet implements StreamHost {
     this.congested.clear();
   }
 
-  /** The peer has closed the link. What has arrived is still delivered. */
+  /** The peer has closed the link. Data already received is still delivered. */
   salvage(link: Link): void {
     for (const stream of this.byId.values()) if (stream.link === link) stream.salvage();
     this.schedule();
   }
 
-  /** The connection has ended. With `flushes`, each stream passes its next bytes to its link first. */
+  /** The connection has ended. With `flushes`, each stream first writes its next chunk to its link. */
   close(flushes: boolean): void {
     this.isOpen = false;
     this.buffers.close();
@@ -210,7 +210,7 @@ export class StreamSet implements StreamHost {
     return (id % 2 === 0) === this.carrier.initiator;
   }
 
-  /** Makes a stream of the peer. Returns `undefined` if the peer may not open it. */
+  /** Creates a peer-initiated stream. Returns `undefined` if the peer may not open it. */
   private accept(id: number): TcpStream | undefined {
     const kind = kindOf(id);
     if (this.byId.has(id) || this.accepted[kind] >= this.context.options.streamsMax) return undefined;
@@ -225,7 +225,7 @@ export class StreamSet implements StreamHost {
     if (this.isOpen) stream.handler = this.carrier.onStream(stream);
   }
 
-  /** Makes the request of a stream on the link of a class. Only a client can. */
+  /** Sends a stream's request on the link for a class. Clients only. */
   private place(stream: TcpStream, trafficClass: TrafficClass): void {
     const link = this.carrier.linkFor(trafficClass);
     if (link === undefined) this.unplaced.set(stream, trafficClass);
@@ -241,12 +241,12 @@ export class StreamSet implements StreamHost {
     setImmediate(this.runTurn);
   }
 
-  /** Reads what was put off, and sends all that was written in this event-loop iteration. */
+  /** Runs deferred reads, and sends everything written in this event-loop iteration. */
   private readonly runTurn = (): void => {
     this.spentMs = 0;
     this.isSliceOver = false;
     try {
-      // A stream that has more is added again, at the end, so that the streams read round-robin.
+      // A stream with more data is re-added at the end, so that streams are read round-robin.
       for (const stream of this.toRead) {
         if (this.isSliceOver) break;
         this.toRead.delete(stream);
@@ -277,17 +277,17 @@ export class StreamSet implements StreamHost {
   }
 }
 
-/** What the streams need of their connection. */
+/** What the streams need from their connection. */
 export interface StreamCarrier {
   readonly initiator: boolean;
   readonly peer: { readonly fingerprint: string } | undefined;
-  /** Returns `undefined` while the link is in its handshake. `onLinkSettled` follows. */
+  /** Returns `undefined` during the link's handshake; `onLinkSettled` is called afterwards. */
   linkFor(trafficClass: TrafficClass): Link | undefined;
   /** Returns the handler for a stream that the peer has opened. */
   onStream(stream: Stream): StreamHandler;
   onTurnEnd(): void;
   refuse(reason: CloseReason): void;
-  /** Ends the connection, because its code or a handler has thrown. */
+  /** Closes the connection after an exception in its own code or in a handler. */
   failWith(error: unknown): void;
 }
 
@@ -297,5 +297,5 @@ function kindOf(id: number): Kind {
   return isUnidirectional(id) ? 'unidirectional' : 'bidirectional';
 }
 
-/** About what a stream takes here and in the session. A peer can open many and send nothing on them. */
+/** The approximate memory of a stream, here and in the session. A peer can open many and leave them idle. */
 const STREAM_BYTES = 6_144;

@@ -9,9 +9,9 @@ import { NOTICE } from './wire.js';
 /**
  * A stream, carried by one HTTP/2 request and its response.
  *
- * RST_STREAM would end both directions, and Node.js closes a session that receives many. So `reset` and `stop` are notices, and every
- * direction ends with END_STREAM. A side that resets delays its END_STREAM until the peer has answered with a stop. So an END_STREAM
- * that reaches a reader is always a FIN.
+ * RST_STREAM would end both directions, and Node.js closes a session that receives many. So `reset` and `stop` are
+ * notices, and every direction ends with END_STREAM. A side that resets delays its END_STREAM until the peer has
+ * responded with a stop, so an END_STREAM that reaches a reader is always a FIN.
  */
 export class TcpStream implements Stream {
   readonly id: number;
@@ -25,20 +25,20 @@ export class TcpStream implements Stream {
   private readonly host: StreamHost;
   private wire: Http2Stream | undefined;
   private isWireClosed = false;
-  /** The notices that wait for `attach`. */
+  /** Notices queued until `attach`. */
   private early: [type: number, code: number][] | undefined;
   private localDone: boolean;
   private ending = false;
   private drainOwed = false;
-  /** The bytes of `out` that are counted as unsent, and those of the one write that the session has not sent yet. */
+  /** The bytes of `out` that are counted as unsent, and those of the single write pending in the session. */
   private countedBytes = 0;
   private writingBytes = 0;
   private remoteDone: boolean;
   private paused = false;
-  /** Data that the handler has not got yet. While there is some, the session extends no window. */
+  /** Data not yet delivered to the handler. While there is any, the session does not extend the window. */
   private readonly queue: Buffer[] = [];
   private hasFinArrived = false;
-  /** The memory of received data, here and in the session, and of a message that the handler has in part. */
+  /** The memory of received data, here and in the session, and of the handler's partially received message. */
   private heldBytes = 0;
   private keptBytes = 0;
 
@@ -52,7 +52,7 @@ export class TcpStream implements Stream {
     this.remoteDone = isUnidirectional(id) && isOwn;
   }
 
-  /** Whether the handler has more to get. */
+  /** Whether there is more to deliver to the handler. */
   get isReadable(): boolean {
     return !this.remoteDone && !this.paused && (this.queue.length > 0 || this.hasFinArrived);
   }
@@ -131,19 +131,19 @@ export class TcpStream implements Stream {
   attach(link: Link, wire: Http2Stream): void {
     this.link = link;
     this.wire = wire;
-    // Data that came with the request is buffered already.
+    // Data that arrived with the request is already buffered.
     if (wire.readableLength > 0) this.countArrival(wire.readableLength);
-    // A paused readable has no event for new data, which has to be counted all the same.
+    // A paused readable emits no event for new data, which must still be counted.
     const push = wire.push.bind(wire);
     wire.push = (chunk: Buffer | null) => push(chunk === null ? null : this.onArrival(chunk));
-    // If the end has arrived too, Node.js has added a listener that destroys the stream. `onEnd` has to run first.
+    // If the end has arrived too, Node.js has added a listener that destroys the stream. `onEnd` must run first.
     wire.on('data', this.onData).prependListener('end', this.onEnd).on('close', this.onClose);
     for (const [type, code] of this.early ?? []) link.notify(type, this.id, code);
     if (this.localDone && isUnidirectional(this.id) && this.early?.[0]?.[0] !== NOTICE.RESET) wire.end();
     else this.host.sendLater(this);
   }
 
-  /** Passes the next bytes to the session, unless it or the socket still has some. With `isLast` it does so regardless. */
+  /** Writes the next chunk to the session, unless it or the socket has a backlog. `isLast` ignores the backlog. */
   send(isLast = false): void {
     const { wire, link, out, host } = this;
     if (this.localDone || (this.countedBytes === 0 && !this.ending)) return;
@@ -157,7 +157,7 @@ export class TcpStream implements Stream {
         this.writingBytes += size;
         this.countedBytes -= size;
         host.counters[SENT[this.trafficClass]] += size;
-        // The session keeps the bytes, and `out` reuses its block.
+        // Copy, because the session keeps the bytes and `out` reuses its block.
         wire.write(Buffer.from(out.view(size)), this.onWritten);
         out.consume(size);
       }
@@ -172,7 +172,7 @@ export class TcpStream implements Stream {
     }
   }
 
-  /** Passes waiting data to the handler, for as long as the connection may read in this event-loop iteration. */
+  /** Delivers queued data to the handler, until the connection's time slice for this event-loop iteration ends. */
   read(): void {
     const { queue, host } = this;
     while (this.isReadable && host.mayRead()) {
@@ -200,12 +200,12 @@ export class TcpStream implements Stream {
     }
   }
 
-  /** The link has ended. Takes what the session has received, before that is destroyed. */
+  /** The link has ended. Drains what the session has received, before the session is destroyed. */
   salvage(): void {
     while (this.wire?.destroyed === false && this.wire.read() !== null);
   }
 
-  /** The connection has ended. All methods do nothing from now on. */
+  /** The connection has ended. All methods are no-ops from now on. */
   abandon(): void {
     this.dropUnsent();
     this.dropUnread();
@@ -216,7 +216,7 @@ export class TcpStream implements Stream {
     else if (!this.isAnnounced && this.localDone && this.remoteDone) this.host.retire(this);
     else {
       this.early = [...(this.early ?? []), [type, code]];
-      // A peer that knows nothing of the stream sends nothing on it, so a stop can wait.
+      // A peer sends nothing on a stream that it does not know, so a stop can wait.
       if (type === NOTICE.RESET) this.host.announceLater(this);
     }
   }
@@ -229,7 +229,7 @@ export class TcpStream implements Stream {
     if (!this.localDone && (this.countedBytes > 0 || this.ending)) this.host.sendLater(this);
   };
 
-  /** A chunk is a view of all that was read from the socket with it. One that has to wait must not keep that alive. */
+  /** A chunk is a view of a whole socket read. One that has to be queued is copied, so as not to retain that buffer. */
   private onArrival(chunk: Buffer): Buffer {
     this.link?.onStreamData();
     if (chunk.length > 0) this.countArrival(chunk.length);
@@ -291,14 +291,14 @@ export class TcpStream implements Stream {
   }
 }
 
-/** What streams need of their connection. */
+/** What streams need from their connection. */
 export interface StreamHost {
   readonly isOpen: boolean;
   readonly buffers: Account;
   readonly counters: EndpointCounters;
-  /** This may close connections, also this one. */
+  /** May close connections, including this one. */
   countUnsent(changeBytes: number): void;
-  /** Has the stream attached to a link. */
+  /** Arranges for the stream to be attached to a link. */
   announce(stream: TcpStream): void;
   announceLater(stream: TcpStream): void;
   /** Calls `send` at the end of this event-loop iteration. */
@@ -309,18 +309,18 @@ export interface StreamHost {
   readLater(stream: TcpStream): void;
   mayRead(): boolean;
   isTurnOver(): boolean;
-  /** No handler gets more data in this event-loop iteration. */
+  /** Stops delivering data to handlers for this event-loop iteration. */
   endTurn(): void;
   retire(stream: TcpStream): void;
 }
 
-/** Ids are those of QUIC (RFC 9000, section 2.1). */
+/** Stream ids follow QUIC (RFC 9000, section 2.1). */
 export function isUnidirectional(id: number): boolean {
   return (id & 2) !== 0;
 }
 
 const WRITE_BYTES_MAX = 256 * 1024;
-/** About what a received chunk takes in addition to its bytes. A peer can send them one by one. */
+/** The approximate memory overhead of a received chunk. A peer can send one byte per chunk. */
 const CHUNK_BYTES = 256;
 const NOTHING = Buffer.alloc(0);
 const SENT = { control: 'controlBytesSent', data: 'dataBytesSent', bulk: 'bulkBytesSent' } as const;

@@ -19,24 +19,24 @@ import { PeerCertificates } from '../tls/peer-certificate.js';
 import { SessionCache, sessionKey } from '../tls/session-cache.js';
 import { ALPN } from './wire.js';
 
-/** The credentials of a TCP endpoint in the forms that `node:tls` takes, and the check of peers. */
+/** The credentials of a TCP endpoint in the form that `node:tls` needs, and peer verification. */
 export class TcpTls extends Credentials {
-  /** Makes the handshakes of accepted connections. It listens only if the endpoint does. */
+  /** Performs the handshakes of accepted connections. It listens only if the endpoint does. */
   readonly server: tls.Server;
-  /** The certificates above this node's own, in DER. */
+  /** The intermediates of this node's certificate, in DER. */
   intermediates: readonly Buffer[] = [];
   private readonly certificates = new PeerCertificates();
   private readonly sessions: SessionCache;
   private readonly wallMs: () => number;
   private context: tls.SecureContext | undefined;
-  /** Whether the material in use has passed a handshake. */
-  private isProved = false;
+  /** Whether the current material has passed the self-test handshake. */
+  private isVerified = false;
 
   private constructor(source: TlsOptions, { clock, logger, sessions, ticketKey }: TlsParts, material: TlsMaterial) {
     super(source, clock, logger, material, ticketKey);
     this.wallMs = () => clock.wallMs();
     this.sessions = new SessionCache(sessions, this.sessionOwner);
-    // The listener rejects certificates itself. Node.js would close the socket without telling the peer why.
+    // The listener rejects certificates itself, because Node.js would close the socket without giving a reason.
     this.server = tls.createServer({
       requestCert: true,
       rejectUnauthorized: false,
@@ -53,7 +53,7 @@ export class TcpTls extends Credentials {
     return loaded;
   }
 
-  /** The TLS options of a connection to `target`, and the server's chain from the handshake that made the stored session. */
+  /** The TLS options for a connection to `target`, and the server's chain from the stored session's handshake. */
   optionsFor(target: ConnectTarget): { readonly options: tls.ConnectionOptions; readonly chain: readonly Buffer[] } {
     const [session, ...chain] = unpack(this.sessions.find(keyOf(target)));
     const servername = serverNameOf(target.role);
@@ -101,7 +101,7 @@ export class TcpTls extends Credentials {
       const files = `${names.cert}, ${names.key} and ${names.ca}`;
       throw new FlotillaError('CERT_INVALID', `OpenSSL cannot use ${files}: ${messageOf(cause)}`, { cause });
     }
-    await this.prove(material, context);
+    await this.selfTest(material, context);
     this.context = context;
     this.server.setSecureContext(options);
     this.sealTicketsWith(this.effectiveTicketKey(material));
@@ -111,21 +111,21 @@ export class TcpTls extends Credentials {
     this.sessions.setOwner(this.sessionOwner);
   }
 
-  /** QUIC has the same key, and another format of tickets. */
+  /** Derives a separate key, because QUIC has the same ticket key but a different ticket format. */
   protected sealTicketsWith(key: Uint8Array): void {
     this.server.setTicketKeys(createHmac('sha384', key).update('tcp').digest());
   }
 
-  /** Warns of a certificate that works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
-  private async prove(material: TlsMaterial, context: tls.SecureContext): Promise<void> {
+  /** Warns if the certificate works only with some peers or in one direction. @throws FlotillaError `CERT_INVALID` */
+  private async selfTest(material: TlsMaterial, context: tls.SecureContext): Promise<void> {
     const { distrust, usage, identity, names } = material;
     let cause = distrust ?? usage.asServer ?? usage.asClient;
-    // OpenSSL reads the system's time. The material is valid by the endpoint's clock, which may be another one.
+    // OpenSSL uses the system clock, but the material was validated against the endpoint's clock, which may differ.
     const isCurrent = Date.now() <= identity.notAfterMs;
-    // A client that starts is about to make a real handshake, and may be a command that runs for a moment.
+    // Skip this when a client starts: it is about to do a real handshake, and may be a short-lived command.
     if (cause === undefined && isCurrent && (identity.role !== 'client' || material !== this.material)) {
-      const { asServer, asClient } = await shakeHands(material, context);
-      const failure = identity.role === 'client' ? asClient : (asServer ?? (this.isProved ? asClient : undefined));
+      const { asServer, asClient } = await selfHandshake(material, context);
+      const failure = identity.role === 'client' ? asClient : (asServer ?? (this.isVerified ? asClient : undefined));
       if (failure !== undefined) {
         const message = `${names.cert} fails a TLS handshake with the authorities of ${names.ca}: ${failure}`;
         throw new FlotillaError('CERT_INVALID', message);
@@ -133,7 +133,7 @@ export class TcpTls extends Credentials {
       if (asClient !== undefined)
         cause = `${names.cert} is accepted only for a server; check that its authorities allow clientAuth`;
     }
-    this.isProved = cause === undefined;
+    this.isVerified = cause === undefined;
     if (cause !== undefined) this.logger.warn({ cause }, 'peers may reject the certificate of this node');
   }
 }
@@ -153,15 +153,19 @@ export function whyUnauthorized(error: unknown): string {
   return `the certificate ${cause} (${code})`;
 }
 
-/** A handshake in memory, in which the node is both client and server. It finds what only OpenSSL checks, such as name constraints. */
-function shakeHands({ ca, cert, key, identity }: TlsMaterial, secureContext: tls.SecureContext): Promise<Problems> {
+/**
+ * An in-memory handshake with the node as both client and server. It detects what only OpenSSL checks, such as name
+ * constraints.
+ */
+function selfHandshake({ ca, cert, key, identity }: TlsMaterial, secureContext: tls.SecureContext): Promise<Problems> {
   const [near, far] = duplexPair();
   return new Promise<Problems>((resolve) => {
     const fail = ({ message }: Error): void => resolve({ asServer: message, asClient: message });
     const problem = (socket: tls.TLSSocket): string | undefined =>
       socket.authorized ? undefined : whyUnauthorized(socket.authorizationError);
     const servername = serverNameOf(identity.role);
-    // An error has OpenSSL's text, and `authorizationError` only a code. The certificate of a client need not be good for a server.
+    // An error carries OpenSSL's message, but `authorizationError` only a code. A client's certificate need not be
+    // valid for a server.
     const client = tls
       .connect({ socket: near, secureContext, servername, rejectUnauthorized: identity.role !== 'client' })
       .on('error', fail);
@@ -180,12 +184,12 @@ function shakeHands({ ca, cert, key, identity }: TlsMaterial, secureContext: tls
 
 type Problems = Readonly<Record<'asServer' | 'asClient', string | undefined>>;
 
-/** A store may also hold the sessions of QUIC. */
+/** Prefixed, because a store may also hold QUIC sessions. */
 function keyOf({ role, address }: ConnectTarget): string {
   return `tcp ${sessionKey(role, address)}`;
 }
 
-/** Each part follows its length in 4 bytes. */
+/** Prefixes each part with its 4-byte length. */
 function pack(parts: readonly Buffer[]): Buffer {
   return Buffer.concat(
     parts.flatMap((part) => {
@@ -215,5 +219,5 @@ const CAUSES: Partial<Record<string, string>> = {
   INVALID_PURPOSE: 'is not for this purpose',
   ERR_TLS_CERT_ALTNAME_INVALID: 'is not for this role',
 };
-/** The lifetime of tickets in seconds: two days, as with QUIC. */
+/** The ticket lifetime in seconds: 2 days, as with QUIC. */
 const SESSION_S = 2 * 24 * 3_600;

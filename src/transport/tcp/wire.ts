@@ -2,18 +2,18 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders, SessionOptions } from 'n
 import { closedWithCode, peerText } from '../close-reasons.js';
 import type { CloseReason } from '../connection.js';
 
-/** The ALPN name of the mapping, which the wire protocol page of the book describes. */
+/** The ALPN id of the TCP mapping, which the book's wire protocol page describes. */
 export const ALPN = 'flotilla/1';
 
 /** The headers of a link's first request and of its response. */
 export interface Greeting {
-  /** Names the connection. The server chooses it, and the client repeats it on further links. */
+  /** Identifies the connection. The server chooses it, and the client presents it on additional links. */
   readonly token: string | undefined;
   /** The port of the sender's endpoint; 0 if it has none. */
   readonly port: number;
   readonly streamsMax: number;
   readonly idleTimeoutMs: number;
-  /** Those of a client's certificate, in DER. A resumed handshake does not carry them. */
+  /** The intermediates of a client's certificate, in DER. A resumed handshake does not carry them. */
   readonly intermediates: readonly Buffer[];
 }
 
@@ -35,7 +35,7 @@ export function greetingHeaders({
   };
 }
 
-/** Returns `undefined` if the headers are no greeting. */
+/** Returns `undefined` if the headers are not a valid greeting. */
 export function readGreeting(headers: IncomingHttpHeaders): Greeting | undefined {
   const text = (name: string): string => String(headers[`flotilla-${name}`] ?? '');
   const [port, streamsMax, idleTimeoutMs] = ['port', 'streams', 'idle'].map((name) => wholeNumber(text(name)));
@@ -58,13 +58,13 @@ function wholeNumber(text: string): number | undefined {
 export const NOTICE = {
   /** Stream data has arrived, and there is nothing else to send. */
   ALIVE: 0,
-  /** The sender sends no more on the stream. The value is the code. */
+  /** The sender has stopped sending on the stream. The value is the error code. */
   RESET: 1,
-  /** The sender reads no more from the stream. The value is the code. */
+  /** The sender has stopped reading from the stream. The value is the error code. */
   STOP: 2,
-  /** The server has opened the stream, and asks for its request. The value is the number of the traffic class. */
+  /** The server has opened the stream and needs the client's request for it. The value is the traffic class index. */
   OPEN: 3,
-  /** The receiver may open `value` more streams of the kind that the id has. */
+  /** The receiver may open `value` more streams of the same kind as the id. */
   CREDIT: 4,
 } as const;
 
@@ -78,7 +78,7 @@ export function encodeNotice(type: number, id: number, value: number): Buffer {
   return bytes;
 }
 
-/** Passes each whole notice to `each`, and returns the remaining bytes. */
+/** Passes each complete notice to `each`, and returns the remaining bytes. */
 export function readNotices(bytes: Buffer, each: (type: number, id: number, value: number) => void): Buffer {
   let at = 0;
   for (; at + NOTICE_BYTES <= bytes.length; at += NOTICE_BYTES) {
@@ -88,8 +88,8 @@ export function readNotices(bytes: Buffer, each: (type: number, id: number, valu
 }
 
 /**
- * A GOAWAY frame (RFC 9113, section 6.8) whose debug data is the close code and its text. It is encoded here, so that a peer
- * without an acceptable certificate learns the cause and yet never reaches the HTTP/2 parser.
+ * A GOAWAY frame (RFC 9113, section 6.8) whose debug data is the close code and message. It is encoded by hand, so that
+ * a peer with an unacceptable certificate receives the cause without ever reaching the HTTP/2 parser.
  */
 export function closeFrame({ code, message }: CloseReason, isClient: boolean): Buffer {
   const text = peerText(message);
@@ -101,19 +101,20 @@ export function closeFrame({ code, message }: CloseReason, isClient: boolean): B
   return Buffer.concat([head, text]);
 }
 
-/** Reads the debug data of a {@link closeFrame}. Returns `undefined` for a GOAWAY of another kind. */
+/** Reads the debug data of a {@link closeFrame}. Returns `undefined` for any other GOAWAY. */
 export function readClose(data: Buffer | undefined, wasOpen: boolean): CloseReason | undefined {
   if (data === undefined || data.length < 4) return undefined;
   return closedWithCode('peer', data.readUInt32BE(0), data.subarray(4), wasOpen);
 }
 
-/** The SETTINGS frame with which a server has to begin. */
+/** The SETTINGS frame that a server must send first. */
 export const EMPTY_SETTINGS = Buffer.of(0, 0, 0, 4, 0, 0, 0, 0, 0);
 
 export function sessionOptions({ streamWindowBytes }: { readonly streamWindowBytes: number }): SessionOptions {
   return {
     settings: { enablePush: false, initialWindowSize: streamWindowBytes, maxHeaderListSize: HEADER_BYTES_MAX },
-    // In megabytes. Beyond it, Node.js would reset new streams because others wait. The buffer budget limits that memory.
+    // In megabytes. Above this, Node.js would reset new streams while others are backed up. The buffer budget limits
+    // that memory instead.
     maxSessionMemory: 2 ** 20,
   };
 }

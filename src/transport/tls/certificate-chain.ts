@@ -1,20 +1,20 @@
 import type { X509Certificate } from 'node:crypto';
 
-/** In which role a node shows its certificate. */
+/** The side of the handshake on which a node presents its certificate. */
 export type CertificatePurpose = 'server' | 'client';
 
-/** The result for a chain that leads to an authority. */
+/** The result for a chain that leads to a trusted CA. */
 export interface TrustedChain {
-  /** When the first certificate above the leaf expires. */
+  /** The earliest expiry of the leaf's issuers. */
   readonly notAfterMs: number;
 }
 
 /**
- * Follows a chain of certificates from its leaf to an authority (RFC 5280, section 6.1). It checks the signatures, the
- * names and the validity, and whether the leaf may be used for `purpose`. BoringSSL does this in a full handshake only.
- * In a resumed one it does not check the certificate that the ticket carries.
+ * Validates a certificate chain from its leaf to a trusted CA (RFC 5280, section 6.1): signatures, names, validity
+ * periods, and whether the leaf may be used for `purpose`. BoringSSL does this only in a full handshake. In a resumed
+ * one it does not check the certificate in the ticket.
  *
- * @param chain the leaf, followed by the intermediates that the peer has sent
+ * @param chain the leaf, followed by the intermediates that the peer sent
  * @returns a description of the problem if the chain cannot be trusted
  */
 export function followChain(
@@ -25,13 +25,13 @@ export function followChain(
 ): TrustedChain | string {
   const [leaf, ...intermediates] = chain;
   if (leaf === undefined) return 'there is no certificate';
-  // In Node.js `keyUsage` is the list of extended key usages. Without one a certificate may be used for everything.
+  // In Node.js, `keyUsage` lists the extended key usages. A certificate without any is valid for all purposes.
   if (leaf.keyUsage !== undefined && !leaf.keyUsage.includes(PURPOSES[purpose])) return `it is not for a ${purpose}`;
   const notAfterMs = trustedUntil(leaf, intermediates.slice(0, INTERMEDIATES_MAX), authorities, wallMs);
   return notAfterMs === undefined ? 'it was not issued by an authority that this node trusts' : { notAfterMs };
 }
 
-/** Tries every way up, because a certificate may have several issuers while an authority is being replaced. */
+/** Tries every path, because a certificate may have several issuers during a CA rotation. */
 function trustedUntil(
   certificate: X509Certificate,
   intermediates: readonly X509Certificate[],
@@ -61,5 +61,5 @@ function hasIssued(issuer: X509Certificate, certificate: X509Certificate, wallMs
 
 /** Object identifiers of the extended key usages (RFC 5280, section 4.2.1.12). */
 const PURPOSES = { server: '1.3.6.1.5.5.7.3.1', client: '1.3.6.1.5.5.7.3.2' } as const;
-/** A chain has one or two. The limit bounds the signature checks that a forged ticket can cause. */
+/** Real chains have one or two. The limit bounds the signature checks that a forged ticket can cause. */
 const INTERMEDIATES_MAX = 4;

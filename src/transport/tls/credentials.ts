@@ -13,8 +13,8 @@ import { loadDenyList, loadTlsMaterial, sameCredentials, type TlsMaterial, type 
 import type { PeerTrust } from './peer-certificate.js';
 
 /**
- * The key material, deny lists and ticket key of an endpoint. All are renewed without a restart. A transport extends this class
- * with what its TLS library makes of them.
+ * The key material, deny lists and ticket key of an endpoint. All can be renewed without a restart. Each transport
+ * subclasses this to configure its TLS library.
  */
 export abstract class Credentials {
   /** The interval in milliseconds at which `reload` should be called; 0 means never. */
@@ -25,7 +25,7 @@ export abstract class Credentials {
   private readonly clock: Clock;
   /** The certificates that the cluster denies. */
   private deniedByCluster: readonly string[] = [];
-  private present: PeerTrust;
+  private currentTrust: PeerTrust;
   private ticketKey: Uint8Array;
   private lastFailure: string | undefined;
 
@@ -42,7 +42,7 @@ export abstract class Credentials {
     this.clock = clock;
     this.logger = logger;
     this.material = material;
-    this.present = material;
+    this.currentTrust = material;
     this.ticketKey = ticketKey;
   }
 
@@ -50,15 +50,15 @@ export abstract class Credentials {
     return this.material.identity;
   }
 
-  /** A digest of what a client's session depends on: this node's certificate and the authorities that it trusts. */
+  /** A digest of what a client's session depends on: this node's certificate and its trusted CAs. */
   get sessionOwner(): string {
     const { identity, authoritiesDigest } = this.material;
     return createHash('sha256').update(identity.fingerprint).update(authoritiesDigest).digest('hex');
   }
 
-  /** What the certificates of peers are checked against. It is another object after each change. */
+  /** What peer certificates are verified against. Each change creates a new object. */
   get trust(): PeerTrust {
-    return this.present;
+    return this.currentTrust;
   }
 
   /** Replaces the list of certificates that are denied in addition to those in the files. */
@@ -75,10 +75,10 @@ export abstract class Credentials {
   }
 
   /**
-   * Reads the files again. If they cannot be used, the old ones stay in use, and the error is logged once. A changed deny list
-   * applies even then.
+   * Reloads the files. If they are unusable, the old ones stay in use and the error is logged once. A changed deny list
+   * still applies.
    *
-   * @returns whether anything has changed
+   * @returns whether anything changed
    */
   async reload(): Promise<boolean> {
     const before = this.material;
@@ -100,7 +100,9 @@ export abstract class Credentials {
     return this.material !== before;
   }
 
-  /** Proves the material, prepares it for new connections, and calls {@link use}. @throws FlotillaError `CERT_INVALID` */
+  /**
+   * Tests the material, prepares it for new connections, and calls {@link use}. @throws FlotillaError `CERT_INVALID`
+   */
   protected abstract adopt(material: TlsMaterial): Promise<void>;
 
   /** Passes a new effective ticket key to the TLS library. */
@@ -109,19 +111,19 @@ export abstract class Credentials {
   protected use(material: TlsMaterial): void {
     const { authorities, denied } = material;
     this.material = material;
-    this.present = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
+    this.currentTrust = { authorities, denied: new Set([...denied, ...this.deniedByCluster]) };
   }
 
   /**
-   * Tickets are good only while the node trusts the same authorities. When one is withdrawn, its peers make full
-   * handshakes, which tell them what is wrong, instead of being rejected again and again with a session that looks good.
+   * Binds tickets to the set of trusted CAs. When a CA is removed, its peers fall back to full handshakes, which report
+   * the cause, instead of being rejected repeatedly with a session that appears valid.
    */
   protected effectiveTicketKey(material: TlsMaterial): Uint8Array {
     return createHmac('sha384', this.ticketKey).update(material.authoritiesDigest).digest();
   }
 }
 
-/** The ticket key with which an endpoint starts: the given one, or a random one. @throws FlotillaError `OPTION_INVALID` */
+/** An endpoint's initial ticket key: the given one, or a random one. @throws FlotillaError `OPTION_INVALID` */
 export function firstTicketKey(given: Uint8Array | undefined, random: Random): Uint8Array {
   const key = given ?? random.bytes(TICKET_KEY_BYTES);
   if (key.length === TICKET_KEY_BYTES) return key;

@@ -15,7 +15,7 @@ import { SESSION_AGE_MS_MAX, SESSIONS_MAX } from './memory-session-store.js';
 export interface FileSessionStoreOptions {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** How long changes are collected before they are written, in milliseconds. Default 200. */
+  /** How long changes are batched before they are written, in milliseconds. Default 200. */
   readonly writeDelayMs?: number;
 }
 
@@ -26,11 +26,11 @@ export interface StoredSession {
 }
 
 /**
- * Keeps sessions in a file, so that a restarted process resumes its connections and can send 0-RTT data. The file holds
- * up to 256 sessions, of which the least recently used ones are dropped. Sessions older than 24 hours are not used.
+ * Keeps sessions in a file, so that a restarted process can resume its connections and send 0-RTT data. The file holds
+ * up to 256 sessions, with LRU eviction. Sessions older than 24 hours are not used.
  *
- * A session is as secret as a key. So only the owner may read the file, and it is ignored with a warning if others can.
- * A file that is missing or damaged counts as empty. An error of writing is logged once.
+ * A session is as secret as a key, so only the owner may read the file; if others can, it is ignored with a warning. A
+ * missing or corrupt file counts as empty. A write error is logged once.
  */
 export function createFileSessionStore(file: string, options: FileSessionStoreOptions): FileSessionStore {
   return new FileSessionStore(file, options);
@@ -76,7 +76,7 @@ export class FileSessionStore implements SessionStore {
     if (this.sessions.delete(key)) this.changed();
   }
 
-  /** Writes collected changes at once, before the process ends. */
+  /** Writes pending changes immediately. Call it before the process exits. */
   flush(): void {
     if (!this.isWriteDue) return;
     this.isWriteDue = false;
@@ -85,7 +85,7 @@ export class FileSessionStore implements SessionStore {
       const sessions = Object.fromEntries(this.sessions);
       writeFileSync(temporary, JSON.stringify({ version: FILE_VERSION, sessions }), { mode: OWNER_ONLY });
       chmodSync(temporary, OWNER_ONLY);
-      // No fsync: sessions that a power failure loses cost one full handshake each.
+      // No fsync: a session lost in a power failure costs only a full handshake.
       renameSync(temporary, this.file);
       this.hasFailed = false;
     } catch (error) {
@@ -149,7 +149,7 @@ export class FileSessionStore implements SessionStore {
   }
 }
 
-/** Reads the content of a session file, by peer. @throws SyntaxError if it is something else */
+/** Parses a session file into sessions by peer. @throws SyntaxError if it is not a session file */
 export function parseSessions(text: string): Map<string, StoredSession> {
   const content: unknown = JSON.parse(text);
   if (!isRecord(content) || content.version !== FILE_VERSION || !isRecord(content.sessions)) {

@@ -12,19 +12,16 @@ import {
   usageProblems,
 } from '../../certs/index.js';
 import { isMissingFile, readText } from '../../system/index.js';
-import { readCertificate, validityTrouble } from './peer-certificate.js';
+import { readCertificate, validityProblem } from './peer-certificate.js';
 
-/** Key material in PEM files. Changed files are read again, so that certificates can be renewed without a restart. */
+/** Key material in PEM files. Changed files are reloaded, so that certificates can be renewed without a restart. */
 export interface TlsFiles {
-  /** The authorities whose certificates are accepted. */
+  /** The trusted CA certificates. */
   readonly caFile: string;
-  /** The node's certificate, and intermediates if there are any. */
+  /** The node's certificate, followed by any intermediates. */
   readonly certFile: string;
   readonly keyFile: string;
-  /**
-   * A file with the SHA-256 fingerprints of refused certificates, one per line. `#` starts a comment. It may be
-   * missing.
-   */
+  /** A deny list of SHA-256 certificate fingerprints, one per line. `#` starts a comment. The file need not exist. */
   readonly denyFile?: string;
 }
 
@@ -33,7 +30,7 @@ export interface TlsPem {
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
-  /** The SHA-256 fingerprints of refused certificates. */
+  /** The SHA-256 fingerprints of denied certificates. */
   readonly deny?: readonly string[];
 }
 
@@ -42,7 +39,7 @@ export type TlsOptions = (TlsFiles | TlsPem) & {
   readonly reloadIntervalMs?: number;
 };
 
-/** Key material that has been checked. The PEM is normalised, and the chain in `cert` is in order. */
+/** Validated key material. The PEM is normalised, and the chain in `cert` is in order. */
 export interface TlsMaterial {
   readonly ca: string;
   readonly cert: string;
@@ -50,22 +47,23 @@ export interface TlsMaterial {
   readonly denied: ReadonlySet<string>;
   readonly identity: PeerIdentity;
   readonly authorities: readonly X509Certificate[];
-  /** A digest of the set of authorities. It is equal for nodes that trust the same ones. */
+  /** A digest of the set of CAs. It is equal for nodes that trust the same ones. */
   readonly authoritiesDigest: string;
-  /** The PEM as it was given. */
+  /** The PEM as given. */
   readonly source: CredentialTexts;
-  /** The files or options that it came from, for messages. */
+  /** The files or options that it came from, for error messages. */
   readonly names: CredentialTexts;
-  /** Why the node's own authorities do not accept its certificate; `undefined` if they do. */
+  /** Why the node's own CAs reject its certificate; `undefined` if they accept it. */
   readonly distrust: string | undefined;
   readonly usage: UsageProblems;
 }
 
 /**
- * Reads and checks certificate, key, authorities and deny list.
+ * Loads and validates the certificate, key, CAs and deny list.
  *
- * A certificate may come from an authority that only the peers trust, and may be good for only one direction. But a renewal must
- * keep the identity of `previous`, and must not add such a problem. Authorities can always be withdrawn, also the node's own.
+ * A certificate may come from a CA that only the peers trust, and may be valid for only one direction. But a renewal
+ * must keep the identity of `previous`, and must not introduce such a problem. CAs can always be removed, even the
+ * node's own issuer.
  *
  * @throws FlotillaError `CERT_MISSING` or `CERT_INVALID`, naming the file
  */
@@ -81,9 +79,9 @@ export async function loadTlsMaterial(options: TlsOptions, clock: Clock, previou
   const facts = readCertificate(chain[0]);
   if (typeof facts === 'string') throw invalid(`${names.cert} cannot be used: ${facts}`);
   const { identity } = facts;
-  const trouble = validityTrouble(facts, NONE, clock.wallMs());
-  if (trouble !== undefined) {
-    throw invalid(`${names.cert} ${trouble}: issue it again with \`flotilla certs init --renew\``);
+  const problem = validityProblem(facts, NONE, clock.wallMs());
+  if (problem !== undefined) {
+    throw invalid(`${names.cert} ${problem}: issue it again with \`flotilla certs init --renew\``);
   }
   const own = previous?.identity ?? identity;
   if (identity.role !== own.role || !(certifies(identity, own.id) || certifies(own, identity.id))) {
@@ -117,7 +115,7 @@ function rejectNewProblems({ usage, distrust }: Pick<TlsMaterial, 'usage' | 'dis
 }
 
 /**
- * A missing file means an empty list. A file or line that cannot be read is an error, because it may deny a certificate.
+ * A missing file means an empty list. An unreadable file or line is an error, because it might deny a certificate.
  *
  * @throws FlotillaError `CERT_INVALID`
  */

@@ -1,11 +1,11 @@
 import type { SessionStore } from '../session-store.js';
 
-/** How many sessions a store keeps, in memory or in a file. The least recently used ones are dropped first. */
+/** Maximum number of sessions in a store, in memory or in a file. The least recently used are evicted first. */
 export const SESSIONS_MAX = 256;
-/** Older sessions are not offered any more. */
+/** Older sessions are not offered. */
 export const SESSION_AGE_MS_MAX = 24 * 3_600_000;
 
-/** Keeps up to 256 sessions in memory, and drops the least recently used ones. */
+/** Keeps up to 256 sessions in memory, with LRU eviction. */
 export function createMemorySessionStore(): SessionStore {
   const sessions = new Map<string, Uint8Array>();
   return {

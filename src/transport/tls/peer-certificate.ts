@@ -10,36 +10,36 @@ import {
 } from '../../base/index.js';
 import { type CertificatePurpose, followChain } from './certificate-chain.js';
 
-/** What this node reads in a certificate. */
+/** The fields of a certificate that this node uses. */
 export interface CertificateFacts {
   readonly identity: PeerIdentity;
   readonly notBeforeMs: number;
 }
 
-/** The result of a check: the identity of the peer, or the reason for the refusal in one line. */
+/** The result of a check: the peer's identity, or a one-line reason for the rejection. */
 export type PeerCheck =
   | { readonly accepted: true; readonly identity: PeerIdentity }
   | { readonly accepted: false; readonly why: string };
 
-/** The role and the id that a certificate must have, if they are set. */
+/** The role and id that a certificate must have, where set. */
 export interface PeerExpectation {
   readonly role?: NodeRole | undefined;
   readonly id?: NodeId | undefined;
 }
 
-/** What the certificates of peers are checked against. */
+/** What peer certificates are verified against. */
 export interface PeerTrust {
-  /** The trusted authorities. The array is replaced, never changed. */
+  /** The trusted CAs. The array is replaced, never mutated. */
   readonly authorities: readonly X509Certificate[];
-  /** Fingerprints of the certificates that are refused. */
+  /** The fingerprints of denied certificates. */
   readonly denied: ReadonlySet<string>;
 }
 
 /**
- * Checks the certificates of peers after the TLS handshake: identity, role, validity, the deny list, and the chain up
- * to an authority. The chain has to be checked here because a resumed handshake does not do it.
+ * Verifies peer certificates after the TLS handshake: identity, role, validity period, the deny list, and the chain up
+ * to a CA. The chain must be verified here because a resumed handshake skips it.
  *
- * The results are kept for the 512 certificates that were used last, so that a known peer costs no signature check.
+ * Results are cached for the 512 most recently used certificates, so that a known peer costs no signature check.
  */
 export class PeerCertificates {
   private readonly known = new Map<string, KnownCertificate>();
@@ -54,22 +54,22 @@ export class PeerCertificates {
     wallMs: number,
   ): PeerCheck {
     const [leaf] = chain;
-    if (leaf === undefined) return refuse('the peer presented no certificate');
+    if (leaf === undefined) return reject('the peer presented no certificate');
     const known = this.read(leaf, purpose);
-    if (typeof known === 'string') return refuse(known);
+    if (typeof known === 'string') return reject(known);
     const { identity } = known.facts;
     const name = `${identity.role} ${identity.id}`;
-    const trouble = validityTrouble(known.facts, trust.denied, wallMs);
-    if (trouble !== undefined) return refuse(`the certificate of ${name} ${trouble}`);
+    const problem = validityProblem(known.facts, trust.denied, wallMs);
+    if (problem !== undefined) return reject(`the certificate of ${name} ${problem}`);
     if (expected.role !== undefined && identity.role !== expected.role) {
-      return refuse(`the peer's certificate is for ${name}, expected a ${expected.role}`);
+      return reject(`the peer's certificate is for ${name}, expected a ${expected.role}`);
     }
     if (expected.id !== undefined && !certifies(identity, expected.id)) {
-      return refuse(`the peer's certificate is for ${name}, expected ${expected.id}`);
+      return reject(`the peer's certificate is for ${name}, expected ${expected.id}`);
     }
     if (known.authorities !== trust.authorities || wallMs > known.chainNotAfterMs) {
       const followed = followChain(chain.flatMap(parsed), trust.authorities, purpose, wallMs);
-      if (typeof followed === 'string') return refuse(`the certificate of ${name} cannot be trusted: ${followed}`);
+      if (typeof followed === 'string') return reject(`the certificate of ${name} cannot be trusted: ${followed}`);
       known.authorities = trust.authorities;
       known.chainNotAfterMs = followed.notAfterMs;
     }
@@ -85,7 +85,7 @@ export class PeerCertificates {
       known = { facts, authorities: undefined, chainNotAfterMs: 0 };
     }
     this.known.delete(key);
-    this.known.set(key, known); // this makes it the most recently used one
+    this.known.set(key, known); // marks it as most recently used
     if (this.known.size > this.knownMax) {
       const oldest = this.known.keys().next();
       if (oldest.done !== true) this.known.delete(oldest.value);
@@ -96,13 +96,13 @@ export class PeerCertificates {
 
 interface KnownCertificate {
   readonly facts: CertificateFacts;
-  /** The authorities with which its chain was checked last; `undefined` before the first check. */
+  /** The CAs against which its chain was last verified; `undefined` before the first check. */
   authorities: readonly X509Certificate[] | undefined;
-  /** Until when the result of that check holds, because then a certificate above it expires. */
+  /** When that result expires, which is when the first of its issuers does. */
   chainNotAfterMs: number;
 }
 
-/** Returns no certificate if it cannot be read: then it cannot be part of a chain. */
+/** Returns an empty array for an unparsable certificate, which cannot be part of a chain. */
 function parsed(der: Uint8Array): X509Certificate[] {
   try {
     return [new X509Certificate(der)];
@@ -112,7 +112,7 @@ function parsed(der: Uint8Array): X509Certificate[] {
 }
 
 /** Returns why a certificate may not be used, or `undefined` if it may. */
-export function validityTrouble(
+export function validityProblem(
   facts: CertificateFacts,
   denied: ReadonlySet<string>,
   wallMs: number,
@@ -123,7 +123,7 @@ export function validityTrouble(
   return undefined;
 }
 
-/** Reads a certificate in DER or PEM. Returns a description of the problem if that is not possible. */
+/** Parses a certificate in DER or PEM. Returns a description of the problem if that fails. */
 export function readCertificate(certificate: X509Certificate | Uint8Array | string): CertificateFacts | string {
   let parsed: X509Certificate;
   try {
@@ -151,11 +151,11 @@ export function readCertificate(certificate: X509Certificate | Uint8Array | stri
   };
 }
 
-function refuse(why: string): PeerCheck {
+function reject(why: string): PeerCheck {
   return { accepted: false, why };
 }
 
-/** Returns why the certificate of a connected peer may no longer be used, or `undefined` if it may. */
+/** Returns why a connected peer's certificate has become unacceptable, or `undefined` if it has not. */
 export function reasonToDisconnect(
   peer: PeerIdentity,
   denied: ReadonlySet<string>,

@@ -2,9 +2,9 @@ import { formatAddress, type NodeRole, type SocketAddress } from '../../base/ind
 import type { SessionStore } from '../session-store.js';
 
 /**
- * The TLS sessions of a client, by peer (`role@host:port`). A session carries the identities of the handshake that made
- * it. So it must not be used after this node has got another certificate, or trusts other authorities. For this, each
- * stored value begins with 8 bytes of its owner, which is a digest of both.
+ * A client's TLS sessions, by peer (`role@host:port`). A session carries the identities of its original handshake, so
+ * it must not be used once this node's certificate or trusted CAs have changed. Each stored value therefore starts with
+ * 8 bytes of its owner, a digest of both.
  */
 export class SessionCache {
   private readonly store: SessionStore;
@@ -15,7 +15,7 @@ export class SessionCache {
     this.owner = ownerOf(owner);
   }
 
-  /** Sets the owner, in hexadecimal. The sessions of other owners are no longer found. */
+  /** Sets the owner, in hexadecimal. Sessions of other owners are ignored from then on. */
   setOwner(owner: string): void {
     this.owner = ownerOf(owner);
   }
@@ -39,7 +39,7 @@ export class SessionCache {
   }
 }
 
-/** The key of the sessions with a peer. */
+/** The session store key for a peer. */
 export function sessionKey(role: NodeRole, address: SocketAddress): string {
   return `${role}@${formatAddress(address)}`;
 }

@@ -4,9 +4,9 @@ import type { CloseReason } from '../../connection.js';
 import type { NativeConnection, NativeConnectionError } from '../native.js';
 
 /**
- * Converts the error with which quiche has ended a connection into the reason that handlers get. `errorCode` is an
- * application code if `isApp` is true. Otherwise it is a QUIC transport error (RFC 9000, section 20.1), or 0x100 plus a
- * TLS alert (RFC 9001, section 4.8).
+ * Converts the error with which quiche closed a connection into a `CloseReason`. `errorCode` is an application code if
+ * `isApp` is true. Otherwise it is a QUIC transport error (RFC 9000, section 20.1), or 0x100 plus a TLS alert (RFC
+ * 9001, section 4.8).
  */
 export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer', wasOpen: boolean): CloseReason {
   const code = error.errorCode;
@@ -36,13 +36,13 @@ export function closeReasonOf(error: NativeConnectionError, by: 'local' | 'peer'
   };
 }
 
-/** The reason to refuse a peer whose datagrams take much processor time and carry little. */
+/** The reason for rejecting a peer whose datagrams cost much CPU time and carry little data. */
 export function tooCostly(wasOpen: boolean): CloseReason {
   const message = 'packets from this certificate use too much CPU time; it is blocked for a minute';
   return { ...closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, message, wasOpen), reason: 'OVERLOADED' };
 }
 
-/** The reason for the end of a draining connection, which the peer has closed. */
+/** The close reason of a draining connection, which the peer has closed. */
 export function peerCloseReason(native: NativeConnection, wasOpen: boolean): CloseReason {
   const error = native.peerError();
   if (error !== null) return closeReasonOf(error, 'peer', wasOpen);
@@ -59,7 +59,7 @@ export function nativeEndReason(native: NativeConnection, wasOpen: boolean, idle
   return closedHere('transport', 0, 'the peer does not know this connection: it was restarted', wasOpen);
 }
 
-/** The TLS alerts (RFC 8446, section 6.2) that a wrong configuration causes, with a description. */
+/** The TLS alerts (RFC 8446, section 6.2) that misconfiguration causes, with descriptions. */
 const TLS_ALERTS: Partial<Record<number, readonly [Reason, string]>> = {
   40: [
     'CONNECT_FAILED',

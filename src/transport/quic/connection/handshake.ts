@@ -10,11 +10,11 @@ import type { TransportOptions } from '../options.js';
 import type { PeerCosts } from '../peer-costs.js';
 import { tooCostly } from './close-reason.js';
 
-/** The TLS side of a connection: the check of the peer's certificate and, on a client, resumption and 0-RTT data. */
+/** The TLS side of a connection: peer certificate verification and, on a client, resumption and 0-RTT data. */
 export class Handshake {
   /** Whether this side has offered 0-RTT data. */
   offeredEarlyData = false;
-  /** Whether a session ticket has shortened the handshake. */
+  /** Whether the handshake resumed a TLS session. */
   resumed = false;
   private offeredSession = false;
   private isSessionSaved = false;
@@ -71,12 +71,12 @@ export class Handshake {
     else counters.connectionsOpened += 1;
   }
 
-  /** Stores the session when the server's ticket has arrived, and does nothing from then on. */
+  /** Stores the session once the server's first ticket has arrived. Later calls do nothing. */
   saveFirstSession(native: NativeConnection): void {
     if (!this.isSessionSaved) this.saveSession(native);
   }
 
-  /** Stores the latest session. Called at the end, because the server may have sent a newer ticket. */
+  /** Stores the latest session. Called on close, because the server may have sent a newer ticket. */
   saveSession(native: NativeConnection): void {
     if (this.sessionKey === undefined) return;
     const session = native.session();

@@ -3,12 +3,13 @@ import type { NativeConnection } from '../native.js';
 import { NOTICE, Notices } from '../streams/notices.js';
 
 /**
- * An address from which an authentic packet of the client has arrived. Someone may have copied that packet or forged its source, so the
- * address has to return a random challenge before the connection moves there (RFC 9000, sections 8.2 and 9.3). Until then it gets at
- * most three times the bytes that it has sent.
+ * A new address from which an authenticated packet of the client has arrived. An attacker may have copied that packet
+ * or spoofed its source, so the address must echo a random challenge before the connection migrates to it (RFC 9000,
+ * sections 8.2 and 9.3). Until then it is sent at most 3 times the bytes received from it.
  *
- * The challenge is a notice, because quiche sends PATH_CHALLENGE frames only with several paths. With those, a peer can make quiche 0.18
- * loop forever (CVE-2025-7054). quiche 0.30 moves before the answer, and never releases a path whose connection id a NAT has reused.
+ * The challenge is a notice, because quiche sends PATH_CHALLENGE frames only with multiple paths. With those, a peer
+ * can make quiche 0.18 loop forever (CVE-2025-7054). quiche 0.30 migrates before the response, and never releases a
+ * path whose connection id a NAT has reused.
  */
 export class NewAddress {
   readonly address: SocketAddress;
@@ -36,8 +37,8 @@ export class NewAddress {
   /**
    * Sends the challenge if it is due.
    *
-   * @param write has quiche write a packet, and returns its size
-   * @param send takes a packet for this address if it has the challenge, and for the current address otherwise
+   * @param write makes quiche write a packet, and returns its size
+   * @param send sends a packet: to this address if it carries the challenge, otherwise to the current address
    */
   sendChallenge(
     native: NativeConnection,
@@ -46,7 +47,8 @@ export class NewAddress {
     send: (packet: Buffer, hasChallenge: boolean) => void,
   ): void {
     if (nowMs < this.dueMs || this.allowance < PACKET_BYTES_MIN) return;
-    // With nothing else in the queue, its length shows which packet has the challenge. Other notices are repeated by their senders.
+    // With nothing else queued, the queue length shows which packet carries the challenge. Purged notices are
+    // retransmitted by their senders.
     native.dgramPurgeOutgoing();
     const notices = new Notices();
     notices.add(NOTICE.PATH_CHALLENGE, ...this.challenge);
@@ -64,7 +66,7 @@ export class NewAddress {
       this.pauseMs *= 2;
       return;
     }
-    // The congestion window is full. The challenge must not leave later, for the current address.
+    // The congestion window is full. The challenge must not be sent later, to the current address.
     native.dgramPurgeOutgoing();
   }
 }

@@ -2,12 +2,12 @@ import type { NativeConnection } from '../native.js';
 import { takesNotices } from '../streams/notices.js';
 
 /**
- * Keeps quiche's estimate of the round-trip time from growing without bound after early losses.
+ * Keeps quiche's RTT estimate from growing without bound after early losses.
  *
- * Until a connection has sent its initial congestion window of 10 packets, the pacer of quiche 0.18 gives packets a send time that is
- * up to `0.8 * rtt * initialWindow / window` old. Once losses have reduced the window, each sample is therefore larger than the estimate,
- * which then grows by a second per second, and lost packets are retransmitted after seconds. With long packets, heartbeats need
- * minutes to fill that window. So a connection in this state sends the rest as padding, once.
+ * Until a connection has sent its initial congestion window of 10 packets, the pacer of quiche 0.18 backdates their
+ * send time by up to `0.8 * rtt * initialWindow / window`. Once losses have reduced the window, each sample therefore
+ * exceeds the estimate, which then grows by 1 s per second, and retransmissions take seconds. With long packets,
+ * heartbeats need minutes to fill the initial window. So a connection in this state sends the rest as padding, once.
  */
 export class PacerPadding {
   /** `undefined` until the padding begins, or is known to be unnecessary. */
@@ -17,7 +17,7 @@ export class PacerPadding {
   /**
    * Call it about once a second. Returns whether padding has to be sent.
    *
-   * @param streamBytes how many bytes of streams the connection has sent
+   * @param streamBytes how many stream bytes the connection has sent
    */
   check(native: NativeConnection, streamBytes: number): boolean {
     if (this.leftBytes !== undefined || streamBytes === this.checkedBytes) return false;
@@ -30,7 +30,7 @@ export class PacerPadding {
     return (this.leftBytes ?? 0) > 0;
   }
 
-  /** Passes a little padding to quiche, so that notices and streams do not wait behind much of it. */
+  /** Passes padding to quiche in small amounts, so that notices and streams are not queued behind much of it. */
   fill(native: NativeConnection): void {
     if (this.leftBytes === undefined) return;
     while (this.leftBytes > 0 && native.dgramSendQueueLen() < QUEUED_MAX) {
@@ -42,5 +42,5 @@ export class PacerPadding {
 
 const INITIAL_WINDOW_PACKETS = 10;
 const QUEUED_MAX = 4;
-/** It fits into the smallest packet. The peer drops it, because it is too long for notices. */
+/** Fits in the smallest packet. The peer drops it, because it exceeds the size limit for notices. */
 const PADDING = Buffer.alloc(1_000);

@@ -2,16 +2,18 @@ import { LIMITS } from '../../../base/index.js';
 import type { DatagramSize } from '../../connection.js';
 
 /**
- * Finds the size of the datagrams that a path carries, in the manner of RFC 8899. quiche 0.18 can neither pad a probe nor tell which
- * packets were acknowledged, so packets with real data are the probes, and its count of lost bytes is the result.
+ * Path MTU discovery in the manner of RFC 8899. quiche 0.18 can neither pad a probe nor report which packets were
+ * acknowledged, so data packets serve as probes, and its count of lost bytes is the result.
  *
- * A connection starts at its maximum size, so an ordinary path pays nothing. After a timeout the first packets have the 1,200 bytes
- * that every path carries; their acknowledgement shows what was lost. If that is nearly all larger packets, several times in a row, the path
- * is a black hole for them, and the size falls to 1,200 bytes. A search follows: three probes of each common size, from the maximum
- * down, until some arrive. It is repeated after pauses that grow to ten minutes.
+ * A connection starts at its maximum size, so an ordinary path has no overhead. After a timeout, the first packets have
+ * the 1,200 bytes that every path carries; their acknowledgement reveals what was lost. If that is nearly all larger
+ * packets, several times in a row, the path is a black hole for them, and the size drops to 1,200 bytes. A search
+ * follows: 3 probes of each common size, from the maximum down, until some arrive. It is rerun at intervals that grow
+ * to 10 minutes.
  *
- * An engine with path MTU discovery goes first. It starts at 1,200 bytes and sends padded probes, so a narrow path loses no data. It
- * neither detects a black hole nor searches again, so this class takes over, with the discovered size as its maximum.
+ * If the engine has its own path MTU discovery, that runs first. It starts at 1,200 bytes and sends padded probes, so a
+ * path with a small MTU loses no data. It neither detects black holes nor searches again, so this class then takes
+ * over, with the discovered size as its maximum.
  */
 export class PathSize implements DatagramSize {
   readonly bytesMax: number;
@@ -20,19 +22,21 @@ export class PathSize implements DatagramSize {
   /** The largest size that the engine sends. */
   private ceilingBytes: number;
   private isDiscovering: boolean;
-  /** The losses before the current observation, when it began, and the bytes that it has sent in packets above the base size. */
+  /**
+   * The current observation: the losses before it, its start time, and the bytes sent in packets above the base size.
+   */
   private before: Losses = { lost: 0, lostBytes: 0 };
   private sinceMs = Number.NEGATIVE_INFINITY;
   private largeBytes = 0;
   /** Evidence of a black hole from consecutive observations. */
   private strikes = 0;
-  private lookedMs = Number.NEGATIVE_INFINITY;
-  private hasSentSinceLook = false;
-  /** When a timer fired whose outcome has not been looked at. */
+  private checkedMs = Number.NEGATIVE_INFINITY;
+  private hasSentSinceCheck = false;
+  /** When a timer fired whose outcome has not been checked yet. */
   private timeoutMs = NEVER;
   private basePacketsLeft = 0;
   private trial: Trial | undefined;
-  /** The next step of the search is taken when a packet of the peer arrives after this time. */
+  /** The next search step runs when a packet from the peer arrives after this time. */
   private stepMs = NEVER;
   private isSearching = false;
   private pauseMs = PAUSE_MS_MIN;
@@ -57,7 +61,7 @@ export class PathSize implements DatagramSize {
     return trial !== undefined && trial.sizes.length < PROBES ? trial.bytes : this.bytes;
   }
 
-  /** A packet has left in one datagram. */
+  /** A packet was sent in one datagram. */
   onPacket(size: number, nowMs: number): void {
     if (this.basePacketsLeft > 0) this.basePacketsLeft -= 1;
     const { trial } = this;
@@ -69,21 +73,21 @@ export class PathSize implements DatagramSize {
     if (trial.sizes.push(size) === PROBES) this.stepMs = nowMs + this.verdictMs();
   }
 
-  /** A packet has left in datagrams of at most `bytes`. */
+  /** A packet was sent in datagrams of at most `bytes`. */
   onFragments(size: number): void {
     if (size <= BASE_BYTES || this.bytes === BASE_BYTES) return;
     this.largeBytes += size;
-    this.hasSentSinceLook = true;
+    this.hasSentSinceCheck = true;
   }
 
-  /** A timer of quiche has fired. The next packets may be probes for lost ones, which have to get through. */
+  /** A quiche timer has fired. The next packets may be loss probes, which must get through. */
   onTimeout(nowMs: number): void {
     if (this.largeBytes === 0 && this.trial === undefined && !this.isDiscovering) return;
     this.basePacketsLeft = TIMEOUT_PACKETS;
     this.timeoutMs = Math.min(this.timeoutMs, nowMs);
   }
 
-  /** Nothing is known about the path, so only the base size is safe until a search has found more. */
+  /** The path is unknown, so only the base size is safe until a search has found a larger one. */
   restart(nowMs: number): void {
     if (this.ceilingBytes === BASE_BYTES || this.isDiscovering) return;
     this.bytes = BASE_BYTES;
@@ -95,17 +99,17 @@ export class PathSize implements DatagramSize {
     this.stepMs = nowMs + this.verdictMs();
   }
 
-  /** Call it before each burst. @param heardMs when the last datagram of the peer arrived */
+  /** Call it before each burst. @param heardMs when the last datagram from the peer arrived */
   review(nowMs: number, heardMs: number): void {
     if (this.isDiscovering) this.awaitDiscovery(nowMs, heardMs);
     if (heardMs > this.stepMs) this.step(nowMs);
-    const isDue = heardMs > this.timeoutMs || (this.hasSentSinceLook && heardMs > this.lookedMs + LOOK_MS);
-    if (isDue) this.look(nowMs);
+    const isDue = heardMs > this.timeoutMs || (this.hasSentSinceCheck && heardMs > this.checkedMs + CHECK_MS);
+    if (isDue) this.checkForBlackHole(nowMs);
   }
 
   private awaitDiscovery(nowMs: number, heardMs: number): void {
     if (heardMs > this.timeoutMs) {
-      // A quiet connection has no other packets that would use these up before the next probe.
+      // An idle connection has no other packets that would use these up before the next probe.
       this.basePacketsLeft = 0;
       this.timeoutMs = NEVER;
     }
@@ -117,13 +121,13 @@ export class PathSize implements DatagramSize {
     this.observe(this.feedback.losses(), nowMs);
   }
 
-  private look(nowMs: number): void {
-    this.lookedMs = nowMs;
+  private checkForBlackHole(nowMs: number): void {
+    this.checkedMs = nowMs;
     this.timeoutMs = NEVER;
-    this.hasSentSinceLook = false;
+    this.hasSentSinceCheck = false;
     const losses = this.feedback.losses();
     const lost = losses.lost - this.before.lost;
-    // A shorter observation may see the losses of one full queue, and hardly any packet that was sent after them.
+    // A shorter observation might see the losses of one queue overflow, and hardly any packet sent after them.
     if (lost === 0 || nowMs - this.sinceMs < OBSERVATION_MS_MIN + 2 * this.feedback.rttMs()) return;
     const isHole = losses.lostBytes - this.before.lostBytes >= HOLE_SHARE * this.largeBytes;
     if (this.largeBytes > 0) this.strikes = isHole ? this.strikes + Math.min(lost, STRIKES_MAX / 2) : 0;
@@ -137,7 +141,7 @@ export class PathSize implements DatagramSize {
     this.largeBytes = 0;
   }
 
-  /** Ends the trial in progress, and begins the next one or a pause. */
+  /** Ends the current trial, and starts the next one or a pause. */
   private step(nowMs: number): void {
     const { trial } = this;
     let next = this.ceilingBytes;
@@ -146,7 +150,7 @@ export class PathSize implements DatagramSize {
       const size = Math.min(...trial.sizes);
       const hasArrived = losses.lostBytes - trial.before.lostBytes < (PROBES / 2) * size;
       if (hasArrived) this.bytes = size;
-      // Probes are only as large as the data that waits. If they were smaller than the trial's size, that is still unproven.
+      // Probes are only as large as the pending data. If they were below the trial's size, that is still unconfirmed.
       next = hasArrived ? trial.bytes : (COMMON_BYTES.find((bytes) => bytes < trial.bytes) ?? BASE_BYTES);
       this.observe(losses, nowMs);
     }
@@ -160,7 +164,7 @@ export class PathSize implements DatagramSize {
     }
   }
 
-  /** How long it takes until quiche knows the fate of a packet: a probe timeout and a round trip. */
+  /** How long quiche takes to learn whether a packet was lost: a probe timeout plus a round trip. */
   private verdictMs(): number {
     return VERDICT_MS_MIN + 4 * this.feedback.rttMs();
   }
@@ -170,7 +174,7 @@ export class PathSize implements DatagramSize {
 export interface PathFeedback {
   losses(): Losses;
   rttMs(): number;
-  /** Exists if the engine probes the path. Returns the size that it has found, and 0 until then. */
+  /** Present if the engine probes the path. Returns the discovered size, or 0 until it is known. */
   readonly discoveredBytes?: (() => number) | undefined;
 }
 
@@ -183,14 +187,14 @@ interface Losses {
 /** The probes for one size. */
 interface Trial {
   readonly bytes: number;
-  /** Of the probes that have left. */
+  /** The sizes of the probes sent so far. */
   readonly sizes: number[];
-  /** The losses before the first of them. */
+  /** The losses before the first probe. */
   before?: Losses;
 }
 
 const BASE_BYTES = LIMITS.initialDatagramBytesMin;
-/** What fits into an MTU of 9,000 or 1,500 with IPv6, into most tunnels, and into an MTU of 1,280 with IPv4 and with IPv6. */
+/** The payloads that fit an MTU of 9,000 or 1,500 with IPv6, most tunnels, and an MTU of 1,280 with IPv4 and IPv6. */
 const COMMON_BYTES = [8_952, 1_452, LIMITS.datagramBytesWan, 1_252, 1_232];
 const NEVER = Number.POSITIVE_INFINITY;
 /** MAX_PROBES of RFC 8899. */
@@ -198,9 +202,9 @@ const PROBES = 3;
 /** quiche sends at most this many packets for a probe timeout. */
 const TIMEOUT_PACKETS = 2;
 const HOLE_SHARE = 0.75;
-/** Each lost packet is a strike, but one observation gives at most half of these. */
+/** Each lost packet is a strike, but one observation adds at most half of this number. */
 const STRIKES_MAX = 4;
-const LOOK_MS = 100;
+const CHECK_MS = 100;
 /** Less than the shortest probe timeout, which is the peer's `max_ack_delay` of 25 ms. */
 const OBSERVATION_MS_MIN = 20;
 const VERDICT_MS_MIN = 30;

@@ -16,10 +16,11 @@ import { NewAddress } from './new-address.js';
 /**
  * The addresses of a connection: where its datagrams go, from which socket, and from where it accepts them.
  *
- * - *A client may move*, usually because a NAT has given it another port. The server accepts authentic packets from anywhere, and
- *   sends to their source when that has answered a challenge ({@link NewAddress}).
- * - *A server may answer from another IP address* than the one that was dialled, because it listens on a wildcard address and its
- *   kernel chooses the source. The client accepts the address that answers its handshake, and keeps sending to the dialled one.
+ * - *A client may migrate*, usually because of a NAT rebinding. The server accepts authenticated packets from anywhere,
+ *   and sends to their source once that has answered a challenge ({@link NewAddress}).
+ * - *A server may respond from a different IP address* than the one dialled, because it listens on a wildcard address
+ *   and its kernel chooses the source. The client accepts the address that responds to its handshake, and keeps sending
+ *   to the dialled one.
  */
 export class Path {
   remote: SocketAddress;
@@ -27,11 +28,11 @@ export class Path {
   outlet: Outlet;
   private readonly context: PathContext;
   private readonly isClient: boolean;
-  /** The other IP address from which the server answers. */
+  /** The other IP address from which the server responds. */
   private alias: string | undefined;
   private moving: NewAddress | undefined;
   private triedMs = Number.NEGATIVE_INFINITY;
-  /** What a client has seen of the server, in case the handshake fails. */
+  /** What a client has observed of the server, to diagnose a failed handshake. */
   private isAnswered = false;
   private answersSmall = false;
   private probes = 0;
@@ -51,13 +52,13 @@ export class Path {
     this.remote = remote;
   }
 
-  /** The address to which the client seems to have moved, while that is being validated. */
+  /** The address to which the client appears to have migrated, while it is being validated. */
   get newAddress(): NewAddress | undefined {
     if (this.moving !== undefined && this.context.clock.nowMs() > this.moving.expiresMs) this.moving = undefined;
     return this.moving;
   }
 
-  /** Returns whether `bytes` with the id of the connection, which have arrived at `outlet`, come from a known address of the peer. */
+  /** Returns whether a datagram of this connection, received at `outlet`, comes from a known address of the peer. */
   accepts(bytes: number, host: string, port: number, outlet: Outlet, isConfirmed: boolean): boolean {
     if (this.isClient && !isConfirmed) this.onHandshakeAnswer(host, port);
     if (!this.isPeer(host, port)) {
@@ -69,14 +70,14 @@ export class Path {
     return true;
   }
 
-  /** Returns whether a datagram that has the form of a stateless reset comes from the server of this connection. */
+  /** Returns whether a possible stateless reset comes from this connection's server. */
   acceptsReset(host: string, port: number): boolean {
     if (!this.isClient || !this.isPeer(host, port)) return false;
     this.answersSmall ||= this.probes <= EARLY_PROBES;
     return true;
   }
 
-  /** Whether a datagram from another address may go to {@link receiveFrom} now. Anyone who has seen the connection id can send those. */
+  /** Rate-limits {@link receiveFrom}: anyone who has seen the connection id can send datagrams from another address. */
   mayMove(native: NativeConnection): boolean {
     const nowMs = this.context.clock.nowMs();
     if (this.isClient || nowMs - this.triedMs < MOVE_INTERVAL_MS) return false;
@@ -84,7 +85,11 @@ export class Path {
     return takesNotices(native);
   }
 
-  /** Passes a datagram from another address to quiche. Returns whether it had a new, authentic packet. @throws as `recv` */
+  /**
+   * Passes a datagram from another address to quiche. Returns whether it had a new, authenticated packet.
+   *
+   * @throws as `recv` does
+   */
   receiveFrom(native: NativeConnection, datagram: Buffer, from: SocketAddress): boolean {
     const { counters, random, clock } = this.context;
     const before = native.stats().recv;
@@ -103,18 +108,20 @@ export class Path {
     if (this.moving?.isAnswer(first, second) !== true) return;
     this.remote = this.moving.address;
     this.moving = undefined;
-    // The acknowledgement of this packet shows quiche what was lost at the old address.
+    // The acknowledgement of this packet lets quiche detect what was lost at the old address.
     native.sendAckEliciting();
   }
 
-  /** Call it now and then during a client's handshake. If the server is silent, this finds out whether it answers small datagrams. */
+  /**
+   * Call it periodically during a client's handshake. If the server does not respond, probes it with small datagrams.
+   */
   probeSilence(nowMs: number): void {
     if (this.isAnswered || nowMs - this.startedMs < SILENCE_MS) return;
     this.probes += 1;
     askForReset(this.outlet.socket, this.remote);
   }
 
-  /** Names the cause of a handshake that was not complete after `timeoutMs`. */
+  /** Describes why the handshake has not completed after `timeoutMs`. */
   whyNoHandshake(timeoutMs: number): string {
     const late = `no connection within ${timeoutMs} ms`;
     if (!this.isClient) return late;
@@ -133,7 +140,7 @@ export class Path {
     return port === this.remote.port && (host === this.remote.host || host === this.alias);
   }
 
-  /** Only who has seen the client's first packet knows the connection id, and TLS proves who that is. */
+  /** Only a host that has seen the client's first packet knows the connection id, and TLS authenticates it. */
   private onHandshakeAnswer(host: string, port: number): void {
     if (port !== this.remote.port) {
       this.stray = { host, port };
@@ -144,7 +151,7 @@ export class Path {
   }
 }
 
-/** What a path needs of its endpoint, whose main socket is the {@link Outlet}. */
+/** What a path needs from its endpoint, whose main socket is the {@link Outlet}. */
 export interface PathContext extends Outlet {
   readonly clock: Clock;
   readonly random: Random;
@@ -152,7 +159,10 @@ export interface PathContext extends Outlet {
 }
 
 const MOVE_INTERVAL_MS = 5;
-/** A server that has not answered after this time is asked with small datagrams. */
+/** A server that has not responded after this time is probed with small datagrams. */
 const SILENCE_MS = 500;
-/** A server that answers only later probes may have started after the last full-size datagram, which leaves 3 s after the first. */
+/**
+ * A server that responds only to later probes may have started after the last full-size datagram, which is sent 3 s
+ * after the first.
+ */
 const EARLY_PROBES = 2;

@@ -4,12 +4,13 @@ import type { NativeConnection } from '../native.js';
 import type { TransportOptions } from '../options.js';
 
 /**
- * The timer of a connection. Its deadline changes with almost every datagram, usually to a later time. Then the running
- * timer stays as it is, and is set again when it fires too early. Only an earlier deadline replaces it.
+ * The timer of a connection. Its deadline changes with almost every datagram, usually to a later time. The running
+ * timer is then left alone, and re-armed when it fires too early. Only an earlier deadline replaces it.
  *
  * There are two timers, one for near deadlines (a probe timeout) and one for far ones (the idle timeout). With a single
- * one, each message would replace the far deadline by a near one. On a quiet connection the near timer is cancelled
- * when the deadline moves far away, because the acknowledgement has come and the timer would only wake the process.
+ * timer, each message would replace the far deadline with a near one. On a mostly idle connection the near timer is
+ * cancelled when the deadline becomes a far one: the acknowledgement has arrived, and the timer would only wake the
+ * process.
  */
 export class ConnectionTimer {
   private readonly near: LazyTimer;
@@ -66,12 +67,12 @@ class LazyTimer {
     this.arm(nowMs, delayMs);
   }
 
-  /** Removes the deadline. The timer may run on, and then fires for nothing. */
+  /** Removes the deadline. The timer may keep running, and is then ignored when it fires. */
   clear(): void {
     this.dueMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Removes the deadline, and cancels the timer unless new deadlines come all the time. */
+  /** Removes the deadline, and cancels the timer unless it is re-armed frequently. */
   clearUnlessBusy(): void {
     if (this.timer === undefined) return;
     if (this.isBusy) this.clear();
@@ -101,21 +102,21 @@ class LazyTimer {
   };
 }
 
-/** The periodic work of a connection: keep-alive, timeouts, loss counters, and the search for stopped streams. */
+/** The periodic work of a connection: keep-alives, timeouts, loss counters, and the scan for stopped streams. */
 export class ConnectionUpkeep {
   private readonly startedMs: number;
   lastReceivedMs: number;
   /** When the connection's housekeeping last ran. */
   keptMs: number;
-  /** Until then, a silent peer is not given up. */
+  /** The idle timeout is suspended until this time. */
   excusedUntilMs = 0;
   private received = 0;
   receivedBytes = 0;
-  /** The share of {@link packetsPerKeyMax} that the busier direction has used, as of the last seconds. */
+  /** The fraction of {@link packetsPerKeyMax} that the busier direction has used. May lag by a few seconds. */
   keyUse = 0;
   private lastKeepAliveMs = 0;
   private stopScanMs = 0;
-  /** The value of `received` at the last look for stopped streams. */
+  /** The value of `received` at the last scan for stopped streams. */
   private stopScanReceived = 0;
   private stopScanTimer: Timer | undefined;
   private countedLost = 0;
@@ -137,7 +138,7 @@ export class ConnectionUpkeep {
     this.keptMs = this.startedMs;
   }
 
-  /** Whether the peer has sent nothing since the first flight of a client, which has one or two datagrams. */
+  /** Whether the peer has sent nothing beyond a client's first flight, which is one or two datagrams. */
   get isSilent(): boolean {
     return this.received <= 2;
   }
@@ -149,8 +150,8 @@ export class ConnectionUpkeep {
   }
 
   /**
-   * Whether quiche's timeouts have to wait, because the idle timeout is among them: the peer is known to be busy, or this process
-   * was blocked itself and has not read the peer's packets yet.
+   * Whether to postpone quiche's timeouts, which include the idle timeout: the peer is known to be busy, or this
+   * process was itself blocked and has not read the peer's packets yet.
    */
   postponesTimeouts(nowMs: number): boolean {
     if (nowMs - this.keptMs > BLOCKED_MS) {
@@ -170,9 +171,10 @@ export class ConnectionUpkeep {
   }
 
   /**
-   * Whether it is time to look for streams that the peer has stopped. quiche certainly still knows the code of a
-   * STOP_SENDING in the turn in which it arrived; later it may have forgotten the stream. A look costs 0.2 us per
-   * stream, so a connection with many streams does it only every 10 ms. If no further packet brings a turn by then, a timer does.
+   * Whether it is time to scan for streams that the peer has stopped. quiche is only certain to have the code of a
+   * STOP_SENDING in the event-loop iteration in which it arrived; later it may have released the stream. A scan costs
+   * 0.2 us per stream, so a connection with many streams scans only every 10 ms. If no further packet triggers the scan
+   * by then, a timer does.
    */
   isStopScanDue(streamCount: number): boolean {
     if (streamCount > STOP_SCAN_STREAMS && this.lastReceivedMs - this.stopScanMs < STOP_SCAN_MS) {
@@ -194,7 +196,7 @@ export class ConnectionUpkeep {
     this.stopScanTimer = this.clock.setTimer(STOP_SCAN_MS, scan, { unref: true });
   }
 
-  /** quiche makes an object with all its statistics, so this asks rarely. */
+  /** Rate-limited, because quiche allocates an object with all its statistics. */
   countLosses(native: NativeConnection, nowMs: number): void {
     if (nowMs - this.lossesMs < LOSSES_MS) return;
     this.lossesMs = nowMs;
@@ -202,13 +204,13 @@ export class ConnectionUpkeep {
     this.keyUse = Math.max(sent, recv) / packetsPerKeyMax(native.maxSendUdpPayloadSize());
     this.counters.packetsLost += lost - this.countedLost;
     this.countedLost = lost;
-    // `recv` counts the packets that quiche could use. A datagram of the handshake has several.
+    // `recv` counts the packets that quiche could process. A handshake datagram contains several.
     const unreadable = this.received - recv;
     this.counters.droppedUnreadable += Math.max(0, unreadable - this.countedUnreadable);
     this.countedUnreadable = unreadable;
   }
 
-  /** After a silence, makes quiche send a packet that the peer must answer. Returns whether it has. */
+  /** Sends an ack-eliciting packet if the connection has been idle. Returns whether it did. */
   keepAlive(native: NativeConnection, nowMs: number): boolean {
     const { keepAliveMs } = this.options;
     if (keepAliveMs === 0 || nowMs - Math.max(this.lastReceivedMs, this.lastKeepAliveMs) < keepAliveMs) return false;
@@ -227,14 +229,14 @@ export function packetsPerKeyMax(packetBytes: number): number {
 }
 
 const SLACK_MS = 0.5;
-/** Deadlines from here on are far ones. It is more than any probe timeout of a short path. */
+/** The threshold for far deadlines. It exceeds any probe timeout on a low-latency path. */
 const FAR_MS = 1_000;
-/** Messages at longer intervals than this are few enough to have a timer each. */
+/** Messages at longer intervals are rare enough for a timer each. */
 const BUSY_MS = 5;
 
 /** Housekeeping runs every second, so a longer gap means that the event loop was blocked. */
 const BLOCKED_MS = 2_000;
-/** A shorter silence may be packet loss, whose recovery must not wait. */
+/** A shorter gap may be packet loss, whose recovery must not be delayed. */
 const EXCUSED_SILENCE_MS = 1_000;
 const AGE_GRACE = 1.1;
 const LOSSES_MS = 5_000;

@@ -10,18 +10,18 @@ import { type LongHeader, QUIC_VERSION_1 } from './long-header.js';
 
 /** The decision to accept a new connection. Both ids are set only if the client has answered a Retry. */
 export interface Admission {
-  /** The connection id in the client's very first packet. */
+  /** The connection id in the client's first packet. */
   readonly originalId?: Buffer;
-  /** The connection id that the Retry has assigned. */
+  /** The connection id that the Retry assigned. */
   readonly assignedId?: Buffer;
 }
 
-/** Where a datagram came from, and the socket at which it arrived and which answers it. */
+/** A datagram's source, and the socket that received it and sends the response. */
 export interface Arrival extends SocketAddress {
   readonly socket: DatagramSocket;
 }
 
-/** What the acceptor uses of its endpoint. */
+/** What the acceptor needs from its endpoint. */
 interface AcceptorContext {
   readonly engine: Engine;
   readonly options: TransportOptions;
@@ -39,11 +39,11 @@ interface Handshaking {
 }
 
 /**
- * Decides what happens to a datagram with a long header that belongs to no connection. It may begin a new connection,
- * get a Retry so that the client proves its address, get the supported versions, or be dropped.
+ * Handles long-header datagrams that belong to no connection. Each one starts a new connection, gets a Retry for
+ * address validation, gets a Version Negotiation packet, or is dropped.
  *
- * Strangers cannot use this against the node or against others: apart from the limited set of connections in their
- * handshake it keeps no memory for them, and no answer is longer than the datagram that caused it.
+ * Unauthenticated peers can use this neither to exhaust memory nor for amplification: it keeps no state for them beyond
+ * the bounded set of half-open connections, and no response is larger than the datagram that caused it.
  */
 export class Acceptor {
   private readonly context: AcceptorContext;
@@ -52,7 +52,7 @@ export class Acceptor {
   private readonly halfOpen: HalfOpenConnections;
   private readonly budget = new SourceBudget();
 
-  /** @param newId makes the id of a connection with a host */
+  /** @param newId creates the id for a connection with a host */
   constructor(context: AcceptorContext, newId: (host: string) => Buffer) {
     this.newId = newId;
     this.context = context;
@@ -60,7 +60,7 @@ export class Acceptor {
     this.halfOpen = new HalfOpenConnections(context.options.halfOpenMax);
   }
 
-  /** Returns how to accept the connection, or `undefined` if the datagram begins none. */
+  /** Returns how to accept the connection, or `undefined` if the datagram does not start one. */
   admit(datagram: Buffer, header: LongHeader, from: Arrival, liveCount: number): Admission | undefined {
     const { host, port } = from;
     const { counters, options, clock } = this.context;
@@ -94,13 +94,13 @@ export class Acceptor {
       header.token.length === 0 ? undefined : this.tokens.open(header.token, host, port, header.dcid, clock.wallMs());
     if (proof !== undefined) {
       this.budget.refund(host);
-      if (!this.halfOpen.makeRoom(host, nowMs)) return this.refuse();
+      if (!this.halfOpen.ensureSlot(host, nowMs)) return this.refuse();
       return { originalId: Buffer.from(proof), assignedId: Buffer.from(header.dcid) };
     }
     const { retryAboveHalfOpen } = options;
     const isCrowded = retryAboveHalfOpen === 0 || this.halfOpen.size > retryAboveHalfOpen;
     if (isCrowded || this.budget.wantsProof(host)) this.retry(header, from);
-    else return this.halfOpen.hasRoom ? {} : this.refuse();
+    else return this.halfOpen.hasFreeSlot ? {} : this.refuse();
     return undefined;
   }
 
@@ -113,7 +113,7 @@ export class Acceptor {
     this.halfOpen.delete(connection);
   }
 
-  /** The first datagram of a connection was not what a client sends. */
+  /** The first datagram of a connection was not a valid client Initial. */
   onGarbage(host: string): void {
     this.budget.spend(host, this.context.clock.nowMs());
   }
@@ -125,7 +125,7 @@ export class Acceptor {
   }
 
   private negotiateVersion(header: LongHeader, from: Arrival): void {
-    // The ids of an unknown version may have up to 255 bytes (RFC 8999). They are sent back unchanged.
+    // The ids of an unknown version may have up to 255 bytes (RFC 8999). They are echoed unchanged.
     const answer = from.socket.sendBuffer;
     let at = answer.writeUInt8(0x80 | (this.context.random.int(128) & 0x7f), 0);
     at = answer.writeUInt32BE(0, at);
@@ -160,15 +160,15 @@ export class Acceptor {
 const CLIENT_ID_BYTES_MIN = 8;
 
 /**
- * The accepted connections that are in their handshake. They are limited, because each costs memory for a peer that has not
- * shown a certificate.
+ * The accepted connections that are still in their handshake. Their number is limited, because each costs memory for an
+ * unauthenticated peer.
  *
- * A stranger can fill all places and say nothing more. So a newcomer that has proved its address takes the place of an old
- * handshake, above all of one whose client has fallen silent. One address gets an eighth of the places.
+ * An attacker can fill all slots and send nothing more. So a new client with a validated address evicts an old
+ * handshake, preferably one whose client has stopped sending. One address gets at most 1/8 of the slots.
  */
 class HalfOpenConnections {
   private readonly max: number;
-  /** In the order of their age. */
+  /** Oldest first. */
   private readonly entries = new Map<Handshaking, Entry>();
 
   constructor(max: number) {
@@ -179,8 +179,8 @@ class HalfOpenConnections {
     return this.entries.size;
   }
 
-  add(connection: Handshaking, isProven: boolean, nowMs: number): void {
-    this.entries.set(connection, { host: connection.remote.host, isProven, startedMs: nowMs });
+  add(connection: Handshaking, isValidated: boolean, nowMs: number): void {
+    this.entries.set(connection, { host: connection.remote.host, isValidated, startedMs: nowMs });
   }
 
   /** The handshake is complete, or the connection has ended. May be called more than once. */
@@ -188,17 +188,17 @@ class HalfOpenConnections {
     if (this.entries.size > 0) this.entries.delete(connection);
   }
 
-  /** Returns whether there is a place for a client whose address is not proved. */
-  get hasRoom(): boolean {
+  /** Whether there is a slot for a client whose address is not validated. */
+  get hasFreeSlot(): boolean {
     return this.entries.size < this.max;
   }
 
-  /** Returns whether there is a place for a client at a proven address, and ends an old handshake for it if need be. */
-  makeRoom(host: string, nowMs: number): boolean {
+  /** Returns whether there is a slot for a client with a validated address, evicting an old handshake if necessary. */
+  ensureSlot(host: string, nowMs: number): boolean {
     let ofHost = 0;
-    for (const entry of this.entries.values()) if (entry.isProven && entry.host === host) ofHost += 1;
+    for (const entry of this.entries.values()) if (entry.isValidated && entry.host === host) ofHost += 1;
     const isShareUsed = ofHost >= Math.max(1, Math.floor(this.max / 8));
-    if (!isShareUsed && this.hasRoom) return true;
+    if (!isShareUsed && this.hasFreeSlot) return true;
     const replaced = this.oldest(isShareUsed ? host : undefined, nowMs);
     replaced?.refuse(
       closedHere('local', CLOSE_CODES.EXCESSIVE_LOAD, 'the handshake was dropped to admit another', false),
@@ -206,12 +206,12 @@ class HalfOpenConnections {
     return replaced !== undefined;
   }
 
-  /** The oldest handshake, of one host if it is given. A silent client goes before one that has answered. */
+  /** The oldest handshake, of `host` if given. Clients that have stopped sending are preferred. */
   private oldest(host: string | undefined, nowMs: number): Handshaking | undefined {
     let oldest: Handshaking | undefined;
     for (const [connection, entry] of this.entries) {
       if (nowMs - entry.startedMs < LIMITS.handshakeGraceMs) break;
-      if (host !== undefined && (entry.host !== host || !entry.isProven)) continue;
+      if (host !== undefined && (entry.host !== host || !entry.isValidated)) continue;
       if (connection.isSilent) return connection;
       oldest ??= connection;
     }
@@ -221,20 +221,20 @@ class HalfOpenConnections {
 
 interface Entry {
   readonly host: string;
-  readonly isProven: boolean;
+  readonly isValidated: boolean;
   readonly startedMs: number;
 }
 
 /**
- * Makes and checks the tokens of Retry packets, with which clients prove their address (RFC 9000, section 8.1.2). A key
- * of this process authenticates them with HMAC-SHA256:
+ * Creates and verifies the Retry tokens that validate a client's address (RFC 9000, section 8.1.2). They are
+ * authenticated with HMAC-SHA256 under a per-process key:
  *
  * ```
- *   expiry (8, ms since the epoch) | original connection id (1 length + 0..20) | mac (32)
+ * expiry (8, ms since the epoch) | original connection id (1 length + 0..20) | mac (32)
  * ```
  *
- * The MAC also covers the client's address and port and the connection id that the Retry has assigned. So a token is
- * not valid from another address, for another connection, or after `RETRY_TOKEN_LIFE_MS`.
+ * The MAC also covers the client's address and port and the connection id that the Retry assigned. So a token is
+ * invalid from another address, for another connection, or after `RETRY_TOKEN_LIFE_MS`.
  */
 export class RetryTokens {
   private readonly key: Uint8Array;
@@ -244,7 +244,7 @@ export class RetryTokens {
     this.key = key;
   }
 
-  /** Makes the token for a client at `host` and `port`. */
+  /** Creates the token for a client at `host` and `port`. */
   mint(host: string, port: number, originalId: Uint8Array, assignedId: Uint8Array, nowMs: number): Buffer {
     const head = Buffer.allocUnsafe(9 + originalId.length);
     head.writeBigUInt64BE(BigInt(Math.floor(nowMs + RETRY_TOKEN_LIFE_MS)), 0);
@@ -253,7 +253,7 @@ export class RetryTokens {
     return Buffer.concat([head, this.mac(head, host, port, assignedId)]);
   }
 
-  /** Returns the connection id that the client had chosen first, or `undefined` if the token is not valid. */
+  /** Returns the client's original connection id, or `undefined` if the token is invalid. */
   open(token: Buffer, host: string, port: number, assignedId: Uint8Array, nowMs: number): Buffer | undefined {
     if (token.length < 9 + MAC_BYTES || token.length > 9 + 20 + MAC_BYTES) return undefined;
     const head = token.subarray(0, token.length - MAC_BYTES);
@@ -269,40 +269,40 @@ export class RetryTokens {
   }
 }
 
-/** A client answers a Retry within a round trip. The rest of the time is a reserve for slow paths. */
+/** A client answers a Retry within a round trip. The rest is a margin for slow paths. */
 export const RETRY_TOKEN_LIFE_MS = 10_000;
 const MAC_BYTES = 32;
 
 /**
- * Limits the processor time for datagrams that open no connection. One that looks like the first packet of a client costs
- * up to 0.4 ms before it turns out to be garbage, and an answer with a Retry or with the supported versions 0.04 ms. So
- * each address may send {@link SOURCE_PER_S} of them a second, and all addresses together {@link ALL_PER_S}. What comes
- * beyond that is dropped at once. Attempts that lead to a connection cost nothing, however many there are.
+ * Limits the CPU time spent on datagrams that open no connection. One that looks like a client's first packet costs up
+ * to 0.4 ms before it turns out to be garbage, and a Retry or Version Negotiation 0.04 ms. So each address may send
+ * {@link SOURCE_PER_S} of them per second, and all addresses together {@link ALL_PER_S}. The excess is dropped
+ * immediately. Attempts that lead to a connection are not charged.
  *
- * A flood uses up the budget of a second within milliseconds. So only the first few are decrypted, and the others get a Retry.
+ * A flood uses up a second's budget within milliseconds, so only the first few are decrypted and the rest get a Retry.
  */
 export class SourceBudget {
   private readonly all: Bucket = { left: ALL_PER_S, atMs: 0 };
   private readonly bySource = new Map<string, Bucket>();
 
-  /** Whether a datagram from this address may cost something. */
+  /** Whether there is budget left for a datagram from this address. */
   admits(host: string, nowMs: number): boolean {
     if (refill(this.all, ALL_PER_S, nowMs) < 1) return false;
     const source = this.bySource.get(host);
     return source === undefined || refill(source, SOURCE_PER_S, nowMs) >= 1;
   }
 
-  /** Whether so much has been wasted lately that this address has to answer a Retry first. Call it after `admits`. */
+  /** Whether so much budget was wasted recently that this address must answer a Retry first. Call it after `admits`. */
   wantsProof(host: string): boolean {
     const left = this.bySource.get(host)?.left ?? SOURCE_PER_S;
     return left < SOURCE_PER_S - SOURCE_UNPROVEN || this.all.left < ALL_PER_S - ALL_UNPROVEN;
   }
 
-  /** A datagram from this address has cost something, and has not led to a connection yet. */
+  /** Charges for a datagram from this address that has not led to a connection yet. */
   spend(host: string, nowMs: number): void {
     let source = this.bySource.get(host);
     if (source === undefined) {
-      // Forged addresses can fill the table. The budget of all addresses limits them then.
+      // Spoofed addresses can fill the table. The global budget then limits them.
       if (this.bySource.size >= SOURCES_MAX) this.bySource.clear();
       source = { left: SOURCE_PER_S, atMs: nowMs };
       this.bySource.set(host, source);
@@ -324,7 +324,7 @@ interface Bucket {
   atMs: number;
 }
 
-/** Adds what has become free since the last call, up to the amount of one second. */
+/** Adds the tokens accrued since the last call, up to one second's worth. */
 function refill(bucket: Bucket, perS: number, nowMs: number): number {
   bucket.left = Math.min(perS, bucket.left + ((nowMs - bucket.atMs) * perS) / 1_000);
   bucket.atMs = nowMs;
@@ -333,8 +333,8 @@ function refill(bucket: Bucket, perS: number, nowMs: number): number {
 
 export const SOURCE_PER_S = 100;
 export const ALL_PER_S = 500;
-/** So many datagrams at once may be garbage before a Retry is wanted. */
+/** The burst of garbage datagrams that is tolerated before a Retry is required. */
 const SOURCE_UNPROVEN = 8;
-/** One address alone must not cost the clients at all others a round trip. */
+/** A single address must not cost all other clients a round trip. */
 const ALL_UNPROVEN = SOURCE_PER_S + SOURCE_UNPROVEN;
 const SOURCES_MAX = 4_096;

@@ -3,11 +3,12 @@ import { type Clock, canReach, isWildcard, type Logger, messageOf, type Timer } 
 import type { DatagramSocket } from './datagram-socket.js';
 
 /**
- * Lets a node on a wildcard address answer from the address at which it was called. The kernel chooses the source of a wildcard socket by
- * the route, and a NAT or stateful firewall drops an answer from another address. Node.js does not report a datagram's destination
- * (IP_PKTINFO), so each address of the machine gets a socket on the same port, to which the kernel delivers that address's datagrams.
+ * Lets a node on a wildcard address respond from the address at which it was contacted. The kernel picks a wildcard
+ * socket's source address by route, and a NAT or stateful firewall drops responses from another address. Node.js does
+ * not report a datagram's destination (IP_PKTINFO), so each local address gets a socket on the same port, to which the
+ * kernel delivers that address's datagrams.
  *
- * A machine with a single address has no such sockets, and neither has a system without {@link DatagramSocket.bindAddress}.
+ * There are no such sockets on a host with a single address, or on a system without {@link DatagramSocket.bindAddress}.
  */
 export class AddressSockets {
   private readonly wildcard: DatagramSocket;
@@ -27,7 +28,10 @@ export class AddressSockets {
     this.onSocket = onSocket;
   }
 
-  /** Follows the addresses of the machine, at most twice a second. Call it when a client has arrived at the wildcard socket. */
+  /**
+   * Syncs the sockets with the local addresses, at most twice a second. Call it when a client reaches the wildcard
+   * socket.
+   */
   update(): void {
     const { clock, logger } = this.context;
     if (this.isClosed || this.updating !== undefined || !isWildcard(this.wildcard.address.host)) return;
@@ -79,7 +83,7 @@ export class AddressSockets {
   }
 }
 
-/** The addresses that a wildcard covers, and those of them that the kernel may not choose as the source of an answer. */
+/** The addresses that a wildcard covers, and those that the kernel might not pick as the source of a response. */
 function ambiguousHosts(wildcard: string): { all: ReadonlySet<string>; ambiguous: string[] } {
   const hosts = Object.values(networkInterfaces())
     .flatMap((addresses = []) => addresses.map(({ address }) => address))
@@ -88,6 +92,6 @@ function ambiguousHosts(wildcard: string): { all: ReadonlySet<string>; ambiguous
   return { all: new Set(hosts), ambiguous: families.filter((family) => family.length > 1).flat() };
 }
 
-/** A client repeats its first packet after a second, and should find the new socket then. */
+/** A client retransmits its first packet after 1 s, and the new socket should exist by then. */
 const UPDATE_MS = 500;
 const SOCKETS_MAX = 64;

@@ -14,7 +14,7 @@ export class ForeignDatagrams implements DatagramChannel {
   private receiver: DatagramReceiver | undefined;
   private bytesMax = 0;
   private isClosed = false;
-  /** The datagram that the receiver is handling. An answer to it leaves from the socket at which it arrived. */
+  /** The datagram that the receiver is handling. A response is sent from the socket that received it. */
   private arrival: Arrival | undefined;
 
   constructor(socket: ForeignDatagrams['socket'], counters: EndpointCounters, logger: Logger, clock: Clock) {
@@ -51,8 +51,8 @@ export class ForeignDatagrams implements DatagramChannel {
   }
 
   send(bytes: Uint8Array, to: SocketAddress): void {
-    const isFit = bytes.length > 0 && bytes.length <= this.bytesMax && !isQuicByte(bytes[0] as number);
-    if (!isFit || this.isClosed) {
+    const isValid = bytes.length > 0 && bytes.length <= this.bytesMax && !isQuicByte(bytes[0] as number);
+    if (!isValid || this.isClosed) {
       this.counters.foreignDropped += 1;
       return;
     }
@@ -88,14 +88,14 @@ export class ForeignDatagrams implements DatagramChannel {
     if (known?.host === undefined) this.counters.foreignDropped += 1;
     else this.transmit(bytes, known.host, to.port);
     if (known !== undefined && (known.isResolving || nowMs - known.atMs < NAME_AGE_MS_MAX)) return;
-    // A full table is cleared, so that strangers cannot fill it for good.
+    // A full table is cleared, so that an attacker cannot fill it permanently.
     if (this.names.size >= NAMES_MAX) this.names.clear();
     const name = { host: known?.host, atMs: nowMs, isResolving: true };
     this.names.set(to.host, name);
     void this.resolve(name, to, known?.host === undefined ? bytes : undefined);
   }
 
-  /** @param first a datagram that waits for the address */
+  /** @param first a datagram to send once the name is resolved */
   private async resolve(
     name: ResolvedName,
     { host, port }: SocketAddress,
@@ -114,7 +114,7 @@ export class ForeignDatagrams implements DatagramChannel {
   }
 }
 
-/** The address of a host name. A node that moves keeps its name, so the name is resolved again and again. */
+/** The address of a host name. A node that moves keeps its name, so the name is resolved periodically. */
 interface ResolvedName {
   /** `undefined` until the name has been resolved once. */
   host: string | undefined;
@@ -125,5 +125,5 @@ interface ResolvedName {
 const NAMES_MAX = 1_024;
 /** Names are resolved again after this time, while datagrams still go to the old address. */
 const NAME_AGE_MS_MAX = 5_000;
-/** The kernel sends so much in a few turns. Gossip that would wait longer is out of date when it leaves. */
+/** The kernel sends this much in a few event-loop iterations. Gossip queued for longer would be stale. */
 const QUEUED_BYTES_MAX = 1024 * 1024;

@@ -1,34 +1,34 @@
 /**
- * A long packet is a QUIC packet of up to 16 KB that travels in several datagrams, its fragments. The binding of quiche takes
- * several microseconds for each packet, whatever its length, so this makes transfers about three times faster. Decision 0014 in
- * the book has the reasons and the limits. A fragment is
+ * A long packet is a QUIC packet of up to 16 KB that is sent as several datagrams, its fragments. The quiche binding
+ * takes several microseconds per packet, regardless of size, so this makes transfers about 3 times as fast. Decision
+ * 0014 in the book has the rationale and the limits. The format of a fragment:
  *
  * ```
- *   | 0x3f | connection id, 20 bytes | serial u8 | index u8 | packet length u16 | stride u16 | bytes of the packet |
+ * | 0x3f | connection id, 20 bytes | serial u8 | index u8 | packet length u16 | stride u16 | bytes of the packet |
  * ```
  *
- * It has the bytes from `index * stride` on: `stride` of them, or the rest. The serial counts the long packets of a connection.
- * Nothing here is authenticated, but quiche drops a packet that was put together wrongly.
+ * It carries `stride` bytes from offset `index * stride`, or the remainder. The serial numbers the long packets of a
+ * connection. The header is not authenticated, but quiche drops a wrongly reassembled packet.
  */
 import { BlockPool } from '../../../base/index.js';
 import type { EndpointCounters } from '../../endpoint-counters.js';
 import { CONNECTION_ID_BYTES } from './connection-id.js';
 
-/** The first byte of a fragment. It is neither that of a QUIC packet nor that of gossip. */
+/** The first byte of a fragment, distinct from those of QUIC packets and gossip. */
 export const FRAGMENT = 0x3f;
 export const SERIAL_AT = 1 + CONNECTION_ID_BYTES;
 export const INDEX_AT = SERIAL_AT + 1;
 export const PACKET_BYTES_AT = INDEX_AT + 1;
 export const STRIDE_AT = PACKET_BYTES_AT + 2;
 export const HEADER_BYTES = STRIDE_AT + 2;
-/** quiche makes no longer packets. */
+/** The largest packet that quiche produces. */
 export const PACKET_BYTES_MAX = 16_383;
-/** Two of them carry a packet, and eight with their headers stay below 64 KiB, above which the kernel does not keep them joined. */
+/** Two fragments carry a packet, and eight with their headers stay below 64 KiB, the limit for UDP GRO. */
 export const FRAGMENT_BYTES_MAX = 8_176;
-/** So a packet has at most 16 fragments, and a peer cannot cause much work with few bytes. */
+/** Limits a packet to 16 fragments, so that a peer cannot cause much work with few bytes. */
 const STRIDE_MIN = 1_024;
 
-/** Returns the offset behind the fragment at `start`, or -1 if there is no well-formed one. */
+/** Returns the end offset of the fragment at `start`, or -1 if it is malformed. */
 export function fragmentEnd(bytes: Buffer, start: number): number {
   if (bytes[start] !== FRAGMENT || start + HEADER_BYTES >= bytes.length) return -1;
   const packetBytes = u16(bytes, start + PACKET_BYTES_AT);
@@ -40,8 +40,8 @@ export function fragmentEnd(bytes: Buffer, start: number): number {
 }
 
 /**
- * Returns the offset behind the fragments for one connection that follow each other from `start` on, in a message that the kernel
- * has joined. They find their connection together. What does not begin with a well-formed fragment goes to the end.
+ * Returns the end offset of the run of fragments for one connection that begins at `start` in a GRO buffer. The run is
+ * routed as a unit. If the first fragment is malformed, the run extends to the end of the buffer.
  */
 export function fragmentsEnd(message: Buffer, start: number): number {
   let end = fragmentEnd(message, start);
@@ -53,25 +53,27 @@ export function fragmentsEnd(message: Buffer, start: number): number {
   }
 }
 
-/** Four random bytes of the ids are enough. A fragment that goes to the wrong connection is as good as lost. */
+/** Four random bytes of the ids suffice. A fragment routed to the wrong connection is merely lost. */
 function isSameId(message: Buffer, a: number, b: number): boolean {
   return u16(message, a + 1) === u16(message, b + 1) && u16(message, a + 3) === u16(message, b + 3);
 }
 
-/** As `readUInt16BE`, whose checks take a twentieth of a receiver's time. */
+/** Like `readUInt16BE`, without its checks, which take 5 % of a receiver's time. */
 function u16(bytes: Buffer, at: number): number {
   return ((bytes[at] as number) << 8) | (bytes[at + 1] as number);
 }
 
-/** Where fragments are written: `next` returns the buffer for one, and `add` takes what was written into it. */
+/** Where fragments are written: `next` returns the buffer for one, and `add` commits what was written to it. */
 interface DatagramSink {
   next(host: string, port: number, segmentBytes: number): Buffer;
   add(size: number): boolean;
 }
 
-/** Cuts the long packets of one connection into fragments. */
+/** Splits the long packets of one connection into fragments. */
 export class Fragmenter {
-  /** The buffer for the next packet. A packet that fills it has fragments of equal length, so the batch goes on behind it. */
+  /**
+   * The buffer for the next packet. A packet that fills it has equal-sized fragments, so the GSO batch can continue.
+   */
   readonly packet: Buffer;
   readonly datagramBytes: number;
   private readonly stride: number;
@@ -98,45 +100,45 @@ export class Fragmenter {
   }
 
   /**
-   * Adds the first `size` bytes of `packet` to the batch: as they are if they fit into a datagram, otherwise in fragments. Returns
-   * false if the kernel's buffer is full.
+   * Adds the first `size` bytes of `packet` to the batch: unchanged if they fit in a datagram, otherwise as fragments.
+   * Returns false if the socket's send buffer is full.
    */
   send(size: number, batch: DatagramSink, host: string, port: number): boolean {
     const { header, stride, parts, datagramBytes } = this;
     if (size <= datagramBytes) return batch.add(PACKET.copy(batch.next(host, port, datagramBytes), 0, 0, size));
     header[SERIAL_AT] = (header[SERIAL_AT] as number) + 1;
     header.writeUInt16BE(size, PACKET_BYTES_AT);
-    let hasRoom = true;
+    let hasSpace = true;
     for (let index = 0, at = 0; at < size; index += 1, at += stride) {
       const part = size - at >= stride ? (parts[index] as Buffer) : PACKET.subarray(at, size);
-      const place = batch.next(host, port, datagramBytes);
+      const datagram = batch.next(host, port, datagramBytes);
       header[INDEX_AT] = index;
-      place.set(header);
-      place.set(part, HEADER_BYTES);
-      if (!batch.add(HEADER_BYTES + part.length)) hasRoom = false;
+      datagram.set(header);
+      datagram.set(part, HEADER_BYTES);
+      if (!batch.add(HEADER_BYTES + part.length)) hasSpace = false;
     }
-    return hasRoom;
+    return hasSpace;
   }
 }
 
-/** One is enough for all connections, because a packet is cut as soon as it was made. */
+/** Shared by all connections, because a packet is fragmented as soon as it is written. */
 const PACKET = Buffer.allocUnsafeSlow(PACKET_BYTES_MAX);
 
 /** The connection of a {@link Reassembly}. */
 export interface PacketReceiver {
-  /** `packet` is valid only during the call. `isLast` is false if more packets may follow at once. */
+  /** `packet` is valid only during the call. `isLast` is false if more packets may follow immediately. */
   receive(packet: Buffer, isLast: boolean): void;
   readonly buffers: { change(bytes: number): void };
 }
 
 /**
- * Puts the long packets of a connection together. Fragments may come in any order and several times. At most four packets are
- * incomplete at a time: a later one takes the place of the fourth before it, which is lost then, and QUIC repeats its data.
+ * Reassembles the long packets of a connection. Fragments may be reordered or duplicated. At most 4 packets are
+ * incomplete at a time: a new one evicts the one 4 serials before it, whose data QUIC then retransmits.
  */
 export class Reassembly {
   private readonly receiver: PacketReceiver;
   private readonly counters: EndpointCounters;
-  private readonly places: (Incomplete | undefined)[] = new Array(PLACES).fill(undefined);
+  private readonly slots: (Incomplete | undefined)[] = new Array(SLOTS).fill(undefined);
 
   constructor(receiver: PacketReceiver, counters: EndpointCounters) {
     this.receiver = receiver;
@@ -144,9 +146,9 @@ export class Reassembly {
   }
 
   /**
-   * Takes fragments that follow each other. The endpoint has counted them as one datagram.
+   * Adds a run of consecutive fragments, which the endpoint has counted as one datagram.
    *
-   * @param isLast false if other datagrams have arrived together with them, which follow
+   * @param isLast false if more datagrams from the same read follow
    */
   add(fragments: Buffer, isLast: boolean): void {
     const { counters } = this;
@@ -173,7 +175,7 @@ export class Reassembly {
     packet.missing &= ~(1 << index);
     fragments.copy(packet.block, index * packet.stride, start + HEADER_BYTES, end);
     if (packet.missing !== 0) return;
-    this.places[packet.serial % PLACES] = undefined;
+    this.slots[packet.serial % SLOTS] = undefined;
     this.receiver.buffers.change(-PACKET_BYTES_MAX);
     this.receiver.receive(packet.block.subarray(0, packet.length), isLast);
     blocks.release(packet.block);
@@ -183,11 +185,11 @@ export class Reassembly {
     const serial = fragments[start + SERIAL_AT] as number;
     const length = u16(fragments, start + PACKET_BYTES_AT);
     const stride = u16(fragments, start + STRIDE_AT);
-    const before = this.places[serial % PLACES];
+    const before = this.slots[serial % SLOTS];
     if (before?.serial === serial && before.length === length && before.stride === stride) return before;
     const missing = (1 << Math.ceil(length / stride)) - 1;
     const packet = { serial, length, stride, missing, block: before?.block ?? blocks.acquire() };
-    this.places[serial % PLACES] = packet;
+    this.slots[serial % SLOTS] = packet;
     if (before === undefined) this.receiver.buffers.change(PACKET_BYTES_MAX);
     return packet;
   }
@@ -202,5 +204,5 @@ interface Incomplete {
   readonly block: Buffer;
 }
 
-const PLACES = 4;
+const SLOTS = 4;
 const blocks = new BlockPool(PACKET_BYTES_MAX, 16);

@@ -1,4 +1,4 @@
-/** What an endpoint has to read of a QUIC long header (RFC 8999, section 5.1; RFC 9000, section 17.2). */
+/** The fields of a QUIC long header that an endpoint needs (RFC 8999, section 5.1; RFC 9000, section 17.2). */
 export interface LongHeader {
   readonly version: number;
   readonly type: LongHeaderType;
@@ -13,18 +13,17 @@ export interface LongHeader {
 export type LongHeaderType = 'initial' | 'zeroRtt' | 'handshake' | 'retry' | 'versionNegotiation';
 
 export const QUIC_VERSION_1 = 1;
-/** The longest connection id of version 1. */
+/** Maximum length of a connection id in version 1. */
 const CONNECTION_ID_BYTES_MAX = 20;
-/** A packet number, four bytes of which header protection takes a sample, and the tag of the encryption. */
+/** Header protection samples 16 bytes, starting 4 bytes after the start of the packet number. */
 const PACKET_BYTES_MIN = 20;
 const EMPTY = Buffer.alloc(0);
 
 /**
- * Reads the header of the first packet of a datagram without copying. Returns `undefined` if it is not well formed. The
- * ids of an unknown version may be longer than 20 bytes; the answer with the supported versions needs them.
+ * Parses the header of a datagram's first packet without copying. Returns `undefined` if it is malformed. The ids of an
+ * unknown version may exceed 20 bytes; Version Negotiation needs them.
  *
- * `Header.fromSlice` of the binding would cost a native call for each hostile datagram, and it throws if it cannot read
- * one.
+ * The binding's `Header.fromSlice` would cost a native call for each hostile datagram, and throws on invalid input.
  */
 export function parseLongHeader(datagram: Buffer): LongHeader | undefined {
   if (datagram.length < 7) return undefined;
@@ -54,7 +53,7 @@ export function parseLongHeader(datagram: Buffer): LongHeader | undefined {
   return { version, type, dcid, scid, token };
 }
 
-/** Whether the length that follows a token fits the datagram. It does not in most datagrams of random bytes. */
+/** Whether the length field after the token fits the datagram. This filters out most random datagrams. */
 function hasPacket(datagram: Buffer, at: number): boolean {
   const lengthBytes = 1 << ((datagram[at] ?? 0) >> 6);
   if (lengthBytes > 4 || at + lengthBytes > datagram.length) return false;
@@ -71,7 +70,7 @@ function readInteger(datagram: Buffer, at: number, lengthBytes: number): number 
   return value;
 }
 
-/** Reads a token, which follows its length as a variable-length integer (RFC 9000, section 16). */
+/** Reads a token, which is prefixed with its length as a variable-length integer (RFC 9000, section 16). */
 function readToken(datagram: Buffer, at: number): Buffer | undefined {
   const first = datagram[at];
   if (first === undefined) return undefined;

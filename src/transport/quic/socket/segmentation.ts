@@ -1,18 +1,18 @@
 import type { SocketOptions } from './socket-options.js';
 
 /**
- * UDP GSO of one socket (UDP_SEGMENT, udp(7)), which Linux has since version 5.0. One `send` leaves as up to 64 datagrams of the same
- * size. With 1,350 bytes, this takes a tenth of the CPU time that single datagrams need.
+ * UDP GSO for one socket (UDP_SEGMENT, udp(7)), on Linux 5.0 and later. One `send` produces up to 64 datagrams of equal
+ * size. At 1,350 bytes, this takes 10 % of the CPU time of sending them individually.
  *
- * The kernel may reject it for a path: for all sizes with IPsec or without checksum offload, and for sizes above the MTU of the
- * interface. The host at the end of that path then gets single datagrams, and the others are not affected.
+ * The kernel may reject GSO for a path: for all sizes with IPsec or without checksum offload, and for sizes above the
+ * interface MTU. That host is then sent individual datagrams; other hosts are not affected.
  */
 export class Segmentation {
-  /** The current value of UDP_SEGMENT. Larger messages are cut into datagrams of this size; 0 cuts none. */
+  /** The current value of UDP_SEGMENT. Larger messages are split into datagrams of this size; 0 disables GSO. */
   segmentBytes = 0;
   private readonly options: Pick<SocketOptions, 'setSegmentBytes'>;
   private readonly nowMs: () => number;
-  /** By host, the smallest size that was rejected. */
+  /** The smallest rejected size, by host. */
   private readonly rejections = new Map<string, { readonly bytes: number; readonly untilMs: number }>();
   private watched: Watch | undefined;
 
@@ -21,19 +21,22 @@ export class Segmentation {
     this.nowMs = nowMs;
   }
 
-  /** Whether the kernel cuts messages to `host` into datagrams of `segmentBytes`. */
+  /** Whether GSO with `segmentBytes` can be used for `host`. */
   cuts(host: string, segmentBytes: number): boolean {
     const rejection = this.rejections.size === 0 ? undefined : this.rejections.get(host);
     if (rejection === undefined || segmentBytes < rejection.bytes) return true;
     return this.nowMs() >= rejection.untilMs && this.rejections.delete(host);
   }
 
-  /** Whether a message of `bytes` reaches `host` as one datagram. A path that rejects GSO also rejects messages that need no cut. */
+  /**
+   * Whether a message of `bytes` reaches `host` as one datagram. A path that rejects GSO also rejects messages that
+   * need no splitting.
+   */
   keepsWhole(bytes: number, host: string): boolean {
     return this.segmentBytes === 0 || (bytes <= this.segmentBytes && this.cuts(host, this.segmentBytes));
   }
 
-  /** Cuts messages that are larger than `segmentBytes` from now on; 0 cuts none. Returns false if the kernel rejects the value. */
+  /** Sets the GSO segment size; 0 disables GSO. Returns false if the kernel rejects the value. */
   cutAt(segmentBytes: number): boolean {
     if (this.segmentBytes === segmentBytes) return true;
     if (!this.options.setSegmentBytes(segmentBytes)) return false;
@@ -41,7 +44,7 @@ export class Segmentation {
     return true;
   }
 
-  /** Returns the callback for a message to `host` that leaves now. It notes a rejection; QUIC retransmits what was lost. */
+  /** Returns the send callback for a message to `host`. It records a rejection; QUIC retransmits what was lost. */
   watch(host: string): Watch['onSent'] {
     const { segmentBytes, watched } = this;
     if (watched?.host === host && watched.segmentBytes === segmentBytes) return watched.onSent;

@@ -2,7 +2,7 @@ import type dgram from 'node:dgram';
 import { messageOf } from '../../../base/index.js';
 
 /**
- * The options of a Linux socket for which Node.js has no functions. The optional package `koffi` calls `setsockopt` for them.
+ * Linux socket options that Node.js does not expose, set by calling `setsockopt` through the optional package `koffi`.
  * Each method returns false if the kernel rejects the value.
  */
 export class SocketOptions {
@@ -14,7 +14,7 @@ export class SocketOptions {
     this.socket = socket;
   }
 
-  /** The options of a bound socket, or a text with the reason why they cannot be set. */
+  /** The options of a bound socket, or the reason why they cannot be set. */
   static async of(socket: dgram.Socket): Promise<SocketOptions | string> {
     if (process.platform !== 'linux') return `not on ${process.platform}`;
     const { fd } = handleOf(socket);
@@ -27,7 +27,7 @@ export class SocketOptions {
     }
   }
 
-  /** UDP GSO: larger messages leave as datagrams of `segmentBytes`; 0 turns it off. */
+  /** UDP GSO: larger messages are sent as datagrams of `segmentBytes`; 0 disables it. */
   setSegmentBytes(segmentBytes: number): boolean {
     return this.set(SOL_UDP, UDP_SEGMENT, segmentBytes);
   }
@@ -38,8 +38,8 @@ export class SocketOptions {
   }
 
   /**
-   * Whether IP may fragment datagrams, which QUIC forbids (RFC 9000, section 14). If not, they carry the DF bit, and the kernel
-   * ignores the sizes that ICMP reports, which anyone can forge.
+   * Whether IP may fragment datagrams, which QUIC forbids (RFC 9000, section 14). If not, they carry the DF bit, and
+   * the kernel ignores MTUs reported by ICMP, which anyone can spoof.
    */
   allowFragments(isAllowed: boolean, family: 4 | 6): boolean {
     const mode = isAllowed ? PMTUDISC_WANT : PMTUDISC_PROBE;
@@ -58,7 +58,7 @@ export class SocketOptions {
   }
 }
 
-/** What Node.js keeps for a bound UDP socket. It is not part of its API, so each part may be missing. */
+/** The internal handle of a bound UDP socket. It is not a public Node.js API, so any member may be missing. */
 interface UdpHandle {
   /** The file descriptor. */
   readonly fd?: unknown;
@@ -66,7 +66,7 @@ interface UdpHandle {
   recvStart?(): number;
 }
 
-/** A closed socket has no parts. */
+/** Returns an empty object for a closed socket. */
 export function handleOf(socket: dgram.Socket): UdpHandle {
   const state = Object.getOwnPropertySymbols(socket).find((symbol) => symbol.description === 'state symbol');
   if (state === undefined) return {};

@@ -6,21 +6,21 @@ import { CONNECTION_ID_BYTES } from './connection-id.js';
 import type { DatagramSocket } from './datagram-socket.js';
 
 /**
- * Tells clients that this process does not know their connection, as the kernel does for TCP (stateless reset, RFC 9000, section
- * 10.3). That is so when the node was restarted: without a reset its clients notice it only after seconds of silence.
+ * Notifies clients that this process does not know their connection, like a TCP RST (stateless reset, RFC 9000, section
+ * 10.3). This happens after a restart, which clients would otherwise detect only after seconds without a response.
  *
- * The proof that a reset comes from the node is a token, which the client got in the handshake. It depends on the connection id and a
- * key that survives the restart. A reset looks like any other packet, and is shorter than those that it answers, so that two nodes
- * never answer each other's resets.
+ * A reset is authenticated by a token that the client received in the handshake. The token is derived from the
+ * connection id and a key that survives restarts. A reset looks like any other packet, and is smaller than the packets
+ * that trigger it, so that two nodes cannot reset each other in a loop.
  */
 export class StatelessResets {
   private readonly key: Buffer;
   private readonly counters: EndpointCounters;
   private readonly clock: Clock;
-  private left = AT_ONCE;
-  private lookedMs = 0;
+  private left = BURST;
+  private refilledMs = 0;
 
-  /** @param privateKey as PEM. Processes that share it have resets of their own, because their addresses differ. */
+  /** @param privateKey as PEM. Processes that share it still have distinct tokens, because their addresses differ. */
   constructor(privateKey: string, address: SocketAddress, counters: EndpointCounters, clock: Clock) {
     const place = `${hostname()} ${formatAddress(address)}`;
     this.key = createHmac('sha256', privateKey).update(`flotilla stateless reset ${place}`).digest();
@@ -29,16 +29,16 @@ export class StatelessResets {
   }
 
   /**
-   * The token for the connection with this id. Connections after a Retry cannot have one: quiche has room for
-   * 128 bytes of transport parameters, and those have 22 more.
+   * The token for the connection with this id. Connections that used a Retry cannot have one: quiche allows 128 bytes
+   * of transport parameters, and theirs take 22 more.
    */
   token(connectionId: Uint8Array): Buffer {
     return createHmac('sha256', this.key).update(connectionId).digest().subarray(0, TOKEN_BYTES);
   }
 
   /**
-   * Handles a datagram with a short header whose connection is not known: it may be a reset for one of `connections`, and is answered
-   * with one otherwise, if this node is a server and so passes the `socket` of its arrival.
+   * Handles a short-header datagram for an unknown connection. It may be a reset for one of `connections`. Otherwise it
+   * is answered with a reset, if this node is a server and therefore passes the receiving `socket`.
    */
   receive(
     datagram: Buffer,
@@ -48,7 +48,7 @@ export class StatelessResets {
     socket?: DatagramSocket,
   ): void {
     const isLarger = datagram.length > RESET_BYTES;
-    if (datagram.length < RESET_BYTES || (isLarger && socket === undefined) || !this.hasTime()) return;
+    if (datagram.length < RESET_BYTES || (isLarger && socket === undefined) || !this.isWithinRate()) return;
     if (isLarger && socket !== undefined) this.answer(datagram, host, port, socket);
     else for (const each of connections) if (each.receiveReset(datagram, host, port)) this.counters.resetsReceived += 1;
   }
@@ -60,37 +60,37 @@ export class StatelessResets {
     this.counters.resetsSent += 1;
   }
 
-  /** Garbage of strangers must not take more than a moment of each turn. A client sends again what had no answer. */
-  private hasTime(): boolean {
+  /** A rate limit, so that garbage cannot take much of the event loop. Clients retransmit unanswered packets. */
+  private isWithinRate(): boolean {
     const nowMs = this.clock.nowMs();
-    this.left = Math.min(AT_ONCE, this.left + ((nowMs - this.lookedMs) * PER_S) / 1_000);
-    this.lookedMs = nowMs;
+    this.left = Math.min(BURST, this.left + ((nowMs - this.refilledMs) * PER_S) / 1_000);
+    this.refilledMs = nowMs;
     if (this.left < 1) return false;
     this.left -= 1;
     return true;
   }
 }
 
-/** Sends a small packet of no connection, which a running server answers with a reset. */
+/** Sends a small packet with a random connection id, which a running server answers with a reset. */
 export function askForReset(socket: DatagramSocket, { host, port }: SocketAddress): void {
   socket.sendBytes(randomPacket(RESET_BYTES + 1), host, port, () => undefined);
 }
 
-/** Random bytes with the form of a packet with a short header. */
+/** Random bytes in the form of a short-header packet. */
 function randomPacket(bytes: number): Buffer {
   const packet = randomFillSync(Buffer.allocUnsafe(bytes));
   packet[0] = 0x40 | ((packet[0] as number) & 0x3f);
   return packet;
 }
 
-/** A connection that a stateless reset may end. */
+/** A connection that a stateless reset may close. */
 interface Resettable {
-  /** Returns whether the datagram has ended the connection. */
+  /** Returns whether the datagram closed the connection. */
   receiveReset(datagram: Buffer, host: string, port: number): boolean;
 }
 
 const TOKEN_BYTES = 16;
-/** One less than the shortest packet that quiche sends to a connection id of 20 bytes. */
+/** One byte less than the smallest packet that quiche sends to a 20-byte connection id. */
 const RESET_BYTES = 41;
 const PER_S = 100;
-const AT_ONCE = 5;
+const BURST = 5;

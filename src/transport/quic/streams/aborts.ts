@@ -2,34 +2,35 @@ import { isStreamGone, type NativeConnection, SHUTDOWN_READ, SHUTDOWN_WRITE } fr
 import { fitsNotice, NOTICE, type Notices, takesNotices } from './notices.js';
 
 /**
- * Ends streams early, without losing a part of the connection's window.
+ * Aborts streams without leaking connection window.
  *
- * quiche 0.18 never returns the window for bytes that RESET_STREAM or STOP_SENDING leaves unread or undelivered, so a few
- * cancelled transfers block a connection. It does not always retransmit these frames either. Notices therefore take their place, and
- * for quiche the stream ends normally:
+ * quiche 0.18 never returns the window for bytes that RESET_STREAM or STOP_SENDING leaves unread or undelivered, so a
+ * few cancelled transfers block a connection. It does not always retransmit these frames either. Notices therefore
+ * replace them, and to quiche the stream ends normally:
  *
  * ```
  *   writer                     reader
- *     | -- RESET ------------->  |   only if the writer aborts; repeated until STOP arrives
- *     | <------------- STOP ---  |   repeated until FIN arrives; the reader discards all data from here on
+ *     | -- RESET ------------->  |   only if the writer aborts; resent until STOP arrives
+ *     | <------------- STOP ---  |   resent until FIN arrives; the reader discards all data from here on
  *     | -- one byte and FIN -->  |
  * ```
  *
- * The FIN waits for `STOP`, because a reader that does not discard yet would take it for the regular end. It comes with a
- * byte, because quiche may release a stream before an empty FIN has been delivered.
+ * The FIN waits for `STOP`, because a reader that is not discarding yet would mistake it for the regular end. It comes
+ * with a byte, because quiche may release a stream before an empty FIN has been delivered.
  *
- * The frames of QUIC remain for peers without notices, for streams that the peer does not know yet, and for a peer that does not answer.
+ * The QUIC frames are still used for peers without notices, streams that the peer does not know yet, and peers that do
+ * not respond.
  */
 export class StreamAborts {
   private readonly notices: Notices;
   private readonly discard: (native: NativeConnection, id: number) => boolean;
-  /** The streams that wait for the peer's FIN, and those that wait for its `STOP`, by id. */
+  /** The streams waiting for the peer's FIN, and those waiting for its `STOP`, by id. */
   private readonly stopping = new Map<number, Abort>();
   private readonly resetting = new Map<number, Abort>();
-  /** The streams whose last byte waits for send capacity. */
+  /** The streams whose last byte is waiting for send capacity. */
   private readonly ending = new Set<number>();
   private readonly stopped = new StoppedStreams();
-  /** When the peer was last heard, as of the last {@link repeat}. */
+  /** When the last datagram from the peer arrived, as of the last {@link repeat}. */
   private heardMs = Number.NEGATIVE_INFINITY;
 
   /** @param discard drops the unread data of a stream, and returns whether the stream has ended */
@@ -48,7 +49,7 @@ export class StreamAborts {
     return this.stopped.stuck;
   }
 
-  /** Ends the receiving half of a stream. @param isKnown whether the peer knows the stream, or will */
+  /** Aborts the receiving half of a stream. @param isKnown whether the peer knows the stream, or will */
   stop(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
     if (this.discard(native, id)) this.stopped.add(id);
     else if (isKnown && fitsNotice(code) && takesNotices(native)) {
@@ -57,7 +58,7 @@ export class StreamAborts {
     } else this.shutdown(native, id, SHUTDOWN_READ, code);
   }
 
-  /** Ends the sending half of a stream. @param isKnown whether the peer knows the stream, or will */
+  /** Aborts the sending half of a stream. @param isKnown whether the peer knows the stream, or will */
   reset(native: NativeConnection, id: number, code: number, isKnown: boolean): void {
     if (isKnown && fitsNotice(code) && takesNotices(native)) {
       this.resetting.set(id, { code, repeats: 0 });
@@ -84,7 +85,7 @@ export class StreamAborts {
     return true;
   }
 
-  /** Passes the ends of stopped streams to quiche, as far as it accepts them. */
+  /** Passes the last byte and FIN of stopped streams to quiche, as far as it accepts them. */
   flush(native: NativeConnection): void {
     if (this.ending.size === 0) return;
     for (const id of this.ending) {
@@ -98,19 +99,19 @@ export class StreamAborts {
   }
 
   /**
-   * Sends the unanswered notices again. Repeats to a silent peer do not count, because it may be paused and answer later.
+   * Retransmits unanswered notices. Attempts do not count while the peer sends nothing, because it may be paused.
    *
-   * @param heardMs when the last datagram of the peer arrived
+   * @param heardMs when the last datagram from the peer arrived
    */
   repeat(native: NativeConnection, heardMs: number): void {
-    const isHeard = heardMs > this.heardMs;
+    const isResponsive = heardMs > this.heardMs;
     this.heardMs = heardMs;
     for (const [aborts, type, direction] of [
       [this.stopping, NOTICE.STOP, SHUTDOWN_READ],
       [this.resetting, NOTICE.RESET, SHUTDOWN_WRITE],
     ] as const) {
       for (const [id, abort] of aborts) {
-        if (isHeard) abort.repeats += 1;
+        if (isResponsive) abort.repeats += 1;
         if (abort.repeats <= REPEATS_MAX) this.notices.add(type, id, abort.code);
         else {
           aborts.delete(id);
@@ -120,7 +121,7 @@ export class StreamAborts {
     }
   }
 
-  /** See {@link StoppedStreams.sweep}. A stream that waits for `STOP` or for capacity must not get a FIN either. */
+  /** See {@link StoppedStreams.sweep}. A stream waiting for `STOP` or for capacity must not get a FIN either. */
   sweep(native: NativeConnection, open: ReadonlyMap<number, unknown>): boolean {
     const { stopped, resetting, ending } = this;
     return stopped.size > 0 && stopped.sweep(native, (id) => open.has(id) || resetting.has(id) || ending.has(id));
@@ -131,7 +132,7 @@ export class StreamAborts {
     try {
       native.streamShutdown(id, direction, code);
     } catch {
-      // The stream has already ended, so there is nothing to tell the peer.
+      // The stream has already ended, so there is nothing to send.
     }
     if (direction === SHUTDOWN_READ) this.stopped.add(id);
   }
@@ -142,18 +143,19 @@ interface Abort {
   repeats: number;
 }
 
-/** How often a running peer gets a notice again, which takes at least 30 s. */
+/** Maximum number of retransmissions of a notice to a responsive peer. They take at least 30 s. */
 const REPEATS_MAX = 300;
 const LAST_BYTE = Buffer.alloc(1);
 
 /**
- * The streams that this side has stopped, or the peer has reset with RESET_STREAM, and that quiche has not released yet.
+ * The streams that this side has stopped, or the peer has reset with RESET_STREAM, and that quiche has not released.
  *
- * quiche 0.18 releases a stream, so that the peer may open another one, when its send side is acknowledged or when the
+ * quiche 0.18 releases a stream, which lets the peer open another, when its send side is acknowledged or when the
  * application reads its end. Neither happens if a stream is stopped after its send side was acknowledged, so it would
- * stay as long as the connection. Sending its empty FIN once more brings another acknowledgement.
+ * leak until the connection closes. Resending its empty FIN triggers another acknowledgement.
  *
- * A reset stream remains readable, so no acknowledgement releases it. Reading it again after its send side has ended does.
+ * A reset stream remains readable, so no acknowledgement releases it. Reading it again after its send side has ended
+ * does.
  */
 class StoppedStreams {
   /** How many sweeps each stream has survived, by stream id. */
@@ -171,9 +173,9 @@ class StoppedStreams {
   }
 
   /**
-   * Has quiche release streams, and returns whether something has to be sent for that.
+   * Makes quiche release streams, and returns whether that requires sending something.
    *
-   * @param isOpen whether a stream is still in use. This side may go on writing to it, so it must not get a FIN
+   * @param isOpen whether a stream is still in use. This side may still write to it, so it must not get a FIN
    */
   sweep(native: NativeConnection, isOpen: (id: number) => boolean): boolean {
     let hasToSend = false;
@@ -220,6 +222,6 @@ function resendFin(native: NativeConnection, id: number): boolean {
   }
 }
 
-/** A sweep is made about once a second. */
+/** Sweeps run about once a second. */
 const SWEEPS_MAX = 30;
 const UNUSED = Buffer.alloc(1);

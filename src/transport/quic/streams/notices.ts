@@ -1,10 +1,11 @@
 import type { NativeConnection } from '../native.js';
 
 /**
- * Short messages between the stream sets of a connection. They travel in DATAGRAM frames (RFC 9221), which flow control does not
- * block. Those frames are not retransmitted, so whoever sends a notice repeats it until it has had its effect.
+ * Small control messages between the stream sets of a connection. They are sent in DATAGRAM frames (RFC 9221), which
+ * flow control does not block. QUIC does not retransmit those frames, so the sender resends a notice until it takes
+ * effect.
  *
- * A datagram holds up to 40 notices. Each has its type in one byte and two numbers of six bytes. Unknown types are ignored.
+ * A datagram holds up to 40 notices, each with a 1-byte type and two 6-byte numbers. Unknown types are ignored.
  */
 export class Notices {
   private readonly waiting: number[] = [];
@@ -13,7 +14,7 @@ export class Notices {
     this.waiting.push(type, first, second);
   }
 
-  /** Passes the added notices to quiche. Those for which its queue has no space are lost. */
+  /** Passes the added notices to quiche. Those that do not fit in its queue are lost. */
   flush(native: NativeConnection): void {
     const { waiting } = this;
     if (waiting.length === 0) return;
@@ -44,29 +45,29 @@ export class Notices {
 }
 
 export const NOTICE = {
-  /** Stream id and code: the sender discards what arrives on the stream, and the receiver has to end it. */
+  /** Stream id and code: the sender discards further data on the stream, and the receiver must end it. */
   STOP: 1,
-  /** Stream id and code: the sender has abandoned what it was writing, and waits for `STOP`. */
+  /** Stream id and code: the sender has aborted writing, and waits for `STOP`. */
   RESET: 2,
-  /** Bytes wait at the sender, and flow control accepts none. */
+  /** The sender has pending data, but is blocked by flow control. */
   BLOCKED: 3,
-  /** The answer to `BLOCKED` if nothing is left to read, with the number of bytes that were read so far. */
+  /** The response to `BLOCKED` if nothing is left to read, with the number of bytes read so far. */
   READING: 4,
   /** The server asks the client to replace the connection. */
   WORN_OUT: 5,
-  /** Two random numbers, which a server sends to a new address of its client, and the answer with the same numbers. */
+  /** Two random numbers that a server sends to a client's new address, and the response that echoes them. */
   PATH_CHALLENGE: 6,
   PATH_RESPONSE: 7,
 } as const;
 
 type NoticeType = (typeof NOTICE)[keyof typeof NOTICE];
 
-/** Whether the peer has announced DATAGRAM frames in its transport parameters, which releases before 0.3.0 do not. */
+/** Whether the peer's transport parameters allow DATAGRAM frames. Those of releases before 0.3.0 do not. */
 export function takesNotices(native: NativeConnection): boolean {
   return native.isEstablished() && native.dgramMaxWritableLen() >= DATAGRAM.length;
 }
 
-/** Whether a number can be part of a notice. */
+/** Whether a number can be encoded in a notice. */
 export function fitsNotice(value: number): boolean {
   return Number.isInteger(value) && value >= 0 && value < 2 ** (8 * NUMBER_BYTES);
 }

@@ -14,7 +14,7 @@ import { type ReaderContext, type ReceivingStream, StreamReader } from './reader
 import { STALLED_MS, StallGuard } from './stall-guard.js';
 import { type SendingStream, StreamWriter, type WriterContext } from './writer.js';
 
-/** The streams of one connection, from their opening until quiche has released them. */
+/** The streams of one connection, from when they open until quiche has released them. */
 export class StreamSet {
   readonly byId = new Map<number, QuicStream>();
   readonly reader: StreamReader<QuicStream>;
@@ -24,9 +24,9 @@ export class StreamSet {
   private readonly carrier: StreamCarrier;
   private readonly clock: Clock;
   private readonly guard = new StallGuard();
-  /** Runs while bytes or notices wait for the peer. */
+  /** Runs while data is pending or notices are unanswered. */
   private timer: Timer | undefined;
-  /** The next ids of this side. Streams of one kind have every fourth number (RFC 9000, section 2.1). */
+  /** This side's next stream ids. Ids of one kind increase by 4 (RFC 9000, section 2.1). */
   private nextBidirectional: number;
   private nextUnidirectional: number;
   private acceptedCount = 0;
@@ -46,7 +46,7 @@ export class StreamSet {
     return this.carrier.usable;
   }
 
-  /** Returns `undefined` if the peer allows no further stream now. */
+  /** Returns `undefined` if the peer's stream limit is reached. */
   open(
     native: NativeConnection,
     trafficClass: TrafficClass,
@@ -89,13 +89,13 @@ export class StreamSet {
     aborts.flush(native);
     const { sentBytes } = writer;
     const isTurnLimited = writer.fill(native, hasBacklog, receivedBytes);
-    // Bytes that were dropped do not count, or callers with short deadlines would hide a stall.
+    // Discarded bytes do not count, or callers with short deadlines would hide a stall.
     if (writer.unsentBytes === 0 && writer.sentBytes > sentBytes) this.guard.onDrained();
     if (this.timer === undefined && (writer.unsentBytes > 0 || aborts.isWaiting)) this.checkLater();
     return isTurnLimited;
   }
 
-  /** Handles the notices that have arrived. Call it after reading, so that the streams that they name are known. */
+  /** Handles received notices. Call it after reading, so that the streams they refer to are known. */
   readNotices(native: NativeConnection): void {
     this.notices.read(native, this.onNotice);
   }
@@ -127,7 +127,8 @@ export class StreamSet {
       stream.stop(code);
       stream.handler.onReset(code);
     } else if (stream !== undefined || this.isOwn(id)) {
-      // Its STOP_SENDING may have been lost. An unknown stream of the peer gets no answer, because its data may still be delivered.
+      // Its STOP_SENDING may have been lost. An unknown peer-initiated stream gets no response, because its data may
+      // still arrive.
       this.notices.add(NOTICE.STOP, id, code);
     }
   }
@@ -144,7 +145,7 @@ export class StreamSet {
     this.timer = this.clock.setTimer(delayMs, this.check, { unref: true });
   }
 
-  /** Repeats unanswered notices, and asks the peer why bytes wait. The next `fill` sets the timer again. */
+  /** Retransmits unanswered notices, and queries the peer if data is stuck. The next `fill` re-arms the timer. */
   private readonly check = (): void => {
     const { carrier, writer } = this;
     const { native } = carrier;
@@ -169,22 +170,22 @@ export class StreamSet {
     this.reader.remove(stream);
   }
 
-  /** Has quiche release stopped streams, and returns whether something has to be sent for that. */
+  /** Makes quiche release stopped streams, and returns whether that requires sending something. */
   sweep(native: NativeConnection): boolean {
     return this.aborts.sweep(native, this.byId);
   }
 
   /**
-   * Whether past streams keep too much memory. quiche 0.18 remembers the id of every stream for as long as the connection
-   * exists, and it does not release some streams at all.
+   * Whether finished streams retain too much memory. quiche 0.18 remembers every stream id for the lifetime of the
+   * connection, and never releases some streams.
    */
   isWornOut(streamsMax: number): boolean {
     return this.aborts.stuck > streamsMax / 2 || this.acceptedCount > LIMITS.connectionStreamsMax;
   }
 
   /**
-   * Whether the peer has allowed no further stream for seconds, although at most half of those that it permits are in use. quiche 0.18 does
-   * not retransmit MAX_STREAMS, and sends the next one only when another stream ends.
+   * Whether the peer has allowed no new stream for seconds, although at most half of its limit is in use. quiche 0.18
+   * does not retransmit MAX_STREAMS, and sends the next one only when another stream ends.
    */
   lacksStreams(native: NativeConnection, nowMs: number): boolean {
     let isLacking = native.peerStreamsLeftBidi() === 0 || native.peerStreamsLeftUni() === 0;
@@ -197,7 +198,7 @@ export class StreamSet {
     return nowMs - (this.lackingSinceMs ?? nowMs) >= STALLED_MS;
   }
 
-  /** The connection has ended. All methods of its streams do nothing from now on. */
+  /** The connection has ended. All methods of its streams are no-ops from now on. */
   close(): void {
     this.timer?.cancel();
     for (const stream of this.byId.values()) {
@@ -221,7 +222,7 @@ export class StreamSet {
 
 export type StreamContext = ReaderContext & WriterContext;
 
-/** What streams need of their connection. */
+/** What streams need from their connection. */
 export interface StreamCarrier {
   readonly initiator: boolean;
   readonly usable: boolean;
@@ -231,18 +232,18 @@ export interface StreamCarrier {
   readonly path: { onResponse(native: NativeConnection, first: number, second: number): void };
   /** Returns the handler for a stream that the peer has opened. */
   onStream(stream: Stream): StreamHandler;
-  /** A large message has arrived whole, and no other one in part. */
+  /** A large message is complete, and no other is partially received. */
   onWholeMessage(): void;
   requestFlush(now: boolean): void;
   refuse(reason: CloseReason): void;
   rttMs(): number;
-  /** Bytes wait and none leaves, although the peer has read everything. */
+  /** Data is pending and none is sent, although the peer has read everything. */
   onStalled(): void;
-  /** The server asks for a new connection. */
+  /** The server has requested a new connection. */
   onWornOut(): void;
 }
 
-/** A QUIC stream. It holds the state on which the reader and the writer work. */
+/** A QUIC stream. It holds the state that the reader and the writer operate on. */
 class QuicStream implements Stream, ReceivingStream, SendingStream {
   readonly id: number;
   readonly out = new SendBuffer();
@@ -256,7 +257,7 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
   held: ReceivingStream['held'];
   drainOwed = false;
   isKnown: boolean;
-  /** What the handler uses for a message that has arrived in part. */
+  /** The memory that the handler has reserved for a partially received message. */
   private keptBytes = 0;
   private readonly set: StreamSet;
   private readonly carrier: StreamCarrier;
@@ -347,7 +348,7 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
     if (!this.paused || this.remoteDone) return;
     const { reader } = this.set;
     reader.setPaused(this, false);
-    // It reads at the end of this turn, because the receive buffer may be in use now.
+    // Read at the end of this event-loop iteration, because the receive buffer may be in use now.
     reader.isPending = true;
     this.carrier.requestFlush(false);
   }
@@ -360,9 +361,9 @@ class QuicStream implements Stream, ReceivingStream, SendingStream {
   }
 }
 
-/** About what a stream takes here and in quiche. A peer can open many and send nothing on them. */
+/** The approximate memory of a stream, here and in quiche. A peer can open many and leave them idle. */
 const STREAM_BYTES = 3_072;
-/** The interval of checks while something waits for the peer. It grows to the maximum while a slow reader is the cause. */
+/** The check interval while waiting for the peer. It backs off to the maximum while a slow reader is the cause. */
 const CHECK_MS_MIN = 100;
 const CHECK_MS_MAX = 1_000;
 const CHECK_ROUND_TRIPS = 2;
