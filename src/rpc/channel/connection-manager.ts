@@ -235,7 +235,7 @@ export class ConnectionManager implements ConnectionOwner {
     if (connection !== this.current) return;
     // Resetting this at the handshake would remove the backoff for a peer that rejects the hello.
     this.attempt = 0;
-    this.onReached(unmapped((connection.remote ?? this.options.target.address).host), ack.id);
+    this.onReached(unmapped((connection.remote ?? this.options.target.address).host), ack);
     this.setDraining(ack.draining);
     this.listener.onBulkSettled();
   }
@@ -325,11 +325,16 @@ export class ConnectionManager implements ConnectionOwner {
     this.listener.onBulkSettled();
   }
 
-  /** The bulk connection must not stay with one node when the main connection has moved to another. */
-  private onReached(host: string, id: HelloAck['id']): void {
+  /** The bulk connection must not stay with one process when the main connection has moved to another. */
+  private onReached(host: string, { id, bulkPort }: HelloAck): void {
     const { bulk, reached } = this;
     this.reached = { host, id };
-    if (reached === undefined || (reached.host === host && reached.id === id)) return;
+    if (reached === undefined) return;
+    if (reached.host === host && reached.id === id) {
+      // The node has restarted with another bulk port. No process owns the old port, so no stateless reset will arrive.
+      if (bulk?.ack !== undefined && bulk.ack.bulkPort !== bulkPort) this.drop(bulk);
+      return;
+    }
     this.bulk = undefined;
     this.bulkFailed = false;
     if (bulk !== undefined) this.retire(bulk);

@@ -34,6 +34,58 @@ describe('a streaming call', () => {
   });
 });
 
+describe('an idle stream on the bulk connection', () => {
+  const Feed = defineService('feed', { follow: serverStream<void, number>(), poke: unary<void, void>() });
+
+  /** Starts a stream, lets `disturb` replace the main connection, and returns the stream's state a second later. */
+  async function stateAfter(disturb: 'restart' | 'lost main connection'): Promise<unknown> {
+    const world = new MemoryWorld();
+    const gate = new Gate();
+    const feed = implement(Feed, {
+      poke: () => undefined,
+      async *follow() {
+        yield 1;
+        await gate.promise;
+      },
+    });
+    const identity = testIdentity('worker', 'w1');
+    let bulk = world.network.createEndpoint({ identity });
+    const rpc = world.serve(feed, { bulkPort: () => bulk.address.port });
+    bulk.listen((connection) => rpc.accept(connection));
+    const client = serviceClient(Feed, world.channel({ bulkEndpoint: world.clientEndpoint }));
+    const replies = client.follow()[Symbol.asyncIterator]();
+    await world.run(replies.next());
+    let state: unknown = 'open';
+    replies.next().catch(({ reason }) => {
+      state = reason;
+    });
+
+    world.serverEndpoint.vanish();
+    if (disturb === 'restart') {
+      bulk.vanish();
+      bulk = world.network.createEndpoint({ identity });
+      bulk.listen((connection) => rpc.accept(connection));
+    }
+    const main = world.network.createEndpoint({ identity, address: world.serverEndpoint.address });
+    main.listen((connection) => rpc.accept(connection));
+    await world.run(failureOf(client.poke()));
+    await world.run(client.poke(undefined, { waitForReady: true }), 2_000);
+    await world.pass(1_000);
+    const result = state;
+    gate.open();
+    await world.close();
+    return result;
+  }
+
+  it('fails when the node has restarted with another bulk port, without waiting for the idle timeout', async () => {
+    expect(await stateAfter('restart')).to.equal('CONNECTION_LOST');
+  });
+
+  it('continues when only the main connection was lost', async () => {
+    expect(await stateAfter('lost main connection')).to.equal('open');
+  });
+});
+
 describe('the default timeout of a call', () => {
   const Slow = defineService('slow', { size: unary<Uint8Array, number>() });
   const slow = implement(Slow, {
