@@ -13,7 +13,7 @@ export type FetchHandler = (request: Request) => Promise<Response>;
 
 /**
  * Returns a Fetch handler that serves `POST /SERVICE/METHOD` in the Connect protocol with JSON, and calls workers through
- * `client`. The handler never rejects. It holds no resources: closing the client ends its calls.
+ * `client`. The handler resolves for every Request. It holds no resources: closing the client ends its calls.
  *
  * @throws FlotillaError `OPTION_INVALID`
  */
@@ -21,6 +21,9 @@ export function createGateway(client: ClusterClient, options: GatewayOptions): F
   const settings = readSettings(options);
   const exposure = new Exposure(client, settings.services);
   return async (request) => {
+    if (typeof request?.headers?.get !== 'function') {
+      throw new TypeError('the gateway takes a Fetch Request; for node:http or Express, use toNodeListener(gateway)');
+    }
     const exchange = new Exchange(request, settings.logger);
     let format: Format | undefined;
     try {

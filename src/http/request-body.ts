@@ -19,7 +19,8 @@ export function formatOf({ method, headers }: Request, { kind, idempotent }: Met
   const isEvents = kind === 'serverStream' && /\btext\/event-stream\b/i.test(headers.get('accept') ?? '');
   if (method === 'GET' && isEvents && idempotent === true) return 'query';
   if (method !== 'POST') {
-    throw new Rejection('KIND_MISMATCH', 'use POST; GET is for the server-sent events of idempotent methods', 405);
+    const message = 'use POST; GET needs an idempotent server stream and the header accept: text/event-stream';
+    throw new Rejection('KIND_MISMATCH', message, 405);
   }
   for (const name of ['content-encoding', 'connect-content-encoding']) {
     if ((headers.get(name) ?? 'identity') === 'identity') continue;

@@ -40,7 +40,8 @@ export function defineActor<const M extends ActorMethods>(
   const keyed = Object.entries(methods).map(([method, definition]): [string, OwnedMethod] => {
     const { kind, concurrency, input } = definition;
     if (kind !== 'unary' && kind !== 'serverStream') {
-      throw invalid(`${name}.${method} is a ${String(kind)}; actors have unary methods and server streams`);
+      const what = kind === undefined ? 'not a method' : `a ${kind}`;
+      throw invalid(`${name}.${method} is ${what}; define an actor's methods with unary() or serverStream()`);
     }
     if (concurrency !== undefined)
       throw invalid(`${name}.${method} sets concurrency, but an actor runs one call at a time`);

@@ -17,7 +17,7 @@ async function runSchedules(flags: ConnectFlags): Promise<number> {
   const { listSchedules } = await import('../../schedule/index.js');
   const schedules = await withClient(flags, {}, ({ metadata }) => listSchedules(metadata));
   if (flags.json) printJson(schedules);
-  else print(schedules.length === 0 ? 'No worker has scheduled a job.' : formatTable(COLUMNS, schedules));
+  else print(schedules.length === 0 ? NO_JOBS : formatTable(COLUMNS, schedules));
   return EXIT_OK;
 }
 
@@ -37,3 +37,5 @@ const COLUMNS: readonly Column<ScheduleStatus>[] = [
 function timeOf(wallMs: number | undefined): string {
   return wallMs === undefined ? '-' : new Date(wallMs).toISOString().replace(/\.\d+Z$/, 'Z');
 }
+
+const NO_JOBS = 'No worker has scheduled a job. A worker that lacks permission for its jobs says so in its log.';

@@ -239,6 +239,12 @@ describe('the HTTP gateway', () => {
     });
   });
 
+  it('names toNodeListener when it receives a request of node:http', async () => {
+    const gateway = createGateway(site.client, { services: [Web] });
+    const error = await gateway({ url: '/', headers: {} } as never).catch((thrown: Error) => thrown);
+    expect(error).to.be.instanceOf(TypeError).with.property('message').that.includes('toNodeListener(gateway)');
+  });
+
   describe('as a guard', () => {
     it('exposes only what is listed, by definition or by name', async () => {
       const named = await site.gateway({ services: ['test.web.echo', 'test.*', 'absent.*'], prefix: '/rpc/' });
