@@ -33,7 +33,7 @@ describe('raft/group: read barriers', () => {
     expect(cluster.clock.nowMs()).to.equal(startMs);
   });
 
-  it('reads of one turn share one confirmation, and those of its time the next one', async () => {
+  it('reads of one event-loop iteration share a confirmation, and those that arrive during it share the next', async () => {
     const { cluster, leader } = await quiet({ read: { timeThresholdMs: 1_000, sizeThreshold: 1_000 } });
     const reads = Array.from({ length: 50 }, () => leader.group.readBarrier('linearizable'));
     await cluster.clock.advance(0.5);
@@ -59,7 +59,7 @@ describe('raft/group: read barriers', () => {
     }
   });
 
-  it('a read without a leader is asked for again after each heartbeat interval, not after `timeThresholdMs`', async () => {
+  it('a read without a leader is retried after each heartbeat interval, not after `timeThresholdMs`', async () => {
     const raft = { electionTimeoutMs: 300, heartbeatIntervalMs: 50 };
     const { cluster, leader } = await quiet({ raft, read: { timeThresholdMs: 1_000 } });
     cluster.network.isolate(leader.node);
@@ -69,7 +69,7 @@ describe('raft/group: read barriers', () => {
     expect(leader.group.counters.readBatches).to.equal(6);
   });
 
-  it('a read that the leader confirmed says so when this member does not apply the log in time', async () => {
+  it('a read that the leader confirmed reports that when this member does not apply the log in time', async () => {
     const { cluster, leader } = await quiet();
     const [follower] = cluster.others(leader);
     if (follower === undefined) throw new Error('expected a follower');
@@ -105,7 +105,7 @@ describe('raft/group: read barriers', () => {
     expect(await fourReadsMs()).to.equal(12);
   });
 
-  it('many reads, or one that has waited long, ask for a confirmation beside the one under way', async () => {
+  it('many reads, or one that has waited long, request a confirmation alongside the one in flight', async () => {
     const { cluster, leader } = await quiet({ read: { sizeThreshold: 3, timeThresholdMs: 5 } });
     cluster.network.latencyMs = 20;
     const reads = [leader.group.readBarrier('linearizable')];
@@ -139,7 +139,7 @@ describe('raft/group: read barriers', () => {
     expect(follower.machine.items).to.deep.equal(['a']);
   });
 
-  it('a read whose messages are lost is asked for again', async () => {
+  it('a read whose messages are lost is retried', async () => {
     const { cluster, leader } = await quiet();
     const [follower] = cluster.others(leader);
     cluster.network.drops = (message) => message.type === 'readIndexReply';
@@ -160,7 +160,7 @@ describe('raft/group: read barriers', () => {
     expect(follower?.machine.items).to.deep.equal(['a']);
   });
 
-  it('a deposed leader answers no read; it is refused with NO_LEADER when its time has run out', async () => {
+  it('a deposed leader answers no read; it is rejected with NO_LEADER on timeout', async () => {
     for (const consistency of ['linearizable', 'lease'] as const) {
       const cluster = await GroupCluster.start({ options: { raft: { electionTimeoutMs: 300 } } });
       const leader = await cluster.leader();
@@ -175,7 +175,7 @@ describe('raft/group: read barriers', () => {
     }
   });
 
-  it('more reads than may wait are refused with OVERLOADED', async () => {
+  it('reads above the queue limit are rejected with OVERLOADED', async () => {
     const { cluster, leader } = await quiet({ readsMax: 2 });
     const read = () => reasonOf(leader.group.readBarrier('linearizable'));
     expect(await cluster.run(Promise.all([read(), read(), read()]))).to.deep.equal([
@@ -186,7 +186,7 @@ describe('raft/group: read barriers', () => {
     expect(await cluster.run(read())).to.equal('it resolved');
   });
 
-  it('reads that wait when the group is closed are told', async () => {
+  it('pending reads are notified when the group is closed', async () => {
     const { cluster, leader } = await quiet();
     for (const other of cluster.others(leader)) cluster.network.isolate(other.node);
     const read = reasonOf(leader.group.readBarrier('linearizable'));
