@@ -8,7 +8,7 @@ const Files = defineService('files', {
   storeAll: clientStream<Uint8Array, number>(),
 });
 
-onBothTransports('the memory for messages whose calls are in progress', (world) => {
+onBothTransports('the memory for messages of in-flight calls', (world) => {
   let memory: Quota;
   let stored: ReturnType<typeof deferred<void>>;
 

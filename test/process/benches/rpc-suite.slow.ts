@@ -42,7 +42,7 @@ describe('npm run bench -- rpc', () => {
     await expectRows(this, ['transfer-1GiB'], ['flotilla', 'quic-go', 'http2']);
   }).timeout(600_000);
 
-  it('skips a peer whose program is missing, and says why', async () => {
+  it('skips a peer whose program is missing, and reports why', async () => {
     const environment = { PATH: '/nonexistent', NATS_SERVER: '/nonexistent/nats-server' };
     const { exitCode, stdout } = await runBenchIn(environment, 'rpc', '--smoke', '--system', 'grpc-go,rpcnet,nats');
     expect(exitCode).to.equal(0);

@@ -55,7 +55,7 @@ class Scene {
     return (await this.sandbox.run(args, { env: { FLOTILLA_CONNECT: this.listening.join() } })).stdout;
   }
 
-  /** Polls the status until its first line is as expected. On a timeout, the test reports the actual line. */
+  /** Polls the status until its first line is as expected. Prints other lines, to explain a timeout. */
   async statusSays(expected: RegExp): Promise<void> {
     let last = '';
     while (!this.isClosed) {

@@ -5,7 +5,7 @@ import type { RaftOptions } from '../../../src/raft/core/options.js';
 export interface SimShape {
   /** The only fault is that leaders change as fast as possible (see `SimAttacks`). */
   readonly isDuel: boolean;
-  /** The initial members. */
+  /** The initial number of members. */
   readonly founders: number;
   readonly loss: number;
   readonly repeats: number;

@@ -23,7 +23,7 @@ export interface WorldOptions {
   readonly rules?: Partial<SafetyRules>;
 }
 
-/** The number of machines on which members run. */
+/** The machines on which members run. */
 export const MACHINES = ['n1', 'n2', 'n3', 'n4', 'n5', 'n6', 'n7', 'n8', 'n9'] as const;
 
 /** In some runs there is work for the first part of each such period only. */

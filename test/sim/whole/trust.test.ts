@@ -8,7 +8,7 @@ import { GOOD_WEATHER } from './options.js';
 import { usePlainSignals } from './plain-signals.js';
 import { World } from './world.js';
 
-describe('certificate trust, in virtual time', () => {
+describe('certificate security, in virtual time', () => {
   let restoreSignals: () => void;
   before(() => {
     restoreSignals = usePlainSignals();
@@ -31,7 +31,7 @@ describe('certificate trust, in virtual time', () => {
     expect(isOwnedLease(id), `lease ${id}`).to.equal(true);
   }).timeout(0);
 
-  it('is withdrawn from the session ticket keys when a certificate is denied', async () => {
+  it('rotates the session ticket keys when a certificate is denied', async () => {
     const world = await started();
     const keyOf = () => world.leader?.cluster?.ticketKeys.forWorker(nodeId('w1'), nodeId('w1'))?.key;
     const before = keyOf();
@@ -41,7 +41,7 @@ describe('certificate trust, in virtual time', () => {
     expect(keyOf()).to.have.lengthOf(48).and.not.deep.equal(before);
   }).timeout(0);
 
-  it('does not extend to the gossip keys at a director that is starting and has no deny list yet', async () => {
+  it('withholds the gossip keys at a director that is starting and has no deny list yet', async () => {
     const world = await started();
     const [first] = world.directors as [DirectorMachine];
     const { channels } = world.workers[0]!.worker as unknown as { readonly channels: ChannelPool };

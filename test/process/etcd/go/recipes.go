@@ -1,5 +1,5 @@
-// Recipes lets clients exclude each other with etcd's own recipes, as a program in Go would do it. Each client enters and
-// leaves the critical section again and again. In it is a file that must not exist when somebody enters.
+// Recipes tests mutual exclusion with etcd's own recipes, as a Go program would use them. Each client repeatedly enters
+// the critical section and creates a file there, which must not exist on entry.
 //
 //	recipes ENDPOINT,... mutex|election FILE CLIENTS ROUNDS
 package main
@@ -32,7 +32,7 @@ func main() {
 			defer group.Done()
 			for done := 0; done < rounds; {
 				if err := use(endpoints, recipe, file, rounds, &done); err != nil {
-					// A client that loses its session begins with a new one, as programs do.
+					// A client that loses its session starts a new one, as real programs do.
 					fmt.Fprintln(os.Stderr, "again:", err)
 					time.Sleep(100 * time.Millisecond)
 				}
