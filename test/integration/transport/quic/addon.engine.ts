@@ -152,7 +152,7 @@ describe('the addon, when it is misused,', () => {
     for (const handle of [client, next]) expect(() => addon.setSession(handle, session)).to.throw('InvalidState');
   });
 
-  it('rejects wrong settings, keys and ids', async () => {
+  it('rejects invalid settings, keys and ids', async () => {
     const { key } = await pemFor('worker', 'w2');
     const wrongSettings = [{ key }, { key: '' }, { cert: '' }, { alpn: '' }, { congestionControl: 'vegas' }];
     for (const wrong of [...wrongSettings, { packetBytes: 2 ** 16 }, { streamsMax: -1 }, { ca: undefined }]) {
@@ -170,7 +170,7 @@ describe('the addon, when it is misused,', () => {
 });
 
 describe('the addon', () => {
-  it('cuts a buffer into datagrams, for sending and for receiving', () => {
+  it('segments a buffer into datagrams, for sending and for receiving', () => {
     const { client, server } = connected();
     const [data, out, read] = [randomBytes(5_000), Buffer.alloc(12_000), Buffer.alloc(6_000)];
     addon.streamSend(client, 0, data, true);
@@ -245,7 +245,7 @@ describe('a connection on the addon', () => {
     expect(() => native.isClosed()).to.throw('was freed');
   });
 
-  it('finds the exact size of a narrow path without sending data', async () => {
+  it('discovers the exact MTU of a path without sending data', async () => {
     const transport = { ...ADDON, datagramBytesMax: 1_452 };
     const server = await endpoint('worker', 'w1', { transport });
     const accepted = listenEcho(server);
@@ -262,7 +262,7 @@ describe('a connection on the addon', () => {
     }
   });
 
-  it('is paced with BBR on a long path, and continues after each pause', async () => {
+  it('is paced with BBR on a high-latency path, and continues after each pause', async () => {
     const transport = { ...ADDON, datagramBytesMax: 1_350, congestionControl: 'bbr' } as const;
     const server = await endpoint('worker', 'w1', { transport });
     listenEcho(server);
