@@ -81,7 +81,7 @@ export class Cluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** All workers that were started, closed ones included, in the order of their start. */
+  /** All workers that were started, closed ones included, in start order. */
   get workers(): readonly Worker[] {
     return this.workerList;
   }

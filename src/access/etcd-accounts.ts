@@ -27,7 +27,7 @@ export type EtcdAccountRecord =
   | { readonly type: 'role'; readonly name: string; readonly value?: EtcdRole };
 
 export interface EtcdAccounts extends EtcdAuthState {
-  /** By name, in the order of the names' bytes. */
+  /** By name, in byte order. */
   readonly users: ReadonlyMap<string, EtcdUser>;
   readonly roles: ReadonlyMap<string, EtcdRole>;
 }

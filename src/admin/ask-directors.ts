@@ -10,7 +10,7 @@ export interface AnsweringDirector {
 
 /** The responses of all directors to one status request. */
 export interface Survey {
-  /** Directors that answered, in the order of their ids. The list is never empty. */
+  /** Directors that answered, sorted by id. The list is never empty. */
   readonly answering: readonly AnsweringDirector[];
   /** Addresses at which no director answered, with the error of each. */
   readonly silent: readonly Extract<DirectorAnswer, { readonly ok: false }>[];
@@ -63,7 +63,7 @@ export interface GroupView {
   readonly leader: AnsweringDirector | undefined;
 }
 
-/** All groups that the directors know, in the order of their ids. */
+/** All groups that the directors know, sorted by id. */
 export function groupViews({ answering }: Survey): GroupView[] {
   return reportsByGroup(answering).map(([{ answer, group }]) => {
     return { group, leader: group.role === 'leader' ? answer : undefined };

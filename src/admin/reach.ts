@@ -26,7 +26,7 @@ export interface ReachProblem {
 }
 
 /**
- * Pings other nodes in each traffic class (bulk on their second UDP port) and measures each path's datagram size. Never
+ * Pings other nodes in each traffic class (bulk on their bulk port) and measures each path's datagram size. Never
  * rejects.
  */
 export async function reachAll(
@@ -92,7 +92,7 @@ async function problemsTo(channels: ChannelPool, target: ChannelTarget, timeoutM
       return [{ trafficClass, address: formatAddress({ host, port: wantedPort }), why }];
     };
     try {
-      // Until the second port answers, bulk messages use the first one.
+      // Until the bulk port answers, bulk messages use the main port.
       for (let waitedMs = 0; waitedMs < timeoutMs; waitedMs += BULK_POLL_MS) {
         await channels.ask(target, PING, {}, options);
         if (usedPort === undefined || usedPort === wantedPort) return [];
@@ -104,7 +104,7 @@ async function problemsTo(channels: ChannelPool, target: ChannelTarget, timeoutM
     }
   };
   const control = await ask('control');
-  // Data and bulk need the same connection first.
+  // Data and bulk cannot work if the control connection fails.
   if (control.length > 0) return control;
   return [...(await ask('data')), ...(await ask('bulk'))];
 }
@@ -134,6 +134,6 @@ export async function reasonForSilence(
 const PING = methodRef(NodeService, 'ping');
 const BULK_POLL_MS = 250;
 const REASON_MS = 100;
-/** Two of the largest packets, and small enough for a lane of the main connection. */
+/** Fills two packets of the maximum size, but still fits a lane of the main connection. */
 const PADDING_BYTES = 33_000;
 const PROBE_PAUSE_MS = 20;

@@ -1,7 +1,7 @@
 /**
  * Makes untrusted text safe to show on one line of a terminal, log or page. Control characters, line separators and the
- * characters that change the writing direction become JSON escapes such as `\n` and `\u202e`, so one line of JSON keeps its
- * value. Escaping twice changes nothing.
+ * characters that change the writing direction become JSON escapes such as `\n` and `\u202e`, so a single line of JSON
+ * still parses to the same value. Escaping twice changes nothing.
  */
 export function escapeText(text: string): string {
   return text.replace(
@@ -10,7 +10,7 @@ export function escapeText(text: string): string {
   );
 }
 
-/** Like {@link escapeText}, for text whose line feeds and tabs are layout. */
+/** Like {@link escapeText}, but keeps line feeds and tabs. */
 export function escapeLines(text: string): string {
   return text.replace(/[^\n\t]+/g, escapeText);
 }

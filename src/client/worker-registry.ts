@@ -83,7 +83,7 @@ export class WorkerRegistry implements AsyncDisposable {
    * Selects a worker and passes it to `use`. Until `use` has ended it counts as an in-flight call at that worker, so
    * that `leastConnections` takes it into account.
    *
-   * @throws RpcError `NO_WORKER`; FlotillaError `FILTER_INVALID`; what `use` throws
+   * @throws RpcError `NO_WORKER`; FlotillaError `FILTER_INVALID`; any error from `use`
    */
   async withWorker<T>(
     filter: string | undefined,

@@ -44,7 +44,11 @@ export async function readKey(metadata: Metadata, reader: KeyReader, key: string
   return entry === undefined ? undefined : keyView(entry, VALUE_BYTES);
 }
 
-/** Sets a key to the body of the request, or deletes it. @throws RpcError `FORBIDDEN`, and what the metadata throws */
+/**
+ * Sets a key to the body of the request, or deletes it.
+ *
+ * @throws RpcError `FORBIDDEN`, and any error from the key-value store
+ */
 export async function changeKey(
   metadata: Metadata,
   reader: KeyReader,

@@ -1,4 +1,4 @@
-/** The cluster's own records in the metadata, which are JSON. */
+/** Reads and writes the cluster's internal JSON records in the key-value store. */
 import type { PutOp } from '../metadata/index.js';
 
 export function jsonPut(key: string, content: unknown): PutOp {

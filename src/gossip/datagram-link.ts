@@ -18,7 +18,7 @@ interface DatagramLinkOptions {
   readonly clockToleranceMs: number;
 }
 
-/** Sends and receives sealed datagrams on the UDP port of the node. Invalid ones are dropped and counted. */
+/** Sends and receives encrypted datagrams on the UDP port of the node. Invalid ones are dropped and counted. */
 export class DatagramLink {
   readonly counters = { sent: 0, received: 0, bytesSent: 0, bytesReceived: 0, undecodable: 0, overLimit: 0 };
   readonly sealer: DatagramSealer;

@@ -35,7 +35,7 @@ import { implementGossip } from './handlers.js';
 import { MemberCalls } from './member-calls.js';
 
 /**
- * A member of the cluster's gossip. It connects a {@link GossipCore} to the clock, to sealed datagrams on the node's
+ * A member of the cluster's gossip. It connects a {@link GossipCore} to the clock, to encrypted datagrams on the node's
  * UDP port, and to calls over control lanes.
  *
  * It runs from its construction until `close`. Serve `service` with the node's other services, then call `join`.

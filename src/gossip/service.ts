@@ -3,7 +3,7 @@ import { defineService, unary } from '../rpc/index.js';
 /** What a node needs before it can gossip. Only directors and workers may know it. */
 export interface GossipSecrets {
   readonly clusterId: string;
-  /** The keys of the cluster's {@link Keyring}. The first one seals. */
+  /** The keys of the cluster's {@link Keyring}. The first one is used to encrypt. */
   readonly keys: readonly Uint8Array[];
   /**
    * `HOST:PORT` from which the caller's connection came. A node that listens on all interfaces learns its address from

@@ -45,7 +45,7 @@ function toRequest(incoming: IncomingMessage, signal: AbortSignal): Request {
   for (const [name, values = []] of Object.entries(incoming.headers)) {
     for (const value of [values].flat()) headers.append(name, value);
   }
-  // Only the origin is taken from the header, which must not be able to change the path.
+  // Take only the origin from the Host header, so that the header cannot change the path.
   const { origin } = new URL(`${'encrypted' in socket ? 'https' : 'http'}://${headers.get('host') ?? 'localhost'}`);
   const body = method === 'GET' || method === 'HEAD' ? null : bodyOf(incoming);
   return new Request(url.startsWith('/') ? origin + url : url, { method, headers, body, signal, duplex: 'half' });
@@ -73,7 +73,10 @@ async function send({ status, headers, body }: Response, response: ServerRespons
   response.end();
 }
 
-/** Closing a socket with unread data resets it, and the client may lose the response. So the rest is read, but not for long. */
+/**
+ * Closing a socket with unread data resets it, and the client may lose the response. So the rest of the body is read
+ * and discarded, for at most `LINGER_MS`.
+ */
 function discardBody(incoming: IncomingMessage): void {
   if (incoming.readableEnded) return;
   const { socket } = incoming;

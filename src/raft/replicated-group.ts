@@ -64,7 +64,7 @@ export interface ReplicatedGroup {
    */
   submit(command: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void;
   /**
-   * Like `submit`, for an encoded list of commands (`encodeByteList`). They stay together in one entry, in their order,
+   * Like `submit`, for an encoded list of commands (`encodeByteList`). They stay together in one entry, in order,
    * and are answered by one encoded list of replies. The caller must not change `commands` afterwards.
    *
    * @param count the number of commands in the list, at least one

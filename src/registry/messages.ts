@@ -111,7 +111,7 @@ const directorsSchema = v.pipe(v.array(v.pipe(v.string(), v.maxLength(300))), v.
 const leaseReplySchema = v.object({
   /** How long the lease lasts without a renewal, in milliseconds. */
   leaseMs: v.pipe(v.number(), v.finite(), v.minValue(1)),
-  /** The 48 bytes that seal session tickets. Missing when the worker already has the current key. */
+  /** The 48-byte key that encrypts session tickets. Missing when the worker already has the current key. */
   ticketKey: v.optional(v.object({ id: ticketKeyIdSchema, key: ticketKeySchema })),
   /** Missing while the director does not know them. */
   directors: v.optional(directorsSchema),
@@ -158,7 +158,7 @@ const watchMessageSchema = v.variant('type', [
   v.object({ type: v.literal('snapshot'), ...watchStartEntries, workers: workersSchema, more: v.boolean() }),
   /** The director continues from the requested position: the changes after it follow. */
   v.object({ type: v.literal('resumed'), ...watchStartEntries }),
-  /** Changes in the order of their revisions. All changes of one revision are in the same message. */
+  /** Changes in revision order. All changes of one revision are in the same message. */
   v.object({ type: v.literal('changes'), changes: v.pipe(v.array(changeSchema), v.readonly()) }),
   /** All changes up to `revision` have been sent. */
   v.object({ type: v.literal('heartbeat'), revision: countSchema }),

@@ -57,7 +57,7 @@ export interface Carrier {
   readonly remote?: SocketAddress | undefined;
   /** `tcp` for TLS over TCP. Default: `quic`. */
   readonly protocol?: 'quic' | 'tcp' | undefined;
-  /** The second UDP port of the server, if it has advertised one and the connection uses QUIC. */
+  /** The server's UDP port for bulk transfers, if it has advertised one and the connection uses QUIC. */
   readonly bulkPort?: number | undefined;
   /** The size of the datagrams to the server, if the transport has datagrams. */
   readonly datagramSize?: DatagramSize | undefined;

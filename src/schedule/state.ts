@@ -1,7 +1,7 @@
 /**
- * What the metadata holds about a job. `flotilla/schedules/NAME/state` is its {@link JobState} as JSON. `flotilla/schedules/NAME/claim`
- * exists, under a lease, while a worker runs the job. One transaction writes both, so a run that has not ended and has no claim was
- * interrupted.
+ * A job's records in the key-value store. `flotilla/schedules/NAME/state` is its {@link JobState} as JSON.
+ * `flotilla/schedules/NAME/claim` exists, under a lease, while a worker runs the job. One transaction writes both, so a
+ * run that has not ended and has no claim was interrupted.
  */
 import { isRecord, RpcError, unsupportedFormat } from '../base/index.js';
 import type { Metadata, MetadataEntry } from '../metadata/index.js';
@@ -12,7 +12,10 @@ export const SCHEDULE_RIGHTS: readonly string[] = ['read', 'write', 'watch'].map
   (verb) => `${verb}:${SCHEDULE_PREFIX}*`,
 );
 
-/** One attempt at an occurrence. Times are milliseconds since the Unix epoch, by the worker's clock. */
+/**
+ * One attempt to run a job for one of its scheduled times (an occurrence). Times are milliseconds since the Unix epoch,
+ * by the worker's clock.
+ */
 export interface RunStatus {
   readonly scheduledAtMs: number;
   readonly attempt: number;
@@ -27,7 +30,7 @@ export interface ScheduleStatus {
   readonly name: string;
   /** The interval, or the cron expression with its time zone. */
   readonly timetable: string;
-  /** The first occurrence that no worker has claimed. It lies in the past while no worker has the job. */
+  /** The first occurrence that no worker has claimed. It can be in the past if no running worker defines the job. */
   readonly nextAtMs?: number | undefined;
   readonly lastRun?: RunStatus | undefined;
   /** The last run that failed or was interrupted. Later successes do not clear it. */
@@ -61,7 +64,7 @@ export function stateOf(entry: MetadataEntry, isClaimed: boolean): JobState {
   return { ...state, lastRun: { ...lastRun, outcome: 'interrupted' }, lastError };
 }
 
-/** Returns the last and next run of every job that a worker has ever had, in the order of their names. */
+/** Returns the last and next run of every stored job, sorted by name. Includes jobs that no worker defines any more. */
 export async function listSchedules(metadata: Metadata): Promise<ScheduleStatus[]> {
   const list: ScheduleStatus[] = [];
   let previousKey = '';

@@ -88,7 +88,7 @@ export class WorkerCalls {
     for (const id of this.seen.keys()) if (!present.has(id)) this.seen.delete(id);
   }
 
-  /** The calls of each worker, in the order of their ids. */
+  /** The calls of each worker, sorted by worker id. */
   counts(): [id: string, calls: number][] {
     return [...this.totals].sort(([a], [b]) => ORDER.compare(a, b));
   }

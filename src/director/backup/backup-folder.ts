@@ -40,7 +40,8 @@ export class BackupFolder {
    * Writes a backup, reads it back from disk, and verifies everything that a restore needs. Only then is the file
    * renamed to its final name. The write is aborted before the disk fills up.
    *
-   * @throws FlotillaError `DISK_FULL`, `FILE_UNUSABLE`, `BACKUP_CORRUPT`, `SNAPSHOT_CORRUPT`, and what `chunks` throws
+   * @throws FlotillaError `DISK_FULL`, `FILE_UNUSABLE`, `BACKUP_CORRUPT`, `SNAPSHOT_CORRUPT`, and any error from
+   * `chunks`
    */
   async write(chunks: AsyncIterable<Uint8Array>): Promise<StoredBackup> {
     const { path, clock } = this.options;

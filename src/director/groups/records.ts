@@ -28,7 +28,7 @@ export interface GroupAnnouncement {
 
 /** The record of a group that has been bootstrapped. */
 export interface GroupFounding {
-  /** The data ids of the founders, by node. Their member ids are 1 to n, in the order of the nodes' names. */
+  /** The data ids of the founders, by node. Their member ids are 1 to n, assigned in node name order. */
   readonly founders: Readonly<Record<string, string>>;
 }
 

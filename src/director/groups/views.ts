@@ -57,9 +57,8 @@ async function askAll(
 }
 
 /**
- * Returns whether a director knows a configuration that is newer than the one that added `member` and does not
- * contain it. The member id is the log index of the entry that added it, so views with a lower commit index are
- * ignored.
+ * Returns whether any director reports that `member` was removed, that is, has a later configuration without it. The
+ * member id is the log index of the entry that added it, so views with a lower commit index are ignored.
  */
 export function isGone({ views }: GroupViews, member: number): boolean {
   return views.some(
@@ -68,7 +67,7 @@ export function isGone({ views }: GroupViews, member: number): boolean {
 }
 
 /**
- * Returns whether a founder that does not run the group yet has been removed from it.
+ * Returns whether a founder (an initial member of the group) was removed before it started the group.
  *
  * A removal needs a majority of the founders. So when enough directors answer, at least one of them has agreed to the
  * removal. When fewer answer, the group could not make progress either.

@@ -49,7 +49,7 @@ export class GossipKeys {
   /**
    * Starts to replace the key. This takes two steps of `stepMs`.
    *
-   * @throws RpcError `MEMBERSHIP_BUSY` while a rotation is in progress, and what `MetadataStore.execute` throws
+   * @throws RpcError `MEMBERSHIP_BUSY` while a rotation is in progress, and any error from `MetadataStore.execute`
    */
   async rotate(): Promise<{ readonly version: number }> {
     const { stored } = this;

@@ -19,7 +19,7 @@ export function claimPut(group: number, member: number, { node, dataId }: Claim)
   return jsonPut(claimKey(group, member), { node, dataId });
 }
 
-/** Returns the claims of the founders of a group. Their member ids are 1 to n, in the order of their names. */
+/** Returns the claims of the founders of a group. Their member ids are 1 to n, assigned in name order. */
 export function founderClaims(group: number, founders: Readonly<Record<string, string>>): PutOp[] {
   const nodes = Object.keys(founders).sort();
   return nodes.map((node, at) => claimPut(group, at + 1, { node: node as NodeId, dataId: founders[node] ?? '' }));

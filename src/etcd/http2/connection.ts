@@ -25,11 +25,11 @@ import { ServerStream, type StreamCarrier, type StreamReader } from './stream.js
 export type AcceptStream = (stream: ServerStream, headers: ReadonlyMap<string, string>) => StreamReader;
 
 /**
- * The server's side of an HTTP/2 connection (RFC 9113), with what gRPC needs. It creates no Node.js streams, and writes once for
- * all replies that are ready at the same time, so a call costs 25 % of the CPU time of `node:http2`.
+ * The server side of an HTTP/2 connection (RFC 9113), limited to the features that gRPC needs. It creates no Node.js
+ * streams, and batches ready replies into one write, so a call costs 25 % of the CPU time of `node:http2`.
  *
- * Whatever a client sends, the connection takes a limited amount of memory: it limits the streams, their headers, and what waits
- * to be sent. It stops reading from a client that does not read its replies.
+ * Memory use is bounded whatever a client sends: the number of streams, their headers and the send queue are limited.
+ * It stops reading from a client that does not read its replies.
  */
 export class Http2Connection implements StreamCarrier {
   /** The connection's send window (section 5.2.1). */
@@ -48,8 +48,8 @@ export class Http2Connection implements StreamCarrier {
   private isWaiting = false;
   private readonly streams = new Map<number, ServerStream>();
   /**
-   * The newest streams that the server has reset. Their clients may not know it yet, so what they send on them is ignored
-   * (section 5.1). A client has at most `STREAMS_MAX` streams of which it does not know the end.
+   * The streams that the server has reset most recently. The client may not have received the reset yet, so its frames
+   * on them are ignored (section 5.1). At most `STREAMS_MAX` are kept, because a client cannot have more streams open.
    */
   private readonly abandoned = new Set<number>();
   private lastStream = 0;
@@ -85,7 +85,7 @@ export class Http2Connection implements StreamCarrier {
     return this.socket.writableLength + this.outgoingBytes + this.queuedBytes;
   }
 
-  /** Whether the client has not read what was sent, regardless of its windows. */
+  /** Whether too many bytes are waiting for the client to read the socket, regardless of flow control. */
   get isBlocked(): boolean {
     return this.socket.writableLength + this.outgoingBytes > UNSENT_BYTES_MAX;
   }
@@ -178,7 +178,7 @@ export class Http2Connection implements StreamCarrier {
     });
   }
 
-  /** Checks only occasionally, because a put takes less than 20 µs and has three frames. */
+  /** Whether the time slice is used up. Checked only occasionally, because a put (three frames) takes under 20 µs. */
   private readonly isOver = (): boolean => {
     this.framesRead += 1;
     return this.framesRead % FRAMES_PER_LOOK === 0 && this.longChunks.isOver;
@@ -340,12 +340,11 @@ export class Http2Connection implements StreamCarrier {
 }
 
 /**
- * Limits unproductive frames, which cost the server more than the client: streams that it opens and resets (CVE-2023-44487), and
- * PING, SETTINGS and empty frames (CVE-2019-9512, 9515 and 9518).
+ * Limits unproductive frames, which cost the server more than the client: streams that the client opens and resets
+ * (CVE-2023-44487), and PING, SETTINGS and empty frames (CVE-2019-9512, 9515 and 9518).
  *
- * A client may send `WASTE_BURST` of them in a burst, and afterwards one for each piece of data that it reads from the server,
- * plus 100 a second. So clients may cancel all their calls, and those that measure their connection with a PING for each reply are
- * served.
+ * A client may send `WASTE_BURST` of them in a burst, and afterwards 100 per second plus one each time the server sends
+ * it data. So a client can cancel all its calls, or send a PING after each reply to measure the connection.
  */
 class WasteLimit {
   private readonly clock: Pick<Clock, 'nowMs'>;
@@ -382,7 +381,7 @@ const STREAMS_MAX = 2_048;
 const FRAME_BYTES_USED = 64 * 1024;
 const STREAM_WINDOW_BYTES = 1024 * 1024;
 const CONNECTION_WINDOW_BYTES = 8 * 1024 * 1024;
-/** With more bytes unsent, the connection reads nothing until the client has read them. */
+/** Above this many unsent bytes, the connection stops reading until the client catches up. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024;
 const KEEP_ALIVE_MS = 30_000;
 const FRAMES_PER_LOOK = 32;

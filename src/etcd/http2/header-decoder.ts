@@ -162,7 +162,7 @@ function kindOf(name: string, value: string): number {
 
 /**
  * Decodes text in the Huffman code of HPACK (RFC 7541, appendix B). It is a canonical code: the codes of one length are
- * consecutive numbers in the order of their symbols, so the lengths alone determine it.
+ * consecutive numbers in symbol order, so the lengths alone determine it.
  *
  * @throws RangeError when the bits are not a valid encoding
  */
@@ -223,7 +223,7 @@ const LENGTH_MAX = 30;
 /** The symbol after those of all bytes. Only its first bits may be used, to fill the last byte. */
 const END = 256;
 const symbolLengths = [...LENGTHS].map((letter) => letter.charCodeAt(0) - 60);
-/** All symbols in the order of their codes. */
+/** All symbols, sorted by code. */
 const SYMBOLS = symbolLengths
   .map((length, symbol) => ({ length, symbol }))
   .sort((a, b) => a.length - b.length || a.symbol - b.symbol)

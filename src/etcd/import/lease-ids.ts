@@ -40,7 +40,7 @@ export class LeaseIds {
     return alias;
   }
 
-  /** The table as records of the cluster. Each has a list of IDs in the order of their aliases. */
+  /** The table as records of the cluster. Each has a list of IDs, sorted by alias. */
   *records(): Generator<{ readonly key: string; readonly value: Buffer }> {
     for (let part = 0; part * IDS_PER_RECORD < this.ids.length; part += 1) {
       const ids = this.ids.slice(part * IDS_PER_RECORD, (part + 1) * IDS_PER_RECORD);

@@ -20,7 +20,7 @@ export class BoltFile {
     this.yieldToEventLoop = yieldToEventLoop;
   }
 
-  /** Adds a bucket. Both the buckets and the entries of each have to come in the order of their keys. */
+  /** Adds a bucket. Both the buckets and the entries of each must be sorted by key. */
   async add(name: string, entries: readonly Entry[]): Promise<void> {
     const value = Buffer.alloc(entries.length === 0 ? 2 * BUCKET_BYTES : BUCKET_BYTES);
     if (entries.length === 0) value.writeUInt16LE(KIND.leaf, BUCKET_BYTES + 8);

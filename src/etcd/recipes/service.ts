@@ -64,7 +64,11 @@ export function recipeMethods(context: EtcdContext): Methods<MetadataUser> {
   };
 }
 
-/** Sends the current leader of an election, and each later one. @throws GrpcError when the client has lost the permission */
+/**
+ * Sends the current leader of an election, and each later one.
+ *
+ * @throws GrpcError when the client's permission to watch is revoked
+ */
 async function observe(
   context: EtcdContext,
   stream: MessageStream<typeof pb.LeaderRequest, typeof pb.LeaderResponse, MetadataUser>,

@@ -12,18 +12,18 @@ export interface Member {
   readonly state: MemberState;
 }
 
-/** A datagram to encode with `encodeDatagram`, seal for `receiver` and send immediately. It may be lost. */
+/** A datagram to encode with `encodeDatagram`, encrypt for `receiver` and send immediately. It may be lost. */
 export interface OutgoingDatagram {
   readonly to: SocketAddress;
   readonly receiver: NodeId;
   readonly messages: readonly GossipMessage[];
-  /** Size after encoding and sealing, at most `datagramBytesMax`. */
+  /** Size after encoding and encryption, at most `datagramBytesMax`. */
   readonly sizeBytes: number;
 }
 
 /**
- * Why the core requests an exchange: to join, periodically, to reconnect to a failed member, or to meet an unknown node
- * that sent a ping.
+ * Why the core requests an exchange: to join, periodically, to reconnect to a failed member, or because an unknown node
+ * sent a ping.
  */
 export type ExchangeCause = 'join' | 'periodic' | 'reconnect' | 'stranger';
 
@@ -48,7 +48,7 @@ export interface Fallback {
   readonly messages: readonly GossipMessage[];
   /** After this time an answer is useless, and the call can be cancelled. */
   readonly timeoutMs: number;
-  /** Incarnation of the accusation that `messages` contains, or 0 when there is none. */
+  /** Incarnation in the accusation (a `suspect` or `dead` message) in `messages`, or 0 when there is none. */
   readonly accusedOf: number;
 }
 
@@ -87,7 +87,7 @@ export interface ConflictEvent {
 
 export type GossipEvent = MemberEvent | PartitionEvent | ConflictEvent;
 
-/** The effects that the caller of a core must carry out. The core does not touch the arrays again. */
+/** The effects that the caller of `GossipCore` must carry out. The core does not touch the arrays again. */
 export interface GossipEffects {
   readonly datagrams: readonly OutgoingDatagram[];
   readonly exchanges: readonly Exchange[];

@@ -43,7 +43,7 @@ export interface GossipOptions {
   readonly leaveTimeoutMs: number;
   /** A tick that is late by more than this counts as a stall of this process. `Infinity` turns this off. */
   readonly stallToleranceMs: number;
-  /** Maximum size of a sealed datagram. */
+  /** Maximum size of an encrypted datagram. */
   readonly datagramBytesMax: number;
   /** Fraction of the members that must be lost within the window before a partition is suspected, from 0 to 1. */
   readonly partitionShare: number;

@@ -65,7 +65,7 @@ export class Outbox {
     return effects;
   }
 
-  /** Adds `head` and as much news as fits to `messages`. Returns the size after encoding and sealing. */
+  /** Adds `head` and as much news as fits to `messages`. Returns the size after encoding and encryption. */
   private fill(messages: GossipMessage[], head: readonly GossipMessage[], liveCount: number, bytesMax: number): number {
     let sizeBytes = this.headerBytes;
     for (const message of head) {

@@ -66,7 +66,7 @@ export class SessionTable {
     this.ordered.delete(id);
   }
 
-  /** All sessions in the order of their ids. */
+  /** All sessions, sorted by id. */
   *sessions(): Generator<Readonly<ClientSession>> {
     for (const [, session] of this.ordered.entries()) yield session;
   }

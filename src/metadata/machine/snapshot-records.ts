@@ -7,9 +7,8 @@ import { NO_ROW } from './versions/row-pages.js';
 import type { VersionStore } from './versions/version-store.js';
 
 /**
- * Writes the state as a sequence of records: the head, all keys in key order, all changes in the order of their
- * revisions, the leases, the sessions, the stored replies, and the end. Equal states have equal records, and therefore
- * equal hashes.
+ * Writes the state as a sequence of records: the head, all keys in key order, all changes in revision order, the
+ * leases, the sessions, the stored replies, and the end. Equal states have equal records, and therefore equal hashes.
  *
  * ```
  *   head     "FKV" · version (2) · revision · compact revision · reclaimed revision · clock · next lease

@@ -14,7 +14,7 @@ import { Refusal } from './refusal.js';
 
 /**
  * Encodes a request as `version (1) · flags · [session: id, sequence, acknowledged] · command`. A command is its code
- * followed by its fields in the order of their declaration. Numbers are varints; strings and values are
+ * followed by its fields in declaration order. Numbers are varints; strings and values are
  * length-prefixed.
  *
  * @throws RpcError `KV_INVALID` for a number that is negative, has a fraction or is too large

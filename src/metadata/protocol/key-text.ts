@@ -1,6 +1,6 @@
 /**
  * Converts between text and keys. Keys are bytes. In the code a key is a string with one character per byte, because
- * such strings are compared, hashed and shared cheaply, and `<` puts them in the order of their bytes. Text is encoded
+ * such strings are compared, hashed and shared cheaply, and `<` compares them in byte order. Text is encoded
  * as UTF-8, so ASCII text and its key are the same string.
  */
 export function keyOfText(text: string): string {

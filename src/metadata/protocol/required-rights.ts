@@ -45,7 +45,7 @@ export function exactRights(command: KvCommand): readonly string[] {
   }
 }
 
-/** Checks that the user has a permission for all keys of a range. @throws what `user.demand` throws */
+/** Checks that the user has a permission for all keys of a range. @throws any error from `user.demand` */
 export function demandRange(
   user: { may(right: string): boolean; demand(right: string): void },
   kind: KeyAccess,

@@ -55,7 +55,7 @@ export class KeyLimits {
     return this.inForce.length === 0;
   }
 
-  /** All limits, in the order of their prefixes. */
+  /** All limits, sorted by prefix. */
   get all(): readonly LimitedKeys[] {
     return this.inForce.map(({ prefix, limit, usage: { bytes, keys } }) => ({ prefix, ...limit, bytes, keys }));
   }

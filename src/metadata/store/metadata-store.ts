@@ -112,8 +112,8 @@ export class MetadataStore {
   /**
    * Proposes a command and waits for its reply. `nowMs` of a lease command is filled in later: pass 0.
    *
-   * @throws RpcError the reason of an error reply (`KV_INVALID`, `KV_LEASE_UNKNOWN`, ...), and what
-   *   `ReplicatedGroup.propose` throws
+   * @throws RpcError the reason of an error reply (`KV_INVALID`, `KV_LEASE_UNKNOWN`, ...), and any error from
+   *   `ReplicatedGroup.propose`
    */
   async execute(command: KvCommand, options: ExecuteOptions = {}): Promise<KvReply> {
     const request = encodeRequest({ command, origin: options.origin ?? 'cluster', session: options.session });
@@ -130,7 +130,7 @@ export class MetadataStore {
 
   /**
    * Proposes a user's encoded request. It gets origin `user`, whatever it claims, and the leader's time. Settles with
-   * the encoded reply, which may be an error reply, or with what `ReplicatedGroup.propose` throws.
+   * the encoded reply, which may be an error reply, or with any error from `ReplicatedGroup.propose`.
    */
   submitEncoded(request: Uint8Array, options: ProposeOptions | undefined, settle: CommandSettle): void {
     if (request.length > LIMITS.kvCommandBytesMax) settle.reject(tooLong(request.length));

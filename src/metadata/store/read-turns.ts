@@ -30,7 +30,7 @@ export class ReadTurns {
    * @param timeoutMs how long the caller waits for the result
    * @param afterMs estimates the time that the caller spends on the result right afterwards. Encoding, compressing and
    *   sending a reply takes longer than reading it. Default 0
-   * @throws RpcError `DEADLINE`; what `read` throws
+   * @throws RpcError `DEADLINE`; any error from `read`
    */
   run<Result>(
     user: string,

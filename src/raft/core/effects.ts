@@ -19,7 +19,7 @@ export interface Effects {
 
 /** A write to the log store. */
 export interface Persist extends LogBatch {
-  /** Writes are numbered from 1 on. */
+  /** Writes are numbered from 1. */
   readonly sequence: number;
 }
 
@@ -29,7 +29,7 @@ export interface AfterPersist {
   readonly messages: readonly MessageAfterPersist[];
 }
 
-/** What the state machine has to apply: the snapshot first, then the entries in their order. */
+/** What the state machine has to apply: the snapshot first, then the entries in order. */
 export interface Apply {
   /** The state machine has to be restored from this snapshot. */
   readonly snapshot: SnapshotMeta | undefined;

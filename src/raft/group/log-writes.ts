@@ -10,8 +10,8 @@ import type { GroupHost } from './parts.js';
  * that.
  *
  * With `memFirst`, a write counts as durable immediately if it contains only entries and a commit index. A write with a
- * new term, a vote or a snapshot always waits for the disk. Since writes count in their order, later ones wait for it
- * too.
+ * new term, a vote or a snapshot always waits for the disk. Writes are reported as durable in order, so later ones wait
+ * for it too.
  */
 export class LogWrites {
   /** The last entry on this node's disk. */
@@ -25,13 +25,13 @@ export class LogWrites {
   private unflushed: Persist[] = [];
   private unflushedEntries = 0;
   private flushDueMs = Number.POSITIVE_INFINITY;
-  /** The number of the last write of the core. */
+  /** The sequence number of the last write that the core issued. */
   private issued = 0;
-  /** The number of the last write that is on the disk. */
+  /** The sequence number of the last write that is on the disk. */
   private finished = 0;
-  /** The number of the last write reported to the core as durable. */
+  /** The sequence number of the last write reported to the core as durable. */
   private acknowledged = 0;
-  /** The number of the last write that must be on the disk before it counts. */
+  /** The sequence number of the last write that must reach the disk before it is reported as durable. */
   private strict = 0;
   /** The hard state of the last write that had one. */
   private state: HardState | undefined;
@@ -85,8 +85,8 @@ export class LogWrites {
   }
 
   /**
-   * Tells the core which writes are durable now, and sends the messages that waited for them. Returns false if there
-   * are none.
+   * Tells the core which writes are durable now, and sends the messages that waited for them. Returns false if no
+   * further write has become durable.
    */
   acknowledge(nowMs: number): boolean {
     const counted = this.isMemFirst && this.finished >= this.strict ? this.issued : this.finished;

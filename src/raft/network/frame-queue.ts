@@ -140,7 +140,7 @@ export class FrameQueue implements AsyncIterableIterator<Uint8Array> {
     return next;
   }
 
-  /** A frame of a large batch never overtakes another, so that the messages of a group stay in their order. */
+  /** A frame of a large batch never overtakes another, so that the messages of a group stay in order. */
   private takesLong(): boolean {
     const [frame, long] = [this.frames.peek(), this.long.peek()];
     if (frame === undefined || long === undefined) return frame === undefined;

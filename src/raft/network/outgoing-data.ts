@@ -16,7 +16,7 @@ import { OutgoingBatch } from './outgoing-batch.js';
  *   long    A7 (3 MB) A8     sent in parts, between the others
  * ```
  *
- * The messages of a group stay in their order: once a large one waits, the later ones wait behind it.
+ * The messages of a group stay in order: once a large one waits, the later ones wait behind it.
  */
 export class OutgoingData {
   private readonly short = new OutgoingBatch();

@@ -92,7 +92,7 @@ export class PeerLink {
     }
   }
 
-  /** Sends a ping, and returns its number on this link, from 1 on. The peer answers pings in their order. */
+  /** Sends a ping, and returns its number on this link, starting at 1. The peer answers pings in order. */
   ping(): number {
     this.pings += 1;
     this.out.push(PING_FRAME);

@@ -39,7 +39,7 @@ export class WorkerTable {
     return this.workersById.size;
   }
 
-  /** All workers in the order of their ids. Returns the same array until something changes. */
+  /** All workers, sorted by id. Returns the same array until something changes. */
   list(): readonly WorkerRecord[] {
     this.sorted ??= [...this.workersById.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
     return this.sorted;

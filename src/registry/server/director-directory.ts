@@ -58,7 +58,7 @@ export class DirectorDirectory {
     this.formatted = this.format();
   }
 
-  /** All records in the order of their ids. */
+  /** All records, sorted by id. */
   list(): readonly DirectorRecord[] {
     return [...this.watched.records.values()];
   }

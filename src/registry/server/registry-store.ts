@@ -111,9 +111,9 @@ export class RegistryStore {
   /**
    * Renews the lease of a worker. This does not change its record, and creates no revision.
    *
-   * @param leaseMs how long the lease should last; by default as long as before. Another length makes a new record.
-   * @param heldMs how long it lasts as the worker knows it. A worker that has got another length since would renew a
-   * shorter lease too late. Default: as long as it lasts
+   * @param leaseMs how long the lease should last; by default as long as before. A new duration creates a new record.
+   * @param heldMs the last duration that the worker received. If it is outdated, the duration is not changed, because
+   * the worker would renew a shorter lease too late. Default: the current duration
    * @returns how long the lease lasts from now on, in milliseconds
    * @throws RpcError `LEASE_UNKNOWN` when this process of the worker has no lease: it has to register again;
    * `FORBIDDEN`

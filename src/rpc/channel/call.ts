@@ -11,8 +11,8 @@ export interface PendingCall extends Expiring {
   /** Ends the call with an error. Called once, after the call was removed from the table. */
   fail(error: RpcError): void;
   /**
-   * Withdraws the request if none of its bytes has been sent. Otherwise bytes that wait for the connection's window
-   * would still be sent later, and the peer would execute the request.
+   * Withdraws the request if none of its bytes has been sent. Otherwise bytes that are blocked by flow control would
+   * still be sent later, and the peer would execute the request.
    *
    * @returns whether the peer may still execute the request
    */
@@ -138,7 +138,7 @@ export interface CallCount {
  * deadline, so occasionally scanning the remaining few costs less than sorting all of them.
  */
 export class CallTable<C extends Expiring> {
-  /** No call has an earlier deadline. `Infinity` when no call has one. */
+  /** A lower bound on the deadlines of all calls. `Infinity` when no call has one. */
   earliestMs = Number.POSITIVE_INFINITY;
   private readonly slots: (C | undefined)[] = [];
   private readonly generations: number[] = [];

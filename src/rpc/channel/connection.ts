@@ -108,7 +108,7 @@ export class ClientConnection implements ConnectionHandler, LaneOwner {
     return this.connection?.protocol;
   }
 
-  /** TCP needs no second port, because each traffic class has its own socket there. */
+  /** TCP needs no bulk port, because each traffic class has its own socket there. */
   get bulkPort(): number | undefined {
     return this.protocol === 'tcp' ? undefined : this.ack?.bulkPort;
   }

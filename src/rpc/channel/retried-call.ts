@@ -42,8 +42,9 @@ export interface RetriedCallRequest {
 }
 
 /**
- * A unary call to one node, which is retried on the same channel while that is safe and may succeed. Calls of a
- * `ClusterClient` to workers are retried by `CallRetries` in `src/client/calls/retries.ts`, at other workers too.
+ * A unary call to one node, which is retried on the same channel while that is safe and may succeed. A `ClusterClient`
+ * uses `CallRetries` (`src/client/calls/retries.ts`) instead for calls to workers, because it can retry on another
+ * worker.
  */
 export class RetriedCall implements Settle {
   private readonly host: RetryHost;

@@ -44,7 +44,7 @@ export type MethodTableOptions = Pick<ServerOptions, 'services' | 'interceptors'
 
 /** The methods of a server by name and by the number that its hello gives them. */
 export class MethodTable {
-  /** In the order of their numbers. */
+  /** Sorted by method number. */
   readonly names: readonly string[];
   private readonly byNumber: readonly ServedMethod[];
   private readonly byName: ReadonlyMap<string, ServedMethod>;

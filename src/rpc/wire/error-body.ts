@@ -15,7 +15,7 @@ import {
 import { DIALECT, type Dialect } from './marks.js';
 import { decodeMessage, type EncodedMessage, encodeMessage } from './message.js';
 
-/** @param dialect the receiver's dialect */
+/** @param dialect which MessagePack type marks the receiver can decode */
 export function writeErrorBody(out: SendBuffer, load: number, error: RpcError, dialect: Dialect = DIALECT.EXACT): void {
   const encoded = encodeError(error, dialect);
   const size = encoded.end - encoded.start;

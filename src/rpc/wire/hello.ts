@@ -45,7 +45,7 @@ export interface HelloAck {
   readonly id: NodeId;
   readonly role: NodeRole;
   readonly messageBytesMax: number;
-  /** The names of methods in the order of their numbers. Methods that are missing here are called by name. */
+  /** Method names, indexed by method number. Methods that are missing here are called by name. */
   readonly methods: readonly string[];
   /** UDP port of the bulk endpoint on the same host, when there is one. */
   readonly bulkPort: number | undefined;

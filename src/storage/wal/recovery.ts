@@ -37,7 +37,7 @@ export interface RecoveredLog {
 }
 
 /**
- * Reads a log from its segments. Call `addSegment` for each in the order of their sequence, then `finish`.
+ * Reads a log from its segments. Call `addSegment` for each, in sequence order, then `finish`.
  *
  * Only the last segment may end in an unfinished write. Any other invalid record is damage, and recovery fails. The
  * entries after the damage may have been acknowledged, and without them this member could vote for a leader that lacks

@@ -71,7 +71,8 @@ export interface QuicEndpointOptions {
   /** Where TLS sessions are kept for resumption. By default they are kept in memory until the endpoint is closed. */
   readonly sessions?: SessionStore | undefined;
   /**
-   * The 48-byte key that seals session tickets. Nodes with the same key resume each other's sessions. Default: random.
+   * The 48-byte key that encrypts session tickets. Nodes with the same key resume each other's sessions. Default:
+   * random.
    */
   readonly ticketKey?: Uint8Array | undefined;
 }

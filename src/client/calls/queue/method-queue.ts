@@ -16,8 +16,9 @@ export interface MethodQueueDependencies {
 
 /**
  * The waiting calls of one method. A new call requests a slot only from the worker that the balancing strategy picks,
- * so an idle pool is balanced as usual. For each worker at capacity, two more are asked, and after a short delay all
- * are. The first worker to grant a slot gets the first call that it may serve.
+ * so an idle pool is balanced as usual. For each worker that is at capacity, the queue asks two more; after a short
+ * delay, it asks all workers. The first worker to grant a slot gets the first call that it may serve. Calls that are
+ * eligible for the same workers share a {@link Line}.
  */
 export class MethodQueue {
   /** The number of waiting calls. */
@@ -27,7 +28,7 @@ export class MethodQueue {
   private readonly method: string;
   private readonly deps: MethodQueueDependencies;
   private readonly lines = new Map<string, Line>();
-  /** Whether a waiting call needs a slot. Then all do, so that none overtakes it. */
+  /** Whether any waiting call needs a slot. If so, all calls wait for slots, so that none overtakes it. */
   private needsSlots = false;
   /** The workers whose request is sent in the next microtask, with the slots to return to each. */
   private outdated = new Map<WorkerLink, number[]>();
@@ -76,7 +77,7 @@ export class MethodQueue {
   wake(): void {
     if (this.size === 0) return;
     const lines = [...this.lines.values()];
-    // The line of a keyed or retried call depends on the set of workers.
+    // For a retry or a call with a `hashKey`, the line depends on the set of workers.
     const isRegrouped = lines.some(({ key, avoided }) => key.startsWith(KEYED) || avoided.length > 0);
     if (isRegrouped) this.regroup(lines);
     for (const line of this.lines.values()) this.askAll(line);
@@ -198,7 +199,7 @@ export class MethodQueue {
 
   private askAll(line: Line): void {
     line.isBacklog = true;
-    // Workers that have left would otherwise be kept for as long as calls wait.
+    // Rebuild `asked`, or it would retain departed workers for as long as calls wait.
     this.update(line);
     line.asked.clear();
     for (const link of this.route(undefined).links) if (line.accepts(link)) this.ask(line, link, ALL);

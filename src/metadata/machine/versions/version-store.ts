@@ -14,7 +14,7 @@ import { VersionTable } from './version-table.js';
  * ```
  *   keys      name -> key (a number), by hash and in order     key -> its newest and its oldest version
  *   versions  version (a number) -> revisions, value, key, the key's previous and next version
- *   changes   versions in the order of their revisions, for watches and for reclaiming old ones
+ *   changes   versions in revision order, for watches and for reclaiming old ones
  * ```
  *
  * The first `put` or `remove` begins a revision, and `commit` ends it. Until then reads of the latest state see its
@@ -564,7 +564,7 @@ export interface EncodedPut {
 }
 
 /**
- * The changes since the last compaction, each as the number of a version: in the order of their revisions, and within
+ * The changes since the last compaction, each as the number of a version: in revision order, and within
  * one revision in key order. A queue that can be read at any position. Slots are written once, so copies share pages.
  */
 export class ChangeLog {

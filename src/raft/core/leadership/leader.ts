@@ -12,8 +12,8 @@ import { askForQuiet, mayBeQuiet } from './quiet.js';
 import { abortTransfer, sendTimeoutNowToBest } from './transfer.js';
 
 /**
- * The candidate has won the election. It appends an entry of its own term, because a leader knows what is committed
- * only when such an entry is (Raft dissertation, section 6.4), and announces itself by a heartbeat.
+ * The candidate has won the election. It appends an entry of its own term, because a leader knows the commit index only
+ * once such an entry is committed (Raft dissertation, section 6.4). It then announces itself with a heartbeat.
  */
 export function becomeLeader(node: RaftNode): void {
   const { log } = node;
@@ -25,7 +25,7 @@ export function becomeLeader(node: RaftNode): void {
   node.outbox.event({ type: 'becameLeader', term: node.term });
   syncPeers(node, leadership);
   appendAsLeader(node, leadership, 'noop', NO_DATA);
-  // This entry does not indicate more work, and there may be hundreds of new leaders at the same time.
+  // The no-op entry must not delay quiescing: hundreds of groups may elect a leader at the same time.
   leadership.busyMs = Number.NEGATIVE_INFINITY;
   startRound(node, leadership);
 }
@@ -55,7 +55,7 @@ export function tickLeader(node: RaftNode, leadership: Leadership): void {
 
 /**
  * While the process was paused, the leader could send no heartbeats, so nobody could answer. It gets one heartbeat
- * interval to reach a quorum before it steps down, but only once until a quorum has answered.
+ * interval to reach a quorum before it steps down, and no further extension until a quorum has answered.
  */
 export function resumeLeader(node: RaftNode, leadership: Leadership): void {
   if (quorumContactMs(node, leadership) > leadership.resumedMs) leadership.resumedMs = node.nowMs;

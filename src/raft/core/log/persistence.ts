@@ -10,7 +10,7 @@ export interface Durable {
 }
 
 /**
- * Tracks the writes to the log store that are not durable yet, in their order.
+ * Tracks the writes to the log store that are not durable yet, in order.
  *
  * Each write has a number. The index and term of its last entry would not identify it: an entry with index 5 and term 2
  * may be written, overwritten by one of term 3, and written again. When the first of these writes finishes, the third

@@ -54,7 +54,7 @@ export class AckDelay {
 
   /**
    * The datagram delivered nothing to the user, so there will be no answer to wait for. It may have acknowledged data
-   * and so have made room for what waits.
+   * and so allow queued data to be sent.
    */
   onNothingDelivered(): void {
     if (this.state === NOTHING) return;

@@ -308,7 +308,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return true;
   }
 
-  /** Does the work of one turn: reads what was put off, sends what waits, and sets the timer. */
+  /** Does the work of one turn: reads deferred data, sends queued data, and sets the timer. */
   runTurn(): void {
     transportMark[0] = 1;
     try {
@@ -626,7 +626,7 @@ export interface ConnectionHost extends StreamContext, SenderContext, HandshakeC
   readonly buffers: BufferBudget;
   readonly inbox: Pick<Inbox<QuicConnection>, 'strangers' | 'placeOf'>;
   readonly lateAcks: LateAcks;
-  /** Calls `runTurn` of the connection once, at the end of this turn of the event loop. */
+  /** Calls `runTurn` of the connection once, at the end of this event-loop iteration. */
   schedule(connection: QuicConnection): void;
   /** Calls `runTurn` of the connection when the kernel's send buffer has room again. */
   waitForSocket(connection: QuicConnection): void;

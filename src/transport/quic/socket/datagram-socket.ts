@@ -44,8 +44,8 @@ export interface Outlet {
 
 /**
  * A UDP socket. `send` is synchronous and allocates nothing: its hosts are IP addresses, so it needs no resolver, and
- * one buffer serves for all datagrams as long as the kernel accepts them at once. If the kernel can cut and join datagrams,
- * one call sends many, and one message of the socket brings many.
+ * one buffer serves for all datagrams as long as the kernel accepts them at once. With UDP GSO and GRO,
+ * one system call sends or receives many datagrams.
  */
 export class DatagramSocket {
   readonly address: SocketAddress;
@@ -56,7 +56,7 @@ export class DatagramSocket {
    * old buffer is still in use and the field has a new one.
    */
   sendBuffer = Buffer.allocUnsafeSlow(SEND_BUFFER_BYTES);
-  /** Whether the kernel cuts and joins datagrams; otherwise a text with the reason. */
+  /** Whether UDP GSO and GRO are in use; otherwise a text with the reason. */
   readonly segmentation: 'on' | string;
   readonly joined: JoinedDatagrams;
   private readonly socket: dgram.Socket;
@@ -299,8 +299,8 @@ function askForBuffers(socket: dgram.Socket, bytes: number): void {
 const SEND_BUFFER_BYTES = 65_536;
 
 /**
- * Collects datagrams for one address that leave with one call, if the kernel can cut them. They are written one behind the
- * other into the send buffer of the socket. A datagram that is shorter than the others ends the batch.
+ * Collects datagrams for one address that UDP GSO can send with one system call. They are written back to back into the
+ * send buffer of the socket. A datagram that is shorter than the others ends the batch.
  *
  * All connections of a socket share one batch. Each of them calls `flush` when it has sent everything. Another one may send before
  * that, when the first tells its user that there is room again.
@@ -411,9 +411,9 @@ function openNowhere(): MessagePort {
 }
 
 /**
- * Limits the time for which a socket receives in a turn of the event loop. Node.js reads up to 32 messages in a row, of which
- * each may contain 48 datagrams. During a transfer that takes 10 ms and more, and small calls on other sockets wait. After
- * the slice the rest stays in the buffer of the kernel until the next turn.
+ * Limits the time for which a socket receives in one event-loop iteration. Node.js reads up to 32 messages in a row, of
+ * which each may contain 48 datagrams. During a transfer that takes 10 ms and more, and small calls on other sockets
+ * wait. After the slice the rest stays in the buffer of the kernel until the next turn.
  */
 class ReceiveSlice {
   private readonly socket: dgram.Socket;
@@ -449,10 +449,10 @@ class ReceiveSlice {
 }
 
 /**
- * How long a socket may receive, or a connection may send, in one turn of the event loop. A small call waits for such a slice
- * several times on its way. With ordinary packets it has its full slice of the budget. Long packets need only a tenth of that for a whole
- * message of the kernel, so their slice is short, and grows with the time that others take: a busy node slows a transfer down, but
- * does not stop it.
+ * How long a socket may receive, or a connection may send, in one event-loop iteration. A small call waits for such a
+ * slice several times on its way. With ordinary packets it has its full slice of the budget. Long packets need only a
+ * tenth of that for a whole message of the kernel, so their slice is short, and grows with the time that others take: a
+ * busy node slows a transfer down, but does not stop it.
  */
 export class TransferSlice {
   private readonly budget: LoopBudget;

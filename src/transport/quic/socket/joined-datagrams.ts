@@ -24,7 +24,7 @@ export class JoinedDatagrams {
   /** Whether the length of the datagrams in this message is known. */
   private isKnown = false;
 
-  /** Returns the offset behind the datagram that begins at `start`. Ask for the datagrams of a message in their order. */
+  /** Returns the end offset of the datagram that begins at `start`. Call it for the datagrams of a message in order. */
   end(message: Buffer, start: number): number {
     if (start === 0) this.isKnown = false;
     if (this.isKnown) return Math.min(start + this.lastBytes, message.length);
@@ -37,8 +37,8 @@ export class JoinedDatagrams {
   }
 
   /**
-   * Returns the offset behind the datagrams that follow the one from `start` to `end` and have a short header with the same
-   * connection id. They can be routed together.
+   * Returns the end offset of the datagrams that follow the one from `start` to `end` and have a short header with the
+   * same connection id. They can be routed together.
    */
   runEnd(message: Buffer, start: number, end: number): number {
     if (!this.isKnown || !isShortHeader(message[start] as number) || end - start < DATAGRAM_BYTES_MIN) return end;
@@ -78,7 +78,7 @@ function isShortHeader(first: number): boolean {
   return (first & (LONG_HEADER | FIXED_BIT)) === FIXED_BIT;
 }
 
-/** Returns the offset of the first packet with a short header behind the packets with long headers at `start`. */
+/** Returns the offset of the first packet with a short header after the packets with long headers at `start`. */
 function firstShortHeader(message: Buffer, start: number): number {
   const idBytes = message[start + LONG_ID_AT - 1];
   if (idBytes !== CONNECTION_ID_BYTES) return message.length;

@@ -10,7 +10,7 @@ import type { YoungGarbage } from '../young-garbage.js';
  * With `@matrixai/quic`, `readable()`, which lists the readable streams, costs 12 us even if there is none; a call of
  * `streamReadable(id)` costs 0.1 us. So the streams that were opened first, which are the long-lived lanes, are checked
  * one by one. The list is made only if quiche has other data. Paused streams keep `isReadable()` true, so while there
- * are any, the list is made at most once per turn of the event loop.
+ * are any, the list is made at most once per event-loop iteration.
  *
  * Handlers run while the connection reads, and a peer can make megabytes readable at once, for example by filling a gap
  * last. So a connection reads only for a slice of each turn. It goes on in the next turn, with other streams first.
@@ -290,7 +290,7 @@ export interface ReaderContext {
 }
 
 /**
- * Limits the time for which a connection reads in a turn of the event loop. It looks at the clock only every
+ * Limits the time for which a connection reads in one event-loop iteration. It looks at the clock only every
  * few kilobytes, because the handlers of so few bytes are quick. Handlers that know better call `check`.
  */
 class ReadSlice {
