@@ -115,14 +115,12 @@ export interface ProcessorUse {
 /**
  * Tells how much of a call's time was work. On a busy machine a call of microseconds can take many milliseconds by the clock,
  * because its thread has to wait for a processor. To ask for the processor time takes longer than most calls, so a call is
- * compared with an older measurement. Measurements are frequent only while there are long calls.
+ * compared with a measurement that is some milliseconds old.
  */
 class ProcessorTime {
   private readonly measure: () => ProcessorUse;
   private last: ProcessorUse = { cpuMs: 0, waitedMs: 0 };
   private lastMs = Number.NEGATIVE_INFINITY;
-  /** Until then, the interval is short. */
-  private watchedUntilMs = 0;
 
   constructor(measure: () => ProcessorUse) {
     this.measure = measure;
@@ -130,19 +128,15 @@ class ProcessorTime {
 
   /** Call it when a call begins, with the time of the clock. */
   begin(nowMs: number): void {
-    if (nowMs - this.lastMs >= (nowMs < this.watchedUntilMs ? INTERVAL_MS : CALM_INTERVAL_MS)) this.renew(nowMs);
+    if (nowMs - this.lastMs >= INTERVAL_MS) this.renew(nowMs);
   }
 
   /** The part of `tookMs` that was work, for a call that ended at `nowMs`. */
   workOf(tookMs: number, nowMs: number): number {
     const before = this.last;
-    // The thread may have waited between an old measurement and the call, which must not excuse the call.
-    const earlierMs = Math.max(0, nowMs - tookMs - this.lastMs - INTERVAL_MS);
     const { cpuMs, waitedMs } = this.renew(nowMs);
-    this.watchedUntilMs = nowMs + WATCHED_MS;
-    const excusedMs = Math.max(0, waitedMs - before.waitedMs - earlierMs);
     // The process has no processor time while it is suspended, which is not waiting.
-    return Math.max(0, Math.min(tookMs - excusedMs, cpuMs - before.cpuMs));
+    return Math.max(0, Math.min(tookMs - (waitedMs - before.waitedMs), cpuMs - before.cpuMs));
   }
 
   /**
@@ -154,12 +148,9 @@ class ProcessorTime {
   }
 
   private renew(nowMs: number): ProcessorUse {
-    const use = this.measure();
-    // With many busy threads, the CPU time since an old measurement would make a suspension look like work.
-    if (use.cpuMs - this.last.cpuMs > CALM_CORES_MAX * (nowMs - this.lastMs)) this.watchedUntilMs = nowMs + WATCHED_MS;
     this.lastMs = nowMs;
-    this.last = use;
-    return use;
+    this.last = this.measure();
+    return this.last;
   }
 }
 
@@ -207,9 +198,5 @@ const NO_FILE = -1;
 const text = Buffer.alloc(80);
 /** The file of this thread, which stays open. */
 let schedstat: number | undefined;
-/** A measurement takes 6 us in a loop, and several times as long with cold caches. */
+/** A measurement takes 6 us, and so about a thousandth of a processor at most. */
 const INTERVAL_MS = 5;
-/** The first long call after a calm period may be overcharged by the product of these two, which is well below `EXCESS_MS_MAX`. */
-const CALM_INTERVAL_MS = 50;
-const CALM_CORES_MAX = 2;
-const WATCHED_MS = 1_000;

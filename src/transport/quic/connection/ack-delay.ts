@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../../base/index.js';
+import type { Clock } from '../../../base/index.js';
 
 /**
  * Decides when a connection acknowledges what it has received, so that few datagrams carry nothing but an acknowledgement.
@@ -163,32 +163,18 @@ export interface WaitingConnection {
 export class LateAcks {
   private readonly clock: Clock;
   private readonly waiting = new Set<WaitingConnection>();
-  private timer: Timer | undefined;
-  private startedMs = Number.NEGATIVE_INFINITY;
-  /** Whether waits follow each other so quickly that one timer for several is cheaper than one for each. */
-  private isBusy = false;
 
   constructor(clock: Clock) {
     this.clock = clock;
   }
 
   add(connection: WaitingConnection): void {
+    if (this.waiting.size === 0) this.start();
     this.waiting.add(connection);
-    if (this.timer === undefined) this.start();
-  }
-
-  /** The connection has sent its acknowledgement. */
-  remove(connection: WaitingConnection): void {
-    if (this.isBusy || !this.waiting.delete(connection) || this.waiting.size > 0) return;
-    this.timer?.cancel();
-    this.timer = undefined;
   }
 
   private start(): void {
-    const nowMs = this.clock.nowMs();
-    this.isBusy = nowMs - this.startedMs < BUSY_MS;
-    this.startedMs = nowMs;
-    this.timer = this.clock.setTimer(INTERVAL_MS, this.check, { unref: true });
+    this.clock.setTimer(INTERVAL_MS, this.check, { unref: true });
   }
 
   private readonly check = (): void => {
@@ -196,10 +182,8 @@ export class LateAcks {
       if (connection.ackDelay.isOverdue()) connection.requestFlush(true);
       if (!connection.ackDelay.isWaiting) this.waiting.delete(connection);
     }
-    this.timer = undefined;
     if (this.waiting.size > 0) this.start();
   };
 }
 
 const INTERVAL_MS = 10;
-const BUSY_MS = 2;

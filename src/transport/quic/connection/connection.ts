@@ -510,7 +510,6 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     const { native } = this;
     if (native === undefined) return;
     this.ackDelay.onSent(this.buffers.keptBytes > 0);
-    this.endpoint.lateAcks.remove(this);
     const outcome = this.send(native);
     if (this.initiator && this.state === 'connecting' && this.handshake.offerEarlyData(native)) {
       this.phase = 'early';

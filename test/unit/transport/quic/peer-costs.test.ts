@@ -90,35 +90,6 @@ describe('the cost of a peer’s datagrams', () => {
     expect([isRefused('a', 1_350), isRefused('b', 13_500)]).to.deep.equal([false, true]);
   });
 
-  it('measures rarely while no call is long', () => {
-    let count = 0;
-    costs = new PeerCosts(clock, () => {
-      count += 1;
-      return { cpuMs, waitedMs };
-    });
-    callsUntilRefusal(0, 0, { callsMax: 1_000 });
-    expect(count).to.be.within(10, 25);
-  });
-
-  it('does not excuse a long call with a wait that came before it', () => {
-    const account = costs.accountOf('a');
-    account.end(account.begin(), 0);
-    nowMs += 45;
-    waitedMs += 45;
-    const startMs = account.begin();
-    nowMs += 350;
-    cpuMs += 350;
-    expect(account.end(startMs, 0)).to.equal(true);
-  });
-
-  it('disconnects no peer because a process with many busy threads was paused', () => {
-    callsUntilRefusal(0, 0, { othersCpuMs: 32, callsMax: 99 });
-    const account = costs.accountOf('a');
-    const startMs = account.begin();
-    nowMs += 1_000;
-    expect(account.end(startMs, 0)).to.equal(false);
-  });
-
   it('rejects a certificate for a minute', () => {
     costs.refuse('a');
     nowMs = 59_999;

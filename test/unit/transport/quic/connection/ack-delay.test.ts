@@ -194,16 +194,4 @@ describe('LateAcks', () => {
       expect(clock.timersPending).to.equal(0);
     }
   });
-
-  it('cancels its timer when the last acknowledgement was sent with an answer', () => {
-    const clock = new SimulatedClock();
-    const lateAcks = new LateAcks(clock);
-    const connections = [0, 1].map(() => ({ ackDelay: new AckDelay(), requestFlush: () => undefined }));
-    for (const connection of connections) lateAcks.add(connection);
-    const pending = connections.map((connection) => {
-      lateAcks.remove(connection);
-      return clock.timersPending;
-    });
-    expect(pending).to.deep.equal([1, 0]);
-  });
 });
