@@ -237,7 +237,7 @@ export const RPC_REASONS = {
     arrived: 'no',
     againstPeer: false,
     passing: 'yes',
-    meaning: 'rpc.queuedCallsMax calls of the method are already waiting for a slot',
+    meaning: '`rpc.queuedCallsMax` calls of the method are already waiting for a slot',
     remedy: 'add workers, slow down or raise the option',
   },
   FORBIDDEN: {

@@ -64,7 +64,7 @@ export const SETUP_REASONS = {
   }),
   DISK_FAILED: setup({
     meaning: 'the disk reported an error; later writes may be lost',
-    remedy: 'check the disk, then restart the node to recover from it',
+    remedy: 'check the disk, then restart the node',
   }),
   LOG_CORRUPT: setup({
     meaning: 'the write-ahead log is corrupt before its tail; acknowledged entries may be lost',
@@ -80,7 +80,7 @@ export const SETUP_REASONS = {
   }),
   LOG_DIVERGED: setup({
     meaning: 'the director applied entries that the cluster later lost, so its state differs',
-    remedy: 'remove it and add it again with an empty directory; `diskFirst` prevents this unless disks lose data',
+    remedy: 'remove it and add it again with an empty directory; the persistence mode `diskFirst` prevents this unless disks lose data',
   }),
   MEMBER_DATA_LOST: setup({
     meaning: 'the data directory is empty or lacks a log, but the cluster relies on the votes stored there',

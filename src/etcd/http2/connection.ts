@@ -229,7 +229,7 @@ export class Http2Connection implements StreamCarrier {
         this.onSettings(flags, payload);
         return;
       case FRAME.pushPromise:
-        throw protocolError('clients push nothing');
+        throw protocolError('a client must not send PUSH_PROMISE');
       case FRAME.ping:
         if ((flags & FLAG.ack) !== 0) return;
         this.waste.spend();
@@ -325,7 +325,7 @@ export class Http2Connection implements StreamCarrier {
       else if (!stream.widen(bytes)) stream.abort(ERROR.flowControl);
       return;
     }
-    if (bytes === 0) throw protocolError('a window grows by nothing');
+    if (bytes === 0) throw protocolError('WINDOW_UPDATE has an increment of 0');
     this.sendWindow += bytes;
     if (this.sendWindow > WINDOW_BYTES_MAX) throw new ConnectionError(ERROR.flowControl, 'a window is too large');
     if (this.queuedBytes > 0) this.sendWaiting();

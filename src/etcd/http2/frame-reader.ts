@@ -41,7 +41,7 @@ export class FrameReader {
     let at = 0;
     if (!this.hasPreface) {
       const begun = Math.min(bytes.length, PREFACE.length);
-      if (bytes.compare(PREFACE, 0, begun, 0, begun) !== 0) throw protocolError('this is no HTTP/2');
+      if (bytes.compare(PREFACE, 0, begun, 0, begun) !== 0) throw protocolError('the connection does not begin with the HTTP/2 preface');
       this.hasPreface = begun === PREFACE.length;
       at = this.hasPreface ? begun : 0;
     }
@@ -127,7 +127,7 @@ export class HeaderBlocks {
   /** @returns the block, if it is complete now. @throws ConnectionError */
   proceed(stream: number, flags: number, part: Buffer): HeaderBlock | undefined {
     const { begun } = this;
-    if (begun?.stream !== stream) throw protocolError('a CONTINUATION frame continues nothing');
+    if (begun?.stream !== stream) throw protocolError('CONTINUATION without a preceding HEADERS frame');
     begun.parts.push(part);
     // Empty frames count as well.
     begun.bytes += part.length + FRAME_HEAD_BYTES;
