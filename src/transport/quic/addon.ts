@@ -15,16 +15,16 @@ import {
 } from './native.js';
 
 /**
- * Loads Flotilla's own engine, the crate in `src/engine`. Any thread may use it.
+ * Loads Flotilla's own engine, the crate in `src/engine`. It works in any thread.
  *
  * @returns `undefined` if there is no binary for this platform
- * @throws Error with the cause in one line, if the binary does not load
+ * @throws Error with a one-line cause, if the binary does not load
  */
 export function loadAddon(): Engine | undefined {
   const file = addonFile();
   if (file === undefined) return undefined;
   try {
-    // V8 keeps the exports in a dictionary, and a copy in fields that calls find faster.
+    // V8 keeps the exports in dictionary mode. A copy has fast properties.
     addon = { ...createRequire(file)(file) };
   } catch (cause) {
     throw new Error(`the addon ${file} does not load (${messageOf(cause).split('\n')[0]})`, { cause });
@@ -54,7 +54,7 @@ export function addonPlatform(): string {
   return `${platform}-${arch}${platform === 'linux' && usesMusl() ? '-musl' : ''}`;
 }
 
-/** A system with glibc may also have musl installed, so the libraries of this process decide. */
+/** A glibc system may also have musl installed, so check which libraries this process has loaded. */
 function usesMusl(): boolean {
   try {
     return readFileSync('/proc/self/maps', 'latin1').includes('/ld-musl-');
@@ -265,7 +265,7 @@ class AddonConnection implements NativeConnection {
   }
 }
 
-/** The exports of the binary. Most are the methods of a connection, with its handle as the first argument. */
+/** The exports of the binary. Most are connection methods that take its handle as the first argument. */
 export type Addon = {
   readonly [Name in Exclude<keyof NativeConnection, keyof OwnExports | Fields>]: (
     handle: number,
@@ -293,7 +293,7 @@ interface OwnExports {
 }
 
 let addon: Addon;
-/** Frees the connections whose owner has not. */
+/** Frees connections that their owner failed to free. */
 const unfreed = new FinalizationRegistry<number>((handle) => addon.free(handle));
-/** As in `src/engine/src/lib.rs`. */
+/** Must match `src/engine/src/lib.rs`. */
 const INTERFACE = 2;

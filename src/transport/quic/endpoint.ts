@@ -53,22 +53,22 @@ import { TurnQueue } from './turn-queue.js';
 import { YoungGarbage } from './young-garbage.js';
 
 export interface QuicEndpointOptions {
-  /** The address to bind. Port 0 takes a free one. `0.0.0.0` binds all IPv4 interfaces, `::` also those of IPv6. */
+  /** The address to bind. Port 0 picks a free one. `0.0.0.0` binds all IPv4 interfaces, `::` IPv6 as well. */
   readonly listen: SocketAddress;
   readonly tls: TlsOptions;
   readonly transport: TransportOptions;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Makes the send scheduler of each connection (`ClassScheduler`). */
+  /** Creates the send scheduler for each connection (`ClassScheduler`). */
   readonly scheduler: SendSchedulerFactory;
-  /** Limits what the connections hold in memory. The sockets of a node share one. */
+  /** Limits the memory that connections use for buffers. All sockets of a node share one. */
   readonly buffers: BufferBudget;
-  /** Finds peers whose datagrams cost too much. The sockets of a node share one. Default: one for this socket. */
+  /** Detects peers whose datagrams cost too much CPU time. All sockets of a node share one. Default: a new one. */
   readonly peerCosts?: PeerCosts | undefined;
   /** The class whose share of the event loop the socket uses. Default: `data`. */
   readonly trafficClass?: 'data' | 'bulk' | undefined;
-  /** Where TLS sessions are kept for resumption. By default they are kept in memory until the endpoint is closed. */
+  /** Stores TLS sessions for resumption. Default: in memory, until the endpoint is closed. */
   readonly sessions?: SessionStore | undefined;
   /**
    * The 48-byte key that encrypts session tickets. Nodes with the same key resume each other's sessions. Default:
@@ -78,10 +78,10 @@ export interface QuicEndpointOptions {
 }
 
 /**
- * Makes an endpoint on a new UDP socket.
+ * Creates an endpoint on a new UDP socket.
  *
  * @throws FlotillaError `NATIVE_UNAVAILABLE`, `CERT_MISSING`, `CERT_INVALID`, `ADDRESS_IN_USE`, `ADDRESS_UNREACHABLE`,
- * `OPTION_INVALID`
+ *   `OPTION_INVALID`
  */
 export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<QuicEndpoint> {
   const { transport, clock, random, logger } = options;
@@ -98,17 +98,16 @@ export async function createQuicEndpoint(options: QuicEndpointOptions): Promise<
 }
 
 /**
- * The endpoint of production, which carries client and server connections on one UDP port.
- * `createQuicEndpoint` makes it.
+ * The QUIC endpoint, which carries client and server connections on one UDP port. `createQuicEndpoint` creates it.
  *
- * Its owner calls `listen` to accept connections and `datagrams` to share the port, both at any time, and `connect` for each
- * connection. `setTicketKey` and `reloadTls` renew keys and certificates. `close` comes last and ends everything. Its
- * connections know it only as their {@link ConnectionHost}.
+ * Its owner calls `listen` to accept connections and `datagrams` to share the port, both at any time, and `connect` for
+ * each outbound connection. `setTicketKey` and `reloadTls` renew keys and certificates. `close` shuts everything down.
+ * Its connections see it only as a {@link ConnectionHost}.
  */
 export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   readonly engine: EngineName;
   readonly backdatesPackets: boolean;
-  /** The option `longPackets`, with `auto` resolved. */
+  /** The `longPackets` option, with `auto` resolved. */
   readonly longPackets: Exclude<TransportOptions['longPackets'], 'auto'>;
   readonly address: SocketAddress;
   readonly socket: DatagramSocket;
@@ -138,8 +137,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   private readonly timers: EndpointTimers;
   private readonly housekeeping: Housekeeping<QuicConnection>;
   /**
-   * Connections by connection id (20 bytes as latin1). An accepted one has two: its own, and the one that its client
-   * chose.
+   * Connections by connection id (20 bytes as latin1). An accepted one has two: its own, and the one its client chose.
    */
   private readonly routes = new Map<string, QuicConnection>();
   private readonly idsOf = new Map<QuicConnection, readonly string[]>();
@@ -200,12 +198,12 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     return this.socket.segmentation;
   }
 
-  /** The sizes of the socket's buffers that the kernel has granted. */
+  /** The socket buffer sizes that the kernel granted. */
   get socketBuffers(): SocketBuffers {
     return this.socket.buffers;
   }
 
-  /** What the certificates of peers are checked against. */
+  /** What peer certificates are verified against. */
   get trust(): PeerTrust {
     return this.tls.trust;
   }
@@ -246,10 +244,10 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   }
 
   /**
-   * Reads the certificate files again and uses them for new connections. Connections whose peer is now on the deny list
-   * are closed. If the files cannot be used, the error is logged and the old ones stay in use.
+   * Reloads the certificate files for new connections, and closes connections whose peer is now on the deny list. If
+   * the files are unusable, the error is logged and the old ones stay in use.
    *
-   * @returns whether anything has changed
+   * @returns whether anything changed
    */
   async reloadTls(): Promise<boolean> {
     const hasChanged = await this.tls.reload();
@@ -306,7 +304,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     );
   }
 
-  /** The first of the datagrams decides where all of them go. */
+  /** The first datagram determines where all of them are routed. */
   private onDatagrams(
     outlet: Outlet,
     datagrams: Buffer,
@@ -340,7 +338,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     return false;
   }
 
-  /** Handles a datagram from another address than those that its connection knows. */
+  /** Handles a datagram from an address that its connection does not know. */
   private deliverFrom(connection: QuicConnection, datagram: Buffer, from: SocketAddress): void {
     const { native, path, confirmed, usable } = connection;
     try {
@@ -369,7 +367,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     }
   };
 
-  /** Finds the connection of a datagram. The first packet of a client may create it. */
+  /** Finds a datagram's connection. A client's first packet may create it. */
   private find({ socket }: Outlet, datagram: Buffer, host: string, port: number): QuicConnection | undefined {
     const { counters } = this;
     if (((datagram[0] ?? 0) & 0x80) !== 0) return this.findByLongHeader(datagram, { host, port, socket });
@@ -434,8 +432,8 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   }
 
   /**
-   * A client often dials again because a connection is silent. If a NAT has dropped its mapping while the client waits for a reply, the
-   * server learns the new address only from a packet on that connection.
+   * A client often redials because a connection is unresponsive. If a NAT has dropped its mapping while the client
+   * waits for a reply, the server learns the new address only from a packet on that connection.
    */
   private pingConnectionsTo(remote: SocketAddress): void {
     for (const other of this.live) {
@@ -445,13 +443,13 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     }
   }
 
-  /** Makes an id for a connection with `host`. The role of a peer that connects is not known yet, so that peer decides. */
+  /** Creates an id for a connection with `host`. An inbound peer's role is not known yet, so that peer decides. */
   private readonly newId = (host: string, role: NodeRole = 'director'): Buffer =>
     newConnectionId(this.random, this.wantsLongPackets(host, role));
 
   /**
-   * quiche counts its congestion window in packets, so a connection with long ones takes more than its share of a narrow link. That is
-   * for networks that their owner controls (RFC 8085, section 3.6), not for the internet.
+   * quiche counts its congestion window in packets, so a connection with long packets takes more than its fair share of
+   * a bottleneck. That is acceptable in controlled environments (RFC 8085, section 3.6), but not on the internet.
    */
   private wantsLongPackets(host: string, role: NodeRole): boolean {
     const { longPackets } = this;
@@ -483,7 +481,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
     }
   };
 
-  /** Ends a connection whose code has thrown. No error in a connection may end the process. */
+  /** Closes a connection after an exception. An error in a connection must not crash the process. */
   private closeAfterError(connection: QuicConnection | undefined, error: unknown): void {
     this.logger.error({ error: error instanceof Error ? error.stack : String(error) }, 'a connection failed');
     try {
@@ -527,7 +525,7 @@ export class QuicEndpoint implements NodeEndpoint, ConnectionHost {
   }
 }
 
-/** Long packets save calls of `@matrixai/quic`, which are expensive. The addon does not need them. */
+/** Long packets save expensive calls into `@matrixai/quic`. The addon does not need them. */
 function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndpoint['longPackets'] {
   const { longPackets } = given.transport;
   if (longPackets !== 'auto') return longPackets;
@@ -537,10 +535,10 @@ function longPacketsOf(given: QuicEndpointOptions, engine: EngineName): QuicEndp
 
 /** One byte of flags and the connection id. quiche checks the rest. */
 const SHORT_HEADER_BYTES_MIN = 21;
-/** The most that a stream's handler gets at once. If it is full of small calls, they take a few milliseconds. */
+/** Maximum size of a chunk passed to a stream's handler. A chunk full of small calls takes a few milliseconds. */
 const RECEIVE_BUFFER_BYTES = 64 * 1024;
 const BURST_BYTES_MIN = 64 * 1024;
 const BURST_BYTES_MAX = 1024 * 1024;
-/** How long `close` waits until the kernel has accepted the last datagrams. */
+/** How long `close` waits for the kernel to accept the last datagrams. */
 const CLOSE_WAIT_MS = 200;
 const CLOSE_POLL_MS = 5;

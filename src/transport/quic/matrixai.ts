@@ -12,10 +12,10 @@ import type {
 } from './native.js';
 import { READABLE_UNKNOWN } from './native.js';
 
-// The types do not come from the package's root. Its declarations have errors under TypeScript 5.9, which users would
-// get if they compile against Flotilla without `skipLibCheck`.
+// The types are not imported from the package's root. Its declarations have errors under TypeScript 5.9, which users
+// would see if they compiled against Flotilla without `skipLibCheck`.
 
-/** Loads the engine of `@matrixai/quic`, which has quiche 0.18. @throws Error with the cause in one line */
+/** Loads the `@matrixai/quic` engine, which bundles quiche 0.18. @throws Error with a one-line cause */
 export async function loadMatrixai(): Promise<Engine> {
   const quiche = await loadMatrixaiBindings();
   return {
@@ -27,16 +27,16 @@ export async function loadMatrixai(): Promise<Engine> {
 }
 
 /**
- * This is the only file that names the package.
+ * This is the only file that imports the package.
  *
- * Only the main thread may load it. It is built with napi-rs 2.10.1, which frees the arrays that a call was given in the
- * thread that loaded it last. With several threads the process soon crashes, and after that thread's end nothing is freed.
+ * Only the main thread may load it. It is built with napi-rs 2.10.1, which frees a call's array arguments in the thread
+ * that loaded it last. With several threads the process soon crashes, and once that thread exits nothing is freed.
  */
 export async function loadMatrixaiBindings(): Promise<Quiche> {
   if (!isMainThread) throw new Error('@matrixai/quic does not work in worker threads');
   try {
-    // The package's root would also load its stream classes and their dependencies, in 20 times the time and 9 MB of
-    // memory.
+    // The package's root would also load its stream classes and their dependencies, which takes 20 times as long and 9
+    // MB of memory.
     const { quiche } = await import('@matrixai/quic/native/index.js');
     return quiche;
   } catch (cause) {
@@ -272,13 +272,13 @@ export interface Platform {
 export function thisPlatform(): Platform {
   const { platform: os, arch, report } = process;
   if (os !== 'linux') return { os, arch, glibc: undefined };
-  // Without this setting the report looks up the names of all peers.
+  // Without this setting, the report does a reverse DNS lookup for every peer.
   Object.assign(report, { excludeNetwork: true });
   const { header } = report.getReport() as { header?: { glibcVersionRuntime?: string } };
   return { os, arch, glibc: header?.glibcVersionRuntime };
 }
 
-/** Says in one line why the package does not load. */
+/** Explains in one line why the package does not load. */
 export function matrixaiProblem({ os, arch, glibc }: Platform, cause: unknown): string {
   const target = `${os}-${arch}`;
   if (!BUILDS.includes(target)) return `@matrixai/quic has no build for ${target}`;
@@ -301,7 +301,7 @@ function isOlder(version: string, than: string): boolean {
 
 const BUILDS = ['linux-x64', 'darwin-arm64', 'darwin-x64', 'win32-x64'];
 const GLIBC_MIN = '2.34';
-/** quiche sees one path with these addresses. The driver keeps the real ones. */
+/** quiche sees one path with these addresses. The driver tracks the real ones. */
 const PATH = { from: { host: '127.0.0.1', port: 2 }, to: { host: '127.0.0.1', port: 1 } };
 const CONGESTION_CONTROL = { reno: 0, cubic: 1, bbr: 2 } as const;
 const UDP_PAYLOAD_BYTES_MAX = 65_527;

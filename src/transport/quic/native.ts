@@ -1,6 +1,6 @@
 /**
- * What the driver needs of an implementation of QUIC that does no I/O. Both engines are bindings of quiche: `addon.ts` has Flotilla's
- * own, and `matrixai.ts` that of `@matrixai/quic`.
+ * What the driver needs from a sans-I/O QUIC implementation. Both engines are bindings of quiche: `addon.ts` wraps
+ * Flotilla's own, and `matrixai.ts` wraps `@matrixai/quic`.
  */
 export interface Engine {
   readonly name: EngineName;
@@ -15,11 +15,11 @@ export interface Engine {
 export type EngineName = 'addon' | 'matrixai';
 
 export interface NativeSettings {
-  /** As PEM. No other authority is trusted. */
+  /** As PEM. No other CA is trusted. */
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
-  /** Whether the peer must have a certificate from one of the authorities. */
+  /** Whether the peer must have a certificate from one of the CAs. */
   readonly verifiesPeer: boolean;
   readonly signatureAlgorithms: string;
   readonly alpn: string;
@@ -32,7 +32,7 @@ export interface NativeSettings {
   readonly connectionWindowBytes: number;
   readonly streamWindowBytes: number;
   readonly streamsMax: number;
-  /** How many DATAGRAM frames may wait in each direction. */
+  /** How many DATAGRAM frames may be queued in each direction. */
   readonly datagramQueueLength: number;
 }
 
@@ -44,25 +44,26 @@ export interface NativeConfig {
 }
 
 /**
- * A connection of quiche. It has one path and knows no addresses. Methods without a comment are those of quiche, and their errors have
- * the names of quiche's as their message. Buffers must not be empty, and are not kept.
+ * A quiche connection. It has one path and knows no addresses. Undocumented methods map directly to quiche's, and throw
+ * errors whose message is the name of quiche's error. Buffers must not be empty, and are not retained.
  */
 export interface NativeConnection {
   /** Whether one call of `recv` or `send` can handle several datagrams. */
   readonly batches: boolean;
   /** The size up to which the engine probes the path, or 0 if it does not. */
   readonly probedBytesMax: number;
-  /** Whether the last `send` returned 0 because of the pacer. `timeout` covers the end of that wait. */
+  /** Whether the last `send` returned 0 because of the pacer. `timeout` includes the end of that wait. */
   readonly isPaced: boolean;
   /** Whether the last `streamRecv` reached the end of its stream. */
   readonly wasFin: boolean;
   /** False if the engine knows that the peer has not stopped any stream so far. */
   readonly mayHaveStops: boolean;
   /**
-   * Overwrites the datagrams, and returns how many bytes it has handled: at least one datagram, and fewer than all if they are slow.
-   * If it throws for a fault of the peer, `localError` has that fault.
+   * Overwrites the datagrams, and returns how many bytes it processed: at least one datagram, but not all if they take
+   * too long. If it throws because of a protocol error by the peer, `localError` returns that error.
    *
-   * @param segmentBytes the size of each datagram but the last; without it, or without `batches`, the buffer is one datagram
+   * @param segmentBytes the size of each datagram but the last; without it, or without `batches`, the buffer is one
+   *   datagram
    */
   recv(datagrams: Buffer, segmentBytes?: number): number;
   /**
@@ -73,11 +74,11 @@ export interface NativeConnection {
   send(out: Buffer, segmentBytes?: number): number;
   /** In milliseconds, rounded down; `null` without a timer. */
   timeout(): number | null;
-  /** Returns false if no timer of quiche was due. */
+  /** Returns false if no quiche timer was due. */
   onTimeout(): boolean;
   /** Closes with an application error. */
   close(code: number, reason: Buffer): void;
-  /** Returns the memory of the connection, if the engine can. No other method may be called afterwards. */
+  /** Frees the connection's memory, if the engine can. No other method may be called afterwards. */
   free(): void;
   sendAckEliciting(): void;
   /** Returns how many bytes were accepted. */
@@ -147,7 +148,7 @@ export interface NativeStats {
 }
 
 export const READABLE_NONE = -1;
-/** Several streams are readable, or the engine has no cheap way to tell. */
+/** Several streams are readable, or the engine has no cheap way to check. */
 export const READABLE_UNKNOWN = -2;
 
 /** The directions of `streamShutdown`. */
@@ -155,11 +156,11 @@ export const SHUTDOWN_READ = 0;
 export const SHUTDOWN_WRITE = 1;
 
 /**
- * Returns the code of a peer's RESET_STREAM if `error` reports one. The errors of an engine have only a text:
+ * Returns the code of a peer's RESET_STREAM if `error` reports one. Engine errors have only a message:
  *
  * - `StreamReset(<code>)` reports a RESET_STREAM. `streamRecv` throws it once.
- * - `StreamStopped(<code>)` reports a STOP_SENDING, which quiche itself has answered with RESET_STREAM. `streamSend`,
- *   `streamCapacity` and `streamWritable` throw it as long as quiche knows the stream.
+ * - `StreamStopped(<code>)` reports a STOP_SENDING, which quiche has already answered with RESET_STREAM. `streamSend`,
+ *   `streamCapacity` and `streamWritable` throw it until quiche releases the stream.
  * - `InvalidStreamState(<id>)` means that quiche has released the stream.
  */
 export function resetCodeIn(error: unknown): number | undefined {
@@ -171,7 +172,7 @@ export function stopCodeIn(error: unknown): number | undefined {
   return codeIn(error, /^StreamStopped\((\d+)\)/);
 }
 
-/** Whether `error` says that quiche has released the stream; see {@link resetCodeIn}. */
+/** Whether `error` reports that quiche has released the stream; see {@link resetCodeIn}. */
 export function isStreamGone(error: unknown): boolean {
   return error instanceof Error && error.message.startsWith('InvalidStreamState');
 }

@@ -2,12 +2,12 @@ import { openSync, readSync } from 'node:fs';
 import type { Clock } from '../../base/index.js';
 
 /**
- * Finds the peers whose datagrams cost much and carry little. quiche 0.18 has faults by which a peer can make single
- * datagrams take 100 ms and more (CVE-2024-1410, and CVE-2023-6193 on the sending side), and there will be others. Such a
- * peer loses its connections, and its certificate is refused for a minute.
+ * Detects peers whose datagrams cost much CPU time and carry little data. quiche 0.18 has bugs that let a peer make
+ * single datagrams take 100 ms or more (CVE-2024-1410, and CVE-2023-6193 on the sending side), and there will be
+ * others. Such a peer is disconnected, and its certificate is rejected for a minute.
  *
- * Only the time of the native calls counts, and only after the handshake, so that many clients with the same certificate
- * may connect at once. The sockets of a node share one object.
+ * Only time in native calls counts, and only after the handshake, so that many clients with the same certificate can
+ * connect concurrently. All sockets of a node share one instance.
  */
 export class PeerCosts {
   private readonly clock: Clock;
@@ -15,13 +15,13 @@ export class PeerCosts {
   private readonly accounts = new Map<string, CostAccount>();
   private readonly refusedUntilMs = new Map<string, number>();
 
-  /** @param measure other numbers in tests */
+  /** @param measure replaced in tests */
   constructor(clock: Clock, measure?: () => ProcessorUse) {
     this.clock = clock;
-    this.processor = measure === undefined ? processorTimeOf(clock) : new ProcessorTime(measure);
+    this.processor = measure === undefined ? cpuTimeOf(clock) : new ProcessorTime(measure);
   }
 
-  /** The account of a certificate. All of its connections share it, so that new ones do not start from zero. */
+  /** The account of a certificate. All its connections share it, so that reconnecting does not reset it. */
   accountOf(fingerprint: string): CostAccount {
     let account = this.accounts.get(fingerprint);
     if (account === undefined) {
@@ -32,7 +32,7 @@ export class PeerCosts {
     return account;
   }
 
-  /** Refuses a certificate for a minute. */
+  /** Rejects a certificate for a minute. */
   refuse(fingerprint: string): void {
     this.refusedUntilMs.set(fingerprint, this.clock.nowMs() + REFUSAL_MS);
     this.accounts.delete(fingerprint);
@@ -49,16 +49,16 @@ export class PeerCosts {
 }
 
 /**
- * The time that the native calls for one certificate take beyond what is usual. A clock measures it, which also counts the
- * time in which this thread waited for a processor. So of a long call, only the part counts that was work, and the peer's
- * share is one of the time in which the thread did not wait. On a busy machine a node may have a processor for a twentieth of
- * the time, and a peer that takes all of it must not seem cheap.
+ * The excess time that native calls take for one certificate. It is measured in elapsed time, which includes time that
+ * this thread spent waiting for a CPU. So only the CPU time of a slow call is charged, and the peer's share is relative
+ * to the time in which the thread was not waiting. On a busy host a node may get a CPU only 5 % of the time, and a peer
+ * that uses all of that must not appear cheap.
  */
 export class CostAccount {
   private readonly clock: Clock;
   private readonly processor: ProcessorTime;
   private excessMs = 0;
-  /** The thread's own time when the last call ended. */
+  /** The value of `ownMs` when the last call ended. */
   private endedMs = 0;
 
   constructor(clock: Clock, processor: ProcessorTime) {
@@ -73,12 +73,12 @@ export class CostAccount {
     return nowMs;
   }
 
-  /** The native call for `bytes`, in datagrams of `segmentBytes`, is over. Returns whether the peer has to go. */
+  /** Ends a native call for `bytes`, in datagrams of `segmentBytes`. Returns whether the peer must be disconnected. */
   end(startMs: number, bytes: number, segmentBytes: number = bytes): boolean {
     const datagrams = bytes > segmentBytes ? Math.ceil(bytes / segmentBytes) : 1;
     const nowMs = this.clock.nowMs();
     const tookMs = nowMs - startMs;
-    const costMs = tookMs < LONG_MS ? tookMs : this.processor.workOf(tookMs, nowMs);
+    const costMs = tookMs < SLOW_MS ? tookMs : this.processor.workOf(tookMs, nowMs);
     const endedMs = Math.max(this.endedMs, this.processor.ownMs(nowMs));
     const allowedMs = datagrams * USUAL_MS + bytes * USUAL_MS_PER_BYTE + (endedMs - this.endedMs) * EXCESS_SHARE;
     this.excessMs = Math.max(0, this.excessMs + costMs - allowedMs);
@@ -91,31 +91,31 @@ const REFUSAL_MS = 60_000;
 const ACCOUNTS_MAX = 65_536;
 const EXCESS_MS_MAX = 300;
 /**
- * So much of a processor is no reason to refuse a peer. V8 also collects garbage during native calls, for up to 30 ms at a time
- * in processes with long messages.
+ * The fraction of a CPU that a peer may use in excess. V8 also collects garbage during native calls, for up to 30 ms at
+ * a time in processes with large messages.
  */
 const EXCESS_SHARE = 0.1;
-/** Whoever waits for a processor mostly does so for longer. */
-const LONG_MS = 1;
+/** A wait for a CPU usually takes longer than this. */
+const SLOW_MS = 1;
 /**
- * Far above what is usual, also on slow machines: 2.4 us to receive a datagram, 3.6 us to make one, and 0.3 ns for each of
- * its bytes.
+ * Far above the normal cost, even on slow machines: 2.4 us to receive a datagram, 3.6 us to create one, and 0.3 ns per
+ * byte.
  */
 const USUAL_MS = 0.1;
 const USUAL_MS_PER_BYTE = 0.000_001;
 
 /** What the process has used so far, in milliseconds. */
 export interface ProcessorUse {
-  /** Processor time of all threads. */
+  /** CPU time of all threads. */
   readonly cpuMs: number;
-  /** How long this thread has waited for a processor while others ran. */
+  /** How long this thread has waited for a CPU (run-queue delay). */
   readonly waitedMs: number;
 }
 
 /**
- * Tells how much of a call's time was work. On a busy machine a call of microseconds can take many milliseconds by the clock,
- * because its thread has to wait for a processor. To ask for the processor time takes longer than most calls, so a call is
- * compared with a measurement that is some milliseconds old.
+ * Determines how much of a call's duration was CPU time. On a busy host a call of microseconds can take many
+ * milliseconds, because its thread waits for a CPU. Reading the CPU time takes longer than most calls, so a call is
+ * compared with a sample that is a few milliseconds old.
  */
 class ProcessorTime {
   private readonly measure: () => ProcessorUse;
@@ -126,22 +126,22 @@ class ProcessorTime {
     this.measure = measure;
   }
 
-  /** Call it when a call begins, with the time of the clock. */
+  /** Call it when a call starts, with the current time. */
   begin(nowMs: number): void {
     if (nowMs - this.lastMs >= INTERVAL_MS) this.renew(nowMs);
   }
 
-  /** The part of `tookMs` that was work, for a call that ended at `nowMs`. */
+  /** The part of `tookMs` that was CPU time, for a call that ended at `nowMs`. */
   workOf(tookMs: number, nowMs: number): number {
     const before = this.last;
     const { cpuMs, waitedMs } = this.renew(nowMs);
-    // The process has no processor time while it is suspended, which is not waiting.
+    // A suspended process neither waits nor uses CPU time, so cap the result by the CPU time.
     return Math.max(0, Math.min(tookMs - (waitedMs - before.waitedMs), cpuMs - before.cpuMs));
   }
 
   /**
-   * A clock that stands still while this thread waits for a processor. It can go back by what the thread has waited since the
-   * last measurement.
+   * A clock that is paused while this thread waits for a CPU. It can jump back by the time waited since the last
+   * sample.
    */
   ownMs(nowMs: number): number {
     return nowMs - this.last.waitedMs;
@@ -154,26 +154,26 @@ class ProcessorTime {
   }
 }
 
-/** All nodes of a thread share the measurements, because they would get the same numbers. */
-function processorTimeOf(clock: Clock): ProcessorTime {
-  const time = processorTimes.get(clock) ?? new ProcessorTime(processorUse);
-  processorTimes.set(clock, time);
+/** All nodes in a thread share the samples, which would be identical anyway. */
+function cpuTimeOf(clock: Clock): ProcessorTime {
+  const time = cpuTimes.get(clock) ?? new ProcessorTime(cpuUse);
+  cpuTimes.set(clock, time);
   return time;
 }
 
-const processorTimes = new WeakMap<Clock, ProcessorTime>();
+const cpuTimes = new WeakMap<Clock, ProcessorTime>();
 
 /**
- * The order matters. When Linux is asked for the processor time it notices that a thread's time slice is over, and lets the
- * others run before it answers. The caller has read the clock before, so this wait must not count yet.
+ * The order matters. When asked for the CPU time, Linux notices that a thread's time slice is over, and runs other
+ * threads before returning. The caller has already read the clock, so that wait must not be counted yet.
  */
-function processorUse(): ProcessorUse {
+function cpuUse(): ProcessorUse {
   const waited = waitedMs();
   const { user, system } = process.cpuUsage();
   return { cpuMs: (user + system) / 1_000, waitedMs: waited };
 }
 
-/** The second number of Linux' `schedstat`, in nanoseconds there; 0 where there is no such file. */
+/** The second field of Linux's `schedstat`, converted from nanoseconds; 0 if the file does not exist. */
 function waitedMs(): number {
   schedstat ??= openSchedstat();
   if (schedstat === NO_FILE) return 0;
@@ -196,7 +196,7 @@ function openSchedstat(): number {
 
 const NO_FILE = -1;
 const text = Buffer.alloc(80);
-/** The file of this thread, which stays open. */
+/** This thread's file descriptor, which stays open. */
 let schedstat: number | undefined;
-/** A measurement takes 6 us, and so about a thousandth of a processor at most. */
+/** A sample takes 6 us, so sampling uses at most about 0.1 % of a CPU. */
 const INTERVAL_MS = 5;

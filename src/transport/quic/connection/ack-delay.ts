@@ -1,40 +1,41 @@
 import type { Clock } from '../../../base/index.js';
 
 /**
- * Decides when a connection acknowledges what it has received, so that few datagrams carry nothing but an acknowledgement.
+ * Delays acknowledgements, so that few datagrams carry nothing else.
  *
- * quiche acknowledges received data with the next `send`, in a datagram of its own if there is nothing else to send. But soon
- * there often is: a reply, or the next request. So the acknowledgement of a short datagram that delivered data waits for some
- * milliseconds, far less than the `max_ack_delay` of 25 ms. All that may belong to a transfer is acknowledged at once, because
- * its sender waits for room in its windows. That is why RFC 9000, section 13.2.2, recommends an acknowledgement for every
- * second datagram; for short ones it is every eighth here.
+ * quiche acknowledges received data with the next `send`, in an ACK-only datagram if there is nothing else to send. But
+ * a reply or the next request often follows soon. So the acknowledgement of a small datagram that delivered data is
+ * delayed by some milliseconds, less than the `max_ack_delay` of 25 ms. Anything that may be part of a transfer is
+ * acknowledged immediately, because its sender is waiting for its windows to open. That is why RFC 9000, section
+ * 13.2.2, recommends acknowledging every second datagram; for small ones it is every eighth here.
  *
- * Long packets are the exception, because a receiver that is busy with them has several turns in a millisecond. As long as each
- * turn brings more, one acknowledgement for 256 KiB is enough. It leaves in the first turn that brings none.
+ * Long packets are the exception, because a receiver that is busy with them runs several event-loop iterations per
+ * millisecond. While each iteration brings more, one acknowledgement per 256 KiB is enough. It is sent in the first
+ * iteration that brings none.
  *
- * A long message that has arrived whole is no part of a transfer either: a sender that waits for room stops in the middle of a message.
- * So the acknowledgement of a log entry or a long request leaves with the answer.
+ * A complete large message does not count as a transfer either: a sender that is blocked by a window stops in the
+ * middle of a message. So the acknowledgement of a log entry or a large request is piggybacked on the reply.
  *
- * If there is nothing to send for several times, the connection stops waiting, and tries again now and then.
+ * After several delays with nothing to piggyback on, the connection stops delaying, and tries again occasionally.
  */
 export class AckDelay {
   private state: State = SEND;
-  /** How many acknowledgements in a row had to leave alone after all. */
-  private waitsInVain = 0;
+  /** How many delayed acknowledgements in a row had to be sent alone. */
+  private wastedDelays = 0;
   private skipped = 0;
   /** How many datagrams have arrived since the last send. */
   private unacknowledged = 0;
   private unacknowledgedBytes = 0;
-  /** How many short datagrams have arrived since the last long one. */
-  private shortInARow = SHORT_MIN;
+  /** How many small datagrams have arrived since the last large one. */
+  private smallInARow = SMALL_MIN;
   /** Whether the acknowledgement has already waited for a whole interval of `LateAcks`. */
   private isOld = false;
-  /** Whether the turn has to send for another reason than the number and the length of the datagrams. */
+  /** Whether this turn must send for a reason other than the number and size of the received datagrams. */
   private isRequested = true;
 
-  /** Something other than an acknowledgement may have to leave, so the turn sends. */
+  /** There may be more than an acknowledgement to send, so this turn sends. */
   requestSend(): void {
-    if (this.state === WAITING) this.waitsInVain = 0;
+    if (this.state === WAITING) this.wastedDelays = 0;
     this.state = SEND;
     this.isRequested = true;
   }
@@ -43,18 +44,18 @@ export class AckDelay {
   onDatagram(bytes: number, mayWait: boolean): void {
     this.unacknowledged += 1;
     this.isRequested ||= !mayWait;
-    this.shortInARow = bytes < LONG_BYTES ? this.shortInARow + 1 : 0;
-    const isTalk = this.shortInARow > SHORT_MIN && this.unacknowledged < UNACKNOWLEDGED_MAX;
+    this.smallInARow = bytes < LARGE_BYTES ? this.smallInARow + 1 : 0;
+    const isInteractive = this.smallInARow > SMALL_MIN && this.unacknowledged < UNACKNOWLEDGED_MAX;
     this.unacknowledgedBytes += bytes;
     const isStream = bytes >= LONG_PACKET_BYTES && this.unacknowledgedBytes < UNACKNOWLEDGED_BYTES_MAX;
     if (mayWait && isStream && this.state !== SEND) this.state = STREAMING;
-    else if (!mayWait || !isTalk) this.state = SEND;
+    else if (!mayWait || !isInteractive) this.state = SEND;
     else if (this.state === NOTHING) this.state = DELIVERED;
   }
 
   /**
-   * The datagram delivered nothing to the user, so there will be no answer to wait for. It may have acknowledged data
-   * and so allow queued data to be sent.
+   * The datagram delivered no data, so there is no reply to wait for. It may have acknowledged data, and so opened the
+   * window for pending bytes.
    */
   onNothingDelivered(): void {
     if (this.state === NOTHING) return;
@@ -62,22 +63,23 @@ export class AckDelay {
     this.isRequested = true;
   }
 
-  /** The datagrams have completed a long message, and no other message has arrived in part. */
+  /** The datagrams have completed a large message, and no other message is partially received. */
   onWholeMessage(): void {
-    this.shortInARow = SHORT_MIN;
+    this.smallInARow = SMALL_MIN;
     if (this.state === NOTHING || this.isRequested || this.unacknowledgedBytes >= UNACKNOWLEDGED_BYTES_MAX) return;
     this.unacknowledged = 1;
     this.state = DELIVERED;
   }
 
   /**
-   * Everything that could leave has left.
+   * Everything sendable has been sent.
    *
-   * @param isInMessage whether a message has arrived in part. Its sender may have waited for the window of the stream, so the rest is
-   * acknowledged at once, too: quiche begins with a window of 32 KiB, and doubles it only after two updates within two round trips.
+   * @param isInMessage whether a message is partially received. Its sender may have been blocked by the stream window,
+   *   so the rest is acknowledged immediately too: quiche starts with a window of 32 KiB, and doubles it only after two
+   *   updates within two round trips.
    */
   onSent(isInMessage = false): void {
-    if (this.state === WAITING) this.waitsInVain = 0;
+    if (this.state === WAITING) this.wastedDelays = 0;
     this.state = NOTHING;
     this.unacknowledged = 0;
     this.unacknowledgedBytes = 0;
@@ -86,11 +88,11 @@ export class AckDelay {
   }
 
   /**
-   * Returns what to do at the end of this turn. After `wait`, `isOverdue` is called at regular intervals. After `again`, this is
-   * called in the next turn.
+   * Returns what to do at the end of this event-loop iteration. After `wait`, `isOverdue` is called periodically. After
+   * `again`, this is called in the next iteration.
    *
-   * @param hasUnsent whether bytes wait, for which the datagrams may have made room
-   * @param isInMessage whether a message has arrived in part, whose sender may wait for room
+   * @param hasUnsent whether there are pending bytes, for which the datagrams may have opened the window
+   * @param isInMessage whether a message is partially received, whose sender may be blocked by a window
    */
   next(hasUnsent = false, isInMessage = false): 'nothing' | 'wait' | 'again' | 'send' {
     if (this.state === NOTHING) return 'nothing';
@@ -109,12 +111,12 @@ export class AckDelay {
     return this.state === WAITING;
   }
 
-  /** Returns whether the acknowledgement that waits has to leave now. */
+  /** Returns whether the delayed acknowledgement must be sent now. */
   isOverdue(): boolean {
     if (this.state !== WAITING) return false;
     if (this.isOld) {
       this.state = SEND;
-      this.waitsInVain += 1;
+      this.wastedDelays += 1;
       return true;
     }
     this.isOld = true;
@@ -122,7 +124,7 @@ export class AckDelay {
   }
 
   private isWorthWaiting(): boolean {
-    if (this.waitsInVain < WAITS_IN_VAIN_MAX) return true;
+    if (this.wastedDelays < WASTED_DELAYS_MAX) return true;
     this.skipped = (this.skipped + 1) % RETRY_AFTER;
     return this.skipped === 0;
   }
@@ -130,35 +132,35 @@ export class AckDelay {
 
 type State = 0 | 1 | 2 | 3 | 4 | 5;
 const NOTHING = 0;
-/** Short datagrams have delivered data to the user in this turn, and nothing was sent since. */
+/** Small datagrams have delivered data in this event-loop iteration, and nothing has been sent since. */
 const DELIVERED = 1;
 const SEND = 2;
-/** Their acknowledgement waits for something to leave with. */
+/** Their acknowledgement is waiting for something to piggyback on. */
 const WAITING = 3;
-/** Long packets have arrived in this turn, or in the one before. */
+/** Long packets have arrived in this event-loop iteration, or in the previous one. */
 const STREAMING = 4;
 const STREAMED = 5;
-const WAITS_IN_VAIN_MAX = 4;
+const WASTED_DELAYS_MAX = 4;
 const RETRY_AFTER = 16;
-/** Datagrams of a transfer are at least as long, save the last one. */
-const LONG_BYTES = 1_100;
-/** After a long datagram, so many short ones are acknowledged at once. */
-const SHORT_MIN = 8;
+/** All datagrams of a transfer but the last are at least this large. */
+const LARGE_BYTES = 1_100;
+/** After a large datagram, this many small ones are acknowledged immediately. */
+const SMALL_MIN = 8;
 const UNACKNOWLEDGED_MAX = 8;
-/** No datagram of a network is so long. */
+/** No datagram on a real network is this large. */
 const LONG_PACKET_BYTES = 10_000;
 const UNACKNOWLEDGED_BYTES_MAX = 256 * 1024;
 
-/** A connection whose acknowledgement waits. */
+/** A connection with a delayed acknowledgement. */
 export interface WaitingConnection {
   readonly ackDelay: Pick<AckDelay, 'isOverdue' | 'isWaiting'>;
-  /** Sends now, and the acknowledgement with it. */
+  /** Sends immediately, including the acknowledgement. */
   requestFlush(now: true): void;
 }
 
 /**
- * Ends the wait of acknowledgements that had nothing to leave with: after one to two intervals. One timer serves all
- * connections of an endpoint. It runs only while one of them waits.
+ * Flushes delayed acknowledgements that found nothing to piggyback on, after one to two intervals. One timer serves all
+ * connections of an endpoint, and runs only while one of them is waiting.
  */
 export class LateAcks {
   private readonly clock: Clock;

@@ -37,27 +37,27 @@ import { Path, type PathContext } from './path.js';
 import { ConnectionTimer, ConnectionUpkeep } from './timers.js';
 
 /**
- * A QUIC connection: it drives a connection of quiche, which does no I/O itself, and reports to a handler.
+ * A QUIC connection. It drives a quiche connection, which does no I/O itself, and reports to a handler.
  *
- * - *Beginning*: the endpoint calls `start` once, when it has made the connection of quiche.
- * - *Input and output*: the endpoint calls `receive` for each datagram, and `runTurn` at the end of each turn of the
- *   event loop in which the connection has called `endpoint.schedule`. Datagrams leave in `runTurn` and when the timer
- *   fires; only messages whose sender asks for it and a close leave at once.
- * - *Upkeep*: the endpoint calls `housekeep` about once a second, and `recheckPeer` to see whether the peer's
+ * - *Start*: the endpoint calls `start` once, when it has created the quiche connection.
+ * - *I/O*: the endpoint calls `receive` for each datagram, and `runTurn` at the end of each event-loop iteration in
+ *   which the connection called `endpoint.schedule`. Datagrams are sent in `runTurn` and when the timer fires; only a
+ *   close and an explicit `flush(true)` send immediately.
+ * - *Maintenance*: the endpoint calls `housekeep` about once a second, and `recheckPeer` to check that the peer's
  *   certificate is still valid.
  * - *Use*: the methods of {@link Connection} may be called at any time.
  * - *Parts*: the streams use it as their {@link StreamCarrier}, and the sender as its {@link PacketSource}.
- * - *End*: `close`, `fail` and `refuse` tell the peer and the handler; only the first call counts. `abandon` follows
- *   when nothing is left to send, and frees the connection of quiche.
+ * - *End*: `close`, `fail` and `refuse` notify the peer and the handler; only the first call counts. `abandon` follows
+ *   when nothing is left to send, and frees the quiche connection.
  *
- * An error closes only this connection: the endpoint catches what its calls throw, and the connection catches the rest.
+ * An error closes only this connection: the endpoint catches what its own calls throw, and the connection the rest.
  */
 export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   readonly initiator: boolean;
   readonly path: Path;
   readonly buffers: BufferAccount;
   readonly ackDelay = new AckDelay();
-  /** Belongs to the endpoint's `TurnQueue`, for which a flag here is cheaper than a set of connections. */
+  /** Owned by the endpoint's `TurnQueue`, for which a flag is cheaper than a set of connections. */
   scheduled = false;
   private readonly endpoint: ConnectionHost;
   private readonly handshake: Handshake;
@@ -72,12 +72,12 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   private isConfirmed = false;
   private wasOpen = false;
   private identity: PeerIdentity | undefined;
-  /** What the native calls for this peer cost, once its certificate is known. */
+  /** The cost of native calls for this peer, once its certificate is known. */
   private costs: CostAccount | undefined;
   private place: InboxPlace;
-  /** Exists if the peer may send long packets. */
+  /** Present if the peer may send long packets. */
   private reassembly: Reassembly | undefined;
-  /** Whether datagrams have arrived since the last search for stopped streams. */
+  /** Whether datagrams have arrived since the last scan for stopped streams. */
   private hasReceived = false;
 
   /** An accepted connection has no `target`, and gets its handler after the handshake. */
@@ -127,12 +127,12 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.handshake.resumed;
   }
 
-  /** The connection of quiche, from `start` until `abandon`. */
+  /** The quiche connection, from `start` until `abandon`. */
   get native(): NativeConnection | undefined {
     return this.quiche;
   }
 
-  /** Whether the handshake is complete. On a server nothing that arrives from then on is a replay. */
+  /** Whether the handshake is complete. On a server, nothing that arrives from then on can be a replay. */
   get confirmed(): boolean {
     return this.isConfirmed;
   }
@@ -155,14 +155,12 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return this.state === 'open' || this.state === 'early';
   }
 
-  /**
-   * Whether the user knows the connection. An accepted one is unknown until the client's certificate has been checked.
-   */
+  /** Whether the connection is visible to the user. An accepted one is hidden until the client has been verified. */
   get isListed(): boolean {
     return this.initiator || this.wasOpen;
   }
 
-  /** Whether the last turn was too short to read everything. */
+  /** Whether the last turn ended with data left to read. */
   get isBehind(): boolean {
     return this.usable && this.streams.reader.isBehind;
   }
@@ -204,16 +202,16 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.upkeep.excusedUntilMs = untilMs;
   }
 
-  /** Ends the connection after an internal error, or because it could not be started. */
+  /** Closes the connection after an internal error, or because it could not be started. */
   fail(message: string): void {
     this.refuse(closedHere('transport', CLOSE_CODES.INTERNAL, message, this.wasOpen));
   }
 
   /**
-   * Takes over the connection of quiche. The connecting side then sends its first datagram.
+   * Takes over the quiche connection. The initiating side then sends its first datagram.
    *
-   * @param isValidated whether the peer has proved its address, or this side has chosen it
-   * @param fragmentBytes the length of a datagram, if quiche is configured for long packets
+   * @param isValidated whether the peer's address is validated, or this side chose it
+   * @param fragmentBytes the datagram size, if quiche is configured for long packets
    */
   start(
     native: NativeConnection,
@@ -234,7 +232,8 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
   }
 
   /**
-   * Handles datagrams, each of `segmentBytes` but the last. Unless `isLast`, more have arrived with them, and the data is read after those.
+   * Handles datagrams, each of `segmentBytes` but the last. Unless `isLast`, more arrived in the same read, and stream
+   * data is read after those.
    *
    * @param from the source of a single datagram, if that is not the peer's known address
    */
@@ -256,7 +255,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     }
   }
 
-  /** Passes datagrams to quiche. Returns how many bytes it has handled, or 0 if it has rejected them. */
+  /** Passes datagrams to quiche. Returns how many bytes it processed, or 0 if it rejected them. */
   private decrypt(native: NativeConnection, datagrams: Buffer, segmentBytes: number, from?: SocketAddress): number {
     if (!this.confirmed) this.sender.onReceived(datagrams.length);
     const startMs = this.costs?.begin() ?? 0;
@@ -265,7 +264,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       if (from === undefined) bytes = native.recv(datagrams, segmentBytes);
       else if (!this.path.receiveFrom(native, datagrams, from)) return 0;
     } catch (error) {
-      // quiche records every fault of the peer, so any other error is one of the engine.
+      // quiche records every protocol error by the peer, so any other error is an engine failure.
       if (this.state !== 'closed' && native.localError() === null && !native.isDraining()) throw error;
       this.onNativeError(native);
       return 0;
@@ -298,7 +297,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (this.confirmed && this.usable) this.reassembly?.add(fragments, isLast);
   }
 
-  /** Handles what may be a stateless reset. quiche compares the token. Returns whether it has ended the connection. */
+  /** Passes a possible stateless reset to quiche, which checks the token. Returns whether it closed the connection. */
   receiveReset(datagram: Buffer, host: string, port: number): boolean {
     const { native, path } = this;
     if (native === undefined || !path.acceptsReset(host, port)) return false;
@@ -308,7 +307,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     return true;
   }
 
-  /** Does the work of one turn: reads deferred data, sends queued data, and sets the timer. */
+  /** Runs one turn: performs deferred reads, sends pending data, and sets the timer. */
   runTurn(): void {
     transportMark[0] = 1;
     try {
@@ -334,7 +333,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.sender.allowBurst();
   }
 
-  /** Sends at the end of this turn, together with everything else, or at once. */
+  /** Sends immediately if `now`, otherwise batched at the end of this event-loop iteration. */
   requestFlush(now: boolean): void {
     if (now && this.usable) this.transmitGuarded();
     else this.requestTurn();
@@ -360,7 +359,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.refuse(closedHere('local', CLOSE_CODES.GOING_AWAY, message, this.wasOpen));
   }
 
-  /** Has the client replace the connection. In-flight calls continue. */
+  /** Makes the client replace the connection. In-flight calls continue. */
   onWornOut(): void {
     if (this.initiator) this.handler.onWornOut?.(this);
     else this.streams.notices.add(NOTICE.WORN_OUT);
@@ -386,7 +385,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     }
   }
 
-  /** Ends an overdue or worn-out connection, releases stopped streams, and keeps a quiet connection alive. */
+  /** Closes the connection if it is overdue or at a limit, releases stopped streams, and sends keep-alives. */
   housekeep(nowMs: number): void {
     const { native, upkeep, streams } = this;
     upkeep.keptMs = nowMs;
@@ -422,10 +421,10 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (reason !== undefined) this.refuse(certificateRefused(reason, this.wasOpen));
   }
 
-  /** Frees the connection of quiche. Datagrams that arrive later are dropped. */
+  /** Frees the quiche connection. Datagrams that arrive later are dropped. */
   abandon(): void {
     const { native } = this;
-    // The callers may still use it.
+    // Deferred, because callers up the stack may still use it.
     if (native !== undefined) queueMicrotask(() => native.free());
     this.timer.cancel();
     this.quiche = undefined;
@@ -461,7 +460,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     handler.onOpen(this);
   }
 
-  /** quiche could not make a datagram: either TLS has failed, or there is an internal error. */
+  /** quiche could not produce a datagram, because of a TLS failure or an internal error. */
   private sendFailed(native: NativeConnection, error: unknown): void {
     if (this.state !== 'closed' && native.localError() !== null) {
       this.onNativeError(native);
@@ -472,7 +471,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     this.abandon();
   }
 
-  /** Sends at the end of this turn. */
+  /** Sends at the end of this event-loop iteration. */
   private requestTurn(): void {
     this.ackDelay.requestSend();
     this.endpoint.schedule(this);
@@ -517,14 +516,14 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
       this.send(native);
     }
     if (this.native === undefined) return;
-    // A failed handshake of a stranger is not worth a draining period, nor is a close that cannot be sent.
+    // Skip the draining period after a failed inbound handshake, and when the close cannot be sent.
     const isWorthDraining = (this.confirmed || this.initiator) && native.isDraining();
     if (this.state === 'closed' && outcome !== 'blocked' && !isWorthDraining) this.abandon();
     else this.setTimer(native);
   }
 
   private send(native: NativeConnection): SendOutcome {
-    // Handlers get here too, and continue afterwards.
+    // Handlers also call this and continue afterwards, so the mark is restored.
     const mark = transportMark[0] as number;
     transportMark[0] = 1;
     const outcome = this.sender.send(native);
@@ -537,14 +536,14 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 
   private setTimer(native: NativeConnection): void {
     const delay = native.timeout();
-    // `timeout` is rounded down to whole milliseconds. With one more the timer is never early.
+    // `timeout` is rounded down to whole milliseconds. Adding 1 keeps the timer from firing early.
     this.timer.set(delay === null ? undefined : delay + 1);
     if (delay !== null || !native.isClosed()) return;
     this.finish(reasons.nativeEndReason(native, this.wasOpen, this.endpoint.options.idleTimeoutMs));
     this.abandon();
   }
 
-  /** quiche has no event for a stream that the peer has stopped, so all streams are checked now and then. */
+  /** quiche has no event for a stream that the peer has stopped, so all streams are scanned periodically. */
   private findStoppedStreams(native: NativeConnection): void {
     if (!this.upkeep.isStopScanDue(this.streams.byId.size)) return;
     this.hasReceived = false;
@@ -552,7 +551,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     if (this.confirmed) this.handshake.saveFirstSession(native);
   }
 
-  /** quiche or TLS has refused what the peer sent. The connection is closed, and the next datagram tells the peer why. */
+  /** quiche or TLS rejected the peer's input. The connection is closed, and the next datagram carries the reason. */
   private onNativeError(native: NativeConnection): void {
     const error = native.localError();
     if (this.state !== 'closed' && error !== null) this.finish(reasons.closeReasonOf(error, 'local', this.wasOpen));
@@ -561,23 +560,23 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     else this.requestTurn();
   }
 
-  /** Ends the connection by a decision of this node. The peer first gets what was written before, then the reason. */
+  /** Closes the connection from this side. The peer receives pending writes first, then the reason. */
   refuse(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { native } = this;
     this.sender.allowBurst();
     if (native !== undefined) {
-      // During the handshake the peer needs our part of it before it can read the close.
+      // During the handshake, the peer needs our flight before it can decrypt the close.
       this.guarded(() => this.send(native));
       this.guarded(() => native.close(reason.code, peerText(reason.message)));
     }
     this.finish(reason);
     this.sender.allowBurst();
-    // If a probe timer fired before the end of this turn, quiche would send a probe instead of the close.
+    // If a probe timer fired before the end of this event-loop iteration, quiche would send a probe, not the close.
     if (native !== undefined) this.guarded(() => this.send(native));
   }
 
-  /** Tells the user that the connection has ended. Every end passes here, and only the first one counts. */
+  /** Notifies the handler that the connection has ended. All closes go through here; only the first counts. */
   private finish(reason: CloseReason): void {
     if (this.state === 'closed') return;
     const { native, handler, endpoint } = this;
@@ -595,7 +594,7 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
     queueMicrotask(() => this.guarded(() => handler.onClosed(this, reason)));
   }
 
-  /** Runs one step of closing. An error is logged, so that the next steps are taken all the same. */
+  /** Runs one step of closing. Errors are only logged, so that the remaining steps still run. */
   private guarded(step: () => void): void {
     try {
       step();
@@ -609,15 +608,15 @@ export class QuicConnection implements Connection, StreamCarrier, PacketSource {
 }
 
 /**
- * quiche cannot start a key update. At these shares of the packet limit a connection is replaced, and closed if calls still use it.
- * The rest covers the packets between two counts.
+ * quiche cannot initiate a key update. At these fractions of the packet limit a connection is replaced, and closed if
+ * calls still use it. The remainder covers the packets sent between two checks.
  */
 const KEY_USE_TO_REPLACE = 0.25;
 const KEY_USE_TO_CLOSE = 0.9;
-/** A postponed timeout is considered again after this time. */
+/** A postponed timeout is checked again after this time. */
 const POSTPONED_MS = 100;
 
-/** What a connection needs of its endpoint: the resources that all connections share, and a place to report to. */
+/** What a connection needs from its endpoint: shared resources and callbacks. */
 export interface ConnectionHost extends StreamContext, SenderContext, HandshakeContext, PathContext {
   readonly address: SocketAddress;
   readonly backdatesPackets: boolean;
@@ -625,15 +624,15 @@ export interface ConnectionHost extends StreamContext, SenderContext, HandshakeC
   readonly buffers: BufferBudget;
   readonly inbox: Pick<Inbox<QuicConnection>, 'strangers' | 'placeOf'>;
   readonly lateAcks: LateAcks;
-  /** Calls `runTurn` of the connection once, at the end of this event-loop iteration. */
+  /** Calls the connection's `runTurn` once, at the end of this event-loop iteration. */
   schedule(connection: QuicConnection): void;
-  /** Calls `runTurn` of the connection when the kernel's send buffer has room again. */
+  /** Calls the connection's `runTurn` when the socket's send buffer has space again. */
   waitForSocket(connection: QuicConnection): void;
-  /** Returns the handler of an accepted connection, or `undefined` if the node does not listen. */
+  /** Returns the handler for an accepted connection, or `undefined` if the node is not listening. */
   accept(connection: QuicConnection): ConnectionHandler | undefined;
-  /** Closes all connections of a peer whose datagrams cost too much, and rejects its certificate for a minute. */
+  /** Disconnects a peer whose datagrams cost too much CPU time, and rejects its certificate for a minute. */
   refusePeer(connection: QuicConnection): void;
-  /** The connection has ended for its user. */
+  /** The connection has ended for its handler. */
   ended(connection: QuicConnection): void;
   /** Later datagrams for the connection are dropped. */
   forget(connection: QuicConnection): void;

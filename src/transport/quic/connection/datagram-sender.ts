@@ -10,38 +10,40 @@ import type { NewAddress } from './new-address.js';
 import type { Path } from './path.js';
 import { PathSize } from './path-size.js';
 
-/** With `more` the connection needs another turn. With `blocked` the kernel's buffer is full. */
+/** `more`: the connection needs another turn. `blocked`: the socket's send buffer is full. */
 export type SendOutcome = 'done' | 'more' | 'blocked';
-/** With `paced` the timer of the connection continues. */
+/** `paced`: the connection's timer resumes sending. */
 type BurstOutcome = SendOutcome | 'paced';
 
 /**
- * Sends the bytes of the streams: from the scheduler through quiche to the socket. Besides the engine's pacer, three limits apply. A peer whose
- * address is not validated gets at most three times as many bytes as it has sent. In each turn at most one burst
- * leaves, so that the socket buffer of the receiver does not overflow. And the kernel's buffer may be full.
+ * Sends stream data from the scheduler through quiche to the socket. Besides the engine's pacer, three limits apply:
+ *
+ * - A peer whose address is not validated is sent at most 3 times the bytes received from it.
+ * - At most one burst is sent per event-loop iteration, so that the receiver's socket buffer does not overflow.
+ * - The socket's send buffer may be full.
  */
 export class DatagramSender {
   private readonly source: PacketSource;
   private readonly context: SenderContext;
   /** Bytes that may still be sent before the peer's address is validated (RFC 9000, section 8.1). */
   private allowance = Number.POSITIVE_INFINITY;
-  /** Whether quiche holds bytes that the burst limit or the pacer has held back. */
+  /** Whether quiche has bytes queued because of the burst limit or the pacer. */
   private hasBacklog = false;
   sentBytes = 0;
-  /** About what the datagrams of this turn occupy in the socket buffer of the receiver. */
+  /** The approximate space that this turn's datagrams take in the receiver's socket buffer. */
   private burst = 0;
   private readonly slice: TransferSlice;
   /** Packets sent since the clock was read for the slice. */
   private unclockedPackets = 0;
-  /** The size of datagrams to the peer. It is known, and datagrams leave in batches, when the handshake is complete. */
+  /** The size of datagrams to the peer. Once the handshake is complete, it is known and datagrams are batched. */
   size: PathSize | undefined;
   /** The IP address to which `size` applies. */
   private sizeHost = '';
-  /** Whether the last packets of the handshake have left. They have to arrive before anything is known about the path. */
+  /** Whether the last handshake packets have been sent. They must arrive although the path MTU is still unknown. */
   private isHandshakeOut = false;
   /** The maximum size of a datagram, if quiche is configured for larger packets. */
   private pathBytes = Number.POSITIVE_INFINITY;
-  /** Exists if both sides want long packets. */
+  /** Present if both sides requested long packets. */
   private long: { readonly packets: LongPackets; fragmenter: Fragmenter } | undefined;
   /** Datagrams sent since the connection was closed. */
   private closeDatagrams = 0;
@@ -52,12 +54,12 @@ export class DatagramSender {
     this.slice = new TransferSlice(context.budget);
   }
 
-  /** The peer's address is not validated, so the peer gets nothing before it has sent something. */
+  /** The peer's address is not validated, so nothing may be sent before something is received. */
   limitToReceived(): void {
     this.allowance = 0;
   }
 
-  /** `bytes` have arrived from the address, so three times as many may be sent to it. */
+  /** `bytes` have arrived from the address, so 3 times as many may be sent to it. */
   onReceived(bytes: number): void {
     this.allowance += LIMITS.amplificationFactor * bytes;
   }
@@ -67,23 +69,26 @@ export class DatagramSender {
     this.allowance = Number.POSITIVE_INFINITY;
   }
 
-  /** quiche may make packets that are longer than the `bytes` of a datagram. They leave in fragments, if the peer takes them. */
+  /** quiche may produce packets larger than a datagram of `bytes`. They are fragmented, if the peer supports that. */
   limitDatagrams(bytes: number): void {
     this.pathBytes = bytes;
   }
 
-  /** The receiver has had time for the last burst, or a close has to leave. Messages that leave at once belong to the burst of their turn. */
+  /**
+   * The receiver has had time for the last burst, or a close must be sent. Immediate flushes count towards the burst of
+   * their event-loop iteration.
+   */
   allowBurst(): void {
     this.burst = 0;
   }
 
-  /** A timer of quiche has fired. */
+  /** A quiche timer has fired. */
   onTimeout(): void {
     this.long?.packets.onTimeout();
     this.size?.onTimeout(this.context.clock.nowMs());
   }
 
-  /** Sends what may leave now. */
+  /** Sends what the limits allow now. */
   send(native: NativeConnection): SendOutcome {
     const outcome = this.sendBurst(native);
     this.hasBacklog ||= outcome === 'paced';
@@ -100,8 +105,8 @@ export class DatagramSender {
     let outcome: SendOutcome = source.fill(native, this.hasBacklog);
     this.unclockedPackets = 0;
     for (;;) {
-      // quiche 0.18 itself sends more than three times what it has received. To stay below the limit, nothing is sent
-      // unless a whole datagram is allowed.
+      // quiche 0.18 itself exceeds the anti-amplification limit. To stay below it, nothing is sent unless a whole
+      // datagram is allowed.
       if (this.allowance < LIMITS.initialDatagramBytesMin) return 'done';
       if (this.isBurstOver(isLong)) {
         this.hasBacklog = true;
@@ -179,11 +184,11 @@ export class DatagramSender {
     const { size: pathSize } = this;
     const { remote, outlet } = this.source.path;
     const wanted = pathSize !== undefined && this.isHandshakeOut ? pathSize.nextBytes : LIMITS.initialDatagramBytesMin;
-    // A probe leaves alone, because the kernel rejects a whole batch whose datagrams exceed the MTU of the interface.
+    // A probe is sent alone, because the kernel rejects a whole batch whose datagrams exceed the interface MTU.
     const segmentBytes = pathSize === undefined || wanted > pathSize.bytes ? 0 : pathSize.bytes;
     const place = outlet.batch.next(remote.host, remote.port, segmentBytes);
     const bytesMax = Math.min(this.allowance, wanted);
-    // quiche keeps to the maximum by itself, unless it is configured for long packets.
+    // quiche enforces the maximum itself, unless it is configured for long packets.
     const fits =
       bytesMax >= place.length || (bytesMax === pathSize?.bytesMax && this.pathBytes === Number.POSITIVE_INFINITY);
     const run = bytesMax === segmentBytes ? this.runBuffer(native, segmentBytes) : undefined;
@@ -204,7 +209,7 @@ export class DatagramSender {
     return source.path.outlet.batch.rest(count);
   }
 
-  /** Like {@link sendShort}, for as many packets as fit into `buffer`. */
+  /** Like {@link sendShort}, for as many packets as fit in `buffer`. */
   private sendRun(native: NativeConnection, buffer: Buffer, segmentBytes: number, nowMs: number): BurstOutcome {
     const bytes = this.source.writePacket(native, buffer, segmentBytes);
     if (bytes === 0) return native.isPaced ? 'paced' : 'done';
@@ -241,8 +246,8 @@ export class DatagramSender {
   }
 
   /**
-   * If a connection is closed while handshake packets have to be probed, quiche 0.18 makes handshake probes without end
-   * and never sends CONNECTION_CLOSE. The peer then finds out by its timeout.
+   * If a connection is closed while handshake packets need probing, quiche 0.18 sends handshake probes forever and
+   * never CONNECTION_CLOSE. The peer then has to time out.
    */
   private isCloseStuck(native: NativeConnection): boolean {
     this.closeDatagrams += 1;
@@ -250,7 +255,7 @@ export class DatagramSender {
   }
 }
 
-/** What the sender needs of its connection. */
+/** What the sender needs from its connection. */
 export interface PacketSource {
   readonly path: Path;
   readonly state: ConnectionState;
@@ -268,13 +273,13 @@ export interface SenderContext {
   readonly clock: Clock;
   readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
-  /** How many bytes a connection may send before the receivers get a turn. */
+  /** How many bytes a connection may send before yielding, so that receivers can keep up. */
   readonly burstBytes: number;
 }
 
-/** About what a datagram occupies in the receiver's socket buffer beyond its payload. */
+/** The approximate overhead of a datagram in the receiver's socket buffer. */
 const DATAGRAM_OVERHEAD_BYTES = 1_024;
 const CLOSE_DATAGRAMS_MAX = 4;
 const LONG_HEADER = 0x80;
-/** The clock is read after so many packets. Four long ones fill a batch. */
+/** The clock is read after this many packets. Four long packets fill a batch. */
 const CLOCK_PACKETS = { short: 8, long: 4 };

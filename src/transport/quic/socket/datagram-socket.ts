@@ -17,16 +17,16 @@ import { JOINED_BYTES_MAX, JoinedDatagrams } from './joined-datagrams.js';
 import { Segmentation } from './segmentation.js';
 import { handleOf, SocketOptions } from './socket-options.js';
 
-/** The sizes that the kernel reports for the socket's buffers. Linux reports about twice what was asked for. */
+/** The socket buffer sizes as reported by the kernel. Linux reports about twice the requested size. */
 export interface SocketBuffers {
   readonly receiveBytes: number;
   readonly sendBytes: number;
 }
 
 /**
- * Handles a datagram, or several for one QUIC connection, each of `segmentBytes` but the last.
- * `isLast` is false if more datagrams of the same sender follow at once. They are dropped if the listener
- * returns false, because the sender is unknown.
+ * Handles a datagram, or several for one QUIC connection, each of `segmentBytes` but the last. `isLast` is false if
+ * more datagrams from the same sender follow immediately. The listener returns false for an unknown sender, and those
+ * are then dropped.
  */
 export type DatagramListener = (
   datagrams: Buffer,
@@ -43,20 +43,20 @@ export interface Outlet {
 }
 
 /**
- * A UDP socket. `send` is synchronous and allocates nothing: its hosts are IP addresses, so it needs no resolver, and
- * one buffer serves for all datagrams as long as the kernel accepts them at once. With UDP GSO and GRO,
- * one system call sends or receives many datagrams.
+ * A UDP socket. `send` is synchronous and does not allocate: it takes IP addresses, so it needs no resolver, and one
+ * buffer is reused as long as the kernel accepts datagrams immediately. With UDP GSO and GRO, one call sends many
+ * datagrams, and one received message contains many.
  */
 export class DatagramSocket {
   readonly address: SocketAddress;
   readonly buffers: SocketBuffers;
   readonly family: 4 | 6;
   /**
-   * The buffer for the next datagram. Read this field again for every datagram: after `send` has returned false, the
-   * old buffer is still in use and the field has a new one.
+   * The buffer for the next datagram. Read this field for every datagram: after `send` returns false, the old buffer is
+   * still in use and has been replaced.
    */
   sendBuffer = Buffer.allocUnsafeSlow(SEND_BUFFER_BYTES);
-  /** Whether UDP GSO and GRO are in use; otherwise a text with the reason. */
+  /** `on` if UDP GSO and GRO are in use; otherwise the reason why not. */
   readonly segmentation: 'on' | string;
   readonly joined: JoinedDatagrams;
   private readonly socket: dgram.Socket;
@@ -82,7 +82,7 @@ export class DatagramSocket {
     const segmentation = settings.segmentation ? startSegmentation(options) : 'turned off';
     this.kernel = typeof segmentation === 'string' ? undefined : segmentation;
     this.segmentation = typeof segmentation === 'string' ? segmentation : 'on';
-    if (settings.socketBufferBytes > 0) askForBuffers(socket, settings.socketBufferBytes);
+    if (settings.socketBufferBytes > 0) requestBuffers(socket, settings.socketBufferBytes);
     this.buffers = { receiveBytes: socket.getRecvBufferSize(), sendBytes: socket.getSendBufferSize() };
   }
 
@@ -93,8 +93,8 @@ export class DatagramSocket {
   }
 
   /**
-   * Binds another socket to the port of this wildcard socket, for one address of the machine. It does not keep the process alive. The
-   * port is open to other processes only for that moment.
+   * Binds another socket to this wildcard socket's port, for one local address. It does not keep the process alive.
+   * Other processes could share the port only during this call.
    *
    * @returns `undefined` on a system whose socket options cannot be set
    * @throws FlotillaError as {@link bind}
@@ -128,11 +128,11 @@ export class DatagramSocket {
   }
 
   /**
-   * Sends the first `size` bytes of `sendBuffer` as one datagram. With `segmentBytes` they leave as datagrams of this length,
-   * of which only the last may be shorter; `segmentation` must be on then.
+   * Sends the first `size` bytes of `sendBuffer` as one datagram. With `segmentBytes`, they are sent as datagrams of
+   * that size, of which only the last may be smaller; this requires `segmentation` to be on.
    *
-   * @returns false if the kernel's buffer is full. The datagrams were queued then, and the caller should send nothing
-   * more until `isBlocked()` is false.
+   * @returns false if the socket's send buffer is full. The datagrams are then queued, and the caller should send
+   *   nothing more until `isBlocked()` is false.
    */
   send(size: number, host: string, port: number, segmentBytes = 0): boolean {
     const { kernel } = this;
@@ -146,34 +146,34 @@ export class DatagramSocket {
   }
 
   /**
-   * Sends `bytes`, which must not be changed afterwards. `sent` is called with the error, or with null on success. Nothing finds the size of
-   * the path for such datagrams, so IP may fragment those above the size that every path carries.
+   * Sends `bytes`, which must not be modified afterwards. `sent` is called with the error, or null on success. These
+   * datagrams have no path MTU discovery, so IP may fragment those above the size that every path carries.
    */
   sendBytes(bytes: Uint8Array, host: string, port: number, sent: (error: Error | null) => void): void {
     if (this.isClosed) return;
     const isLarge = bytes.length > LIMITS.initialDatagramBytesMin;
-    // With GSO, the kernel neither fragments a datagram nor sends it on every path.
+    // With GSO on, the kernel does not fragment a datagram, and rejects it on some paths.
     if (!this.isBlocked()) this.kernel?.cutAt(0);
     if (isLarge) this.options?.allowFragments(true, this.family);
     this.socket.send(bytes, 0, bytes.length, port, host, sent);
     if (isLarge) this.options?.allowFragments(false, this.family);
   }
 
-  /** Whether one message to `host` can leave as several datagrams of `segmentBytes`. */
+  /** Whether GSO with `segmentBytes` can be used for `host`. */
   cuts(host: string, segmentBytes: number): boolean {
     return this.kernel?.cuts(host, segmentBytes) === true;
   }
 
   /**
-   * Tells the kernel how to cut the next message. While others wait in the queue, for which the present length is right,
-   * nothing can be changed. Returns false then, and the datagram is lost.
+   * Sets the GSO segment size for the next message. It cannot change while queued messages depend on the current size.
+   * In that case this returns false, and the datagram is lost.
    */
   private cutAt(kernel: Segmentation, size: number, host: string, segmentBytes: number): boolean {
     if (segmentBytes === 0 ? kernel.keepsWhole(size, host) : kernel.segmentBytes === segmentBytes) return true;
     return !this.isBlocked() && kernel.cutAt(segmentBytes);
   }
 
-  /** How many bytes wait for the kernel. */
+  /** How many bytes are queued for the kernel. */
   get queuedBytes(): number {
     return this.socket.getSendQueueSize();
   }
@@ -245,7 +245,7 @@ async function bindSocket(host: string, listen: SocketAddress, reuseAddr: boolea
   return socket.removeAllListeners('error');
 }
 
-/** Turns on UDP GSO and GRO. Returns a text with the reason if that is not possible. */
+/** Enables UDP GSO and GRO. Returns the reason if that is not possible. */
 function startSegmentation(options: SocketOptions | string): Segmentation | string {
   if (typeof options === 'string') return options;
   const isKnown = options.setSegmentBytes(0) && options.joinDatagrams();
@@ -287,23 +287,23 @@ function bindError(listen: SocketAddress, cause: unknown): FlotillaError {
   return new FlotillaError('ADDRESS_UNREACHABLE', `cannot bind UDP ${at}: ${detail}`, { cause });
 }
 
-function askForBuffers(socket: dgram.Socket, bytes: number): void {
+function requestBuffers(socket: dgram.Socket, bytes: number): void {
   try {
     socket.setRecvBufferSize(bytes);
     socket.setSendBufferSize(bytes);
   } catch {
-    // Some systems refuse instead of granting less. `buffers` reports the size that they keep.
+    // Some systems fail instead of granting less. `buffers` reports the size that remains.
   }
 }
 
 const SEND_BUFFER_BYTES = 65_536;
 
 /**
- * Collects datagrams for one address that UDP GSO can send with one system call. They are written back to back into the
- * send buffer of the socket. A datagram that is shorter than the others ends the batch.
+ * Batches datagrams for one address into a single GSO send, where available. They are written consecutively into the
+ * socket's `sendBuffer`. A datagram smaller than the others ends the batch.
  *
- * All connections of a socket share one batch. Each of them calls `flush` when it has sent everything. Another one may send before
- * that, when the first tells its user that there is room again.
+ * All connections of a socket share one batch, and each calls `flush` when it is done. Another connection may send
+ * before that, from within the first one's `onDrained` callback.
  */
 export class DatagramBatch {
   private readonly socket: Pick<DatagramSocket, 'send' | 'sendBuffer' | 'cuts'>;
@@ -311,11 +311,11 @@ export class DatagramBatch {
   private bytes = 0;
   private segmentBytes = 0;
   /** One view of the send buffer for each datagram of a batch. */
-  private places: Buffer[] = [];
-  /** The view of all of them. */
+  private slots: Buffer[] = [];
+  /** A view of all of them. */
   private whole: Buffer = Buffer.alloc(0);
-  private placesIn: Buffer | undefined;
-  private placeBytes = 0;
+  private slotsIn: Buffer | undefined;
+  private slotBytes = 0;
   private host = '';
   private port = 0;
 
@@ -325,9 +325,9 @@ export class DatagramBatch {
   }
 
   /**
-   * Returns the buffer for the next datagram, which goes to `host` and `port`.
+   * Returns the buffer for the next datagram to `host` and `port`.
    *
-   * @param segmentBytes the length of the longest datagram to the address; 0 if each has to leave by itself
+   * @param segmentBytes the maximum datagram size for that address; 0 to send each datagram individually
    */
   next(host: string, port: number, segmentBytes: number): Buffer {
     const { socket } = this;
@@ -338,11 +338,14 @@ export class DatagramBatch {
     this.port = port;
     this.segmentBytes = wanted;
     if (!isCut) return socket.sendBuffer;
-    if (this.placesIn !== socket.sendBuffer || this.placeBytes !== segmentBytes) this.divide(segmentBytes);
-    return this.places[this.bytes / segmentBytes] as Buffer;
+    if (this.slotsIn !== socket.sendBuffer || this.slotBytes !== segmentBytes) this.divide(segmentBytes);
+    return this.slots[this.bytes / segmentBytes] as Buffer;
   }
 
-  /** Returns the buffer for up to `countMax` datagrams, of which `next` has returned the first; `undefined` if they leave one by one. */
+  /**
+   * Returns the buffer for up to `countMax` datagrams, starting with the one that `next` returned; `undefined` if they
+   * are sent individually.
+   */
   rest(countMax: number): Buffer | undefined {
     const { bytes, segmentBytes, whole } = this;
     if (segmentBytes === 0) return undefined;
@@ -350,15 +353,15 @@ export class DatagramBatch {
     return bytes === 0 && end >= whole.length ? whole : whole.subarray(bytes, end);
   }
 
-  /** Adds the datagrams that were written into the buffer. Returns false if the kernel's buffer is full. */
+  /** Adds the datagrams that were written to the buffer. Returns false if the socket's send buffer is full. */
   add(size: number): boolean {
     this.bytes += size;
-    const { segmentBytes, places } = this;
-    if (segmentBytes > 0 && size % segmentBytes === 0 && this.bytes < segmentBytes * places.length) return true;
+    const { segmentBytes, slots } = this;
+    if (segmentBytes > 0 && size % segmentBytes === 0 && this.bytes < segmentBytes * slots.length) return true;
     return this.flush();
   }
 
-  /** Sends what was added. Returns false if the kernel's buffer is full. */
+  /** Sends the batch. Returns false if the socket's send buffer is full. */
   flush(): boolean {
     const { bytes, segmentBytes, host, port } = this;
     if (bytes === 0) return true;
@@ -371,39 +374,36 @@ export class DatagramBatch {
   private divide(segmentBytes: number): void {
     const { sendBuffer } = this.socket;
     const count = Math.min(SEGMENTS_MAX, Math.floor(BATCH_BYTES_MAX / segmentBytes));
-    this.places = Array.from({ length: count }, (_, i) =>
-      sendBuffer.subarray(i * segmentBytes, (i + 1) * segmentBytes),
-    );
+    this.slots = Array.from({ length: count }, (_, i) => sendBuffer.subarray(i * segmentBytes, (i + 1) * segmentBytes));
     this.whole = sendBuffer.subarray(0, count * segmentBytes);
-    this.placesIn = sendBuffer;
-    this.placeBytes = segmentBytes;
+    this.slotsIn = sendBuffer;
+    this.slotBytes = segmentBytes;
   }
 }
 
-/** Linux cuts a message into at most 64 datagrams (UDP_MAX_SEGMENTS), newer versions into 128. */
+/** Linux splits a message into at most 64 datagrams (UDP_MAX_SEGMENTS); newer versions allow 128. */
 const SEGMENTS_MAX = 64;
-/** The longest message of a UDP socket over IPv4. */
+/** The maximum UDP payload over IPv4. */
 const BATCH_BYTES_MAX = 65_507;
 
 /**
- * Frees the memory of a long message from a socket at once. Otherwise it waits for the garbage collector, which a transfer then starts ten
- * times a second, and which stops the process for up to 10 ms each time.
+ * Frees the memory of a large socket message immediately. Otherwise it is left to the garbage collector, which a
+ * transfer then triggers 10 times a second, with pauses of up to 10 ms.
  *
- * JavaScript can only give memory away: here to a port whose other end is closed, so that nobody gets it. That takes 1 us.
+ * JavaScript cannot free memory, only transfer it: here to a port whose other end is closed. That takes 1 us.
  *
- * @param last the last datagram of the message, whose others nobody uses any more either. Node.js gives each message memory of its
- * own
+ * @param last the message's last datagram; the others must be unused too. Node.js allocates each message separately
  */
 export function freeMemory({ buffer, byteOffset, length }: Buffer): void {
   const isEnd = byteOffset + length === buffer.byteLength;
   if (buffer.byteLength < FREED_BYTES_MIN || !isEnd || !(buffer instanceof ArrayBuffer)) return;
-  nowhere ??= openNowhere();
-  nowhere.postMessage(null, [buffer]);
+  discardPort ??= openDiscardPort();
+  discardPort.postMessage(null, [buffer]);
 }
 
-let nowhere: MessagePort | undefined;
+let discardPort: MessagePort | undefined;
 
-function openNowhere(): MessagePort {
+function openDiscardPort(): MessagePort {
   const { port1, port2 } = new MessageChannel();
   port1.unref();
   port2.close();
@@ -411,9 +411,9 @@ function openNowhere(): MessagePort {
 }
 
 /**
- * Limits the time for which a socket receives in one event-loop iteration. Node.js reads up to 32 messages in a row, of
- * which each may contain 48 datagrams. During a transfer that takes 10 ms and more, and small calls on other sockets
- * wait. After the slice the rest stays in the buffer of the kernel until the next turn.
+ * Limits how long a socket receives per event-loop iteration. Node.js reads up to 32 messages in a row, each with up to
+ * 48 datagrams. During a transfer that takes 10 ms or more, and delays small calls on other sockets. After the slice,
+ * the rest stays in the socket buffer until the next iteration.
  */
 class ReceiveSlice {
   private readonly socket: dgram.Socket;
@@ -426,15 +426,15 @@ class ReceiveSlice {
     this.slice = new TransferSlice(budget);
   }
 
-  /** Call it before a message is handled. Short ones do not begin a slice, because 32 of them are quick. */
+  /** Call it before handling a message. Small messages do not start a slice, because even 32 of them are fast. */
   begin(message: Buffer): void {
-    if (this.isOpen || message.length < LONG_BYTES) return;
+    if (this.isOpen || message.length < LARGE_BYTES) return;
     this.isOpen = true;
     this.slice.begin(performance.now(), message[0] === FRAGMENT);
     setImmediate(this.endTurn);
   }
 
-  /** Call it when a message was handled. */
+  /** Call it after handling a message. */
   check(): void {
     if (!this.isOpen || this.isStopped || !this.slice.isOver(performance.now())) return;
     this.isStopped = handleOf(this.socket).recvStop?.() === 0;
@@ -450,15 +450,15 @@ class ReceiveSlice {
 
 /**
  * How long a socket may receive, or a connection may send, in one event-loop iteration. A small call waits for such a
- * slice several times on its way. With ordinary packets it has its full slice of the budget. Long packets need only a
- * tenth of that for a whole message of the kernel, so their slice is short, and grows with the time that others take: a
- * busy node slows a transfer down, but does not stop it.
+ * slice several times on its way. Ordinary packets get the budget's full slice. Long packets need only 10 % of that for
+ * a whole GSO or GRO message, so their slice is short, and grows with the time that other work takes: a busy node slows
+ * a transfer down, but does not starve it.
  */
 export class TransferSlice {
   private readonly budget: LoopBudget;
   private endMs = 0;
-  /** When the clock was last read for the slice, which is about when it ended. */
-  private lookedMs = 0;
+  /** When the clock was last read for the slice, which approximates its end. */
+  private checkedMs = 0;
 
   constructor(budget: LoopBudget) {
     this.budget = budget;
@@ -466,13 +466,13 @@ export class TransferSlice {
 
   begin(nowMs: number, hasLongPackets: boolean): void {
     const sliceMs = this.budget.sliceMs('transfer');
-    const shareMs = Math.max(SLICE_MS_MIN, (nowMs - this.lookedMs) * SHARE);
+    const shareMs = Math.max(SLICE_MS_MIN, (nowMs - this.checkedMs) * SHARE);
     this.endMs = nowMs + (hasLongPackets ? Math.min(shareMs, sliceMs) : sliceMs);
-    this.lookedMs = nowMs;
+    this.checkedMs = nowMs;
   }
 
   isOver(nowMs: number): boolean {
-    this.lookedMs = nowMs;
+    this.checkedMs = nowMs;
     return nowMs >= this.endMs;
   }
 }
@@ -480,7 +480,7 @@ export class TransferSlice {
 /** Smaller messages are left to the garbage collector. */
 const FREED_BYTES_MIN = 16_384;
 
-const LONG_BYTES = 4_096;
+const LARGE_BYTES = 4_096;
 
 const SHARE = 0.25;
 const SLICE_MS_MIN = 0.05;

@@ -2,38 +2,38 @@ import { type Clock, FixedQueue, type LoopBudget } from '../../../base/index.js'
 import { freeMemory } from './datagram-socket.js';
 
 /**
- * Shares the processor time for received datagrams among the peers. A peer is everyone with one certificate, or all those
- * together who have not shown one yet.
+ * Shares the CPU time for received datagrams fairly among peers. All connections with one certificate count as one
+ * peer, and so do all unauthenticated ones.
  *
- * The datagrams of a peer are handled as they arrive until they have used up their slice of an event-loop iteration.
- * The others wait in memory, and are handled at the end of the turns, when the peers take turns too:
+ * A peer's datagrams are handled on arrival until they have used up their slice of an event-loop iteration. The rest
+ * are queued in memory, and handled round-robin at the end of iterations:
  *
  * ```
- *   socket --> a1 a2 a3 b1 a4 a5   handled at once: a1 a2 b1     the turn ends: a3, next turn ...
- *                                  a waits:         a3 a4 a5
+ * socket --> a1 a2 a3 b1 a4 a5   handled on arrival: a1 a2 b1     end of iteration: a3, next iteration ...
+ *                                queued for a:       a3 a4 a5
  * ```
  *
- * So a peer that floods the node waits for itself. Without this, all would wait behind it in the socket's buffer, which is
- * one queue with room for ten thousand small datagrams. Node.js reads only 32 of them in a turn. So while there are more, most
- * turns are short: they do nothing for those who wait.
+ * So a peer that floods the node delays only itself. Otherwise everyone would wait behind it in the socket buffer, a
+ * single queue that holds 10,000 small datagrams. Node.js reads only 32 of them per iteration. So while there are more,
+ * most iterations are short: they skip the queued datagrams.
  */
 export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
-  /** The place of all connections whose peer has not shown a certificate. */
+  /** The queue shared by all connections whose peer is not authenticated yet. */
   readonly strangers = new InboxPlace();
   private readonly clock: Clock;
   private readonly budget: LoopBudget;
   private readonly handle: DatagramHandler<Connection>;
   private readonly places = new Map<string, InboxPlace>();
-  /** The peers whose datagrams wait. The first one is next. */
+  /** The peers with queued datagrams, in round-robin order. */
   private readonly waiting: InboxPlace[] = [];
   private turn = 0;
   private arrivedInTurn = 0;
   private isScheduled = false;
-  /** Whether this turn is short, because others probably wait in the socket's buffer. */
+  /** Whether this event-loop iteration is short, because more datagrams are probably in the socket buffer. */
   isShortTurn = false;
-  /** How many turns in a row were short. */
+  /** How many consecutive iterations were short. */
   private shortTurns = 0;
-  /** The message whose datagrams arrive now, and how many bytes of it went to the place `messagePlace` in a row. */
+  /** The GRO message being received, and how many consecutive bytes of it went to `messagePlace`. */
   private message: ArrayBufferLike | undefined;
   private messagePlace: InboxPlace | undefined;
   private messageBytes = 0;
@@ -45,7 +45,7 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
     this.handle = handle;
   }
 
-  /** The place of a certificate, which all of its connections share. */
+  /** The queue of a certificate, shared by all its connections. */
   placeOf(fingerprint: string): InboxPlace {
     let place = this.places.get(fingerprint);
     if (place === undefined) {
@@ -57,9 +57,9 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   }
 
   /**
-   * Handles a datagram now or later. Returns false if it is dropped, because too many of this peer wait.
+   * Handles a datagram now or later. Returns false if it is dropped because the peer's queue is full.
    *
-   * @param isLast false if others have arrived together with it, which follow
+   * @param isLast false if more datagrams from the same read follow
    * @param segmentBytes the size of each but the last, if the buffer holds several datagrams
    */
   add(connection: Connection, datagram: Buffer, isLast: boolean, segmentBytes: number = datagram.length): boolean {
@@ -84,8 +84,8 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   }
 
   /**
-   * Whether the datagram is the last of a message that belongs to this place alone. Then nobody needs the memory of the message
-   * after it. Datagrams of other peers, and those of the other protocol on the port, may have to wait for longer.
+   * Whether the datagram ends a message that belongs entirely to this peer, whose memory can then be freed. Datagrams
+   * of other peers, or of the other protocol on the port, may be needed for longer.
    */
   private endsWholeMessage(place: InboxPlace, { buffer, length }: Buffer, isLast: boolean): boolean {
     if (buffer !== this.message || place !== this.messagePlace) this.messageBytes = 0;
@@ -100,7 +100,7 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
     setImmediate(this.endTurn);
   }
 
-  /** Handles datagrams that wait, for a short time, so that the event loop soon gets to those that arrive. */
+  /** Handles queued datagrams for a short time, so that the event loop soon returns to newly arriving ones. */
   private readonly endTurn = (): void => {
     const { waiting, clock } = this;
     const hasMore = this.arrivedInTurn >= SOCKET_BATCH;
@@ -137,26 +137,26 @@ export class Inbox<Connection extends { readonly inboxPlace: InboxPlace }> {
   }
 }
 
-/** What the {@link Inbox} knows of one peer. */
+/** The {@link Inbox}'s queue and time accounting for one peer. */
 export class InboxPlace {
   readonly datagrams = new FixedQueue<Arrived>();
-  /** Memory for the datagrams that wait. */
+  /** The memory used by queued datagrams. */
   bytes = 0;
-  /** The time that the datagrams of this peer have taken in turn number `turn`. */
+  /** The time spent on this peer's datagrams in iteration number `turn`. */
   spentMs = 0;
   turn = 0;
-  /** The time that the connections of this peer have taken at the end of turn number `sendTurn`, to read and to send. */
+  /** The time that this peer's connections spent reading and sending at the end of iteration number `sendTurn`. */
   sendMs = 0;
   sendTurn = 0;
 }
 
 interface Arrived {
-  /** The connection that was given to `add`. */
+  /** The connection that was passed to `add`. */
   readonly connection: unknown;
   readonly datagram: Buffer;
   readonly segmentBytes: number;
   readonly isLast: boolean;
-  /** Whether the memory of its message can be freed after it. */
+  /** Whether its message's memory can be freed afterwards. */
   readonly isWhole: boolean;
 }
 
@@ -167,13 +167,13 @@ type DatagramHandler<Connection> = (
   segmentBytes: number,
 ) => void;
 
-/** How long the waiting datagrams of one peer are handled before those of the next. */
+/** How long one peer's queued datagrams are handled before moving on to the next peer. */
 const WAITING_PEER_MS = 0.5;
 const SHORT_TURNS_MAX = 7;
-/** Node.js reads at most this many datagrams from a socket before other events get their turn. */
+/** Node.js reads at most this many datagrams from a socket per event-loop iteration. */
 const SOCKET_BATCH = 32;
-/** More than a connection has in flight. Beyond it, the peer has to send again, as with a full socket buffer. */
+/** More than a connection has in flight. Beyond it, the peer has to retransmit, as with a full socket buffer. */
 const PEER_BYTES_MAX = 16 * 1024 * 1024;
-/** About what Node.js keeps for a datagram beside its bytes. */
+/** The approximate memory overhead of a datagram in Node.js. */
 const OVERHEAD_BYTES = 512;
 const PLACES_MAX = 65_536;

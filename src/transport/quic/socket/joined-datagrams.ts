@@ -3,28 +3,28 @@ import { CONNECTION_ID_BYTES } from './connection-id.js';
 import { FRAGMENT, fragmentsEnd } from './fragments.js';
 
 /**
- * Finds the datagrams in a message that the kernel has joined from several. All of them are as long as the first one, save
- * the last, which may be shorter. The kernel tells that length, but Node.js does not pass it on. So it is found in the
- * datagrams themselves, and the sender need not know of it: all packets to a connection contain its id, which is random,
- * and datagrams of the other protocol on the port have a common prefix as well (`DatagramOptions.prefixBytes`).
+ * Splits a message that UDP GRO has coalesced from several datagrams. All have the size of the first, except that the
+ * last may be smaller. The kernel reports that size, but Node.js does not expose it. So it is inferred from the
+ * contents, without help from the sender: all packets of a connection contain its random id, and datagrams of the other
+ * protocol on the port have a common prefix (`DatagramOptions.prefixBytes`).
  *
- * Fragments tell their length, and those of a connection stay together.
+ * Fragments carry their length, and those of one connection stay together.
  *
- * Packets with long headers may share a datagram. They tell their length, so quiche cuts them itself. Only a packet with a
- * short header that follows them is cut off, if another one comes behind it.
+ * Long-header packets may share a datagram. They carry their length, so quiche splits them itself. A short-header
+ * packet after them is split off only if another one follows it.
  *
- * The kernel can also join datagrams of different connections. If the first connection has no second datagram in the
- * message, they are taken for one, which quiche cannot decrypt, and their sender repeats them.
+ * GRO can also coalesce datagrams of different connections. If the first connection has no second datagram in the
+ * message, they are mistaken for one datagram, which quiche cannot decrypt, and the sender retransmits them.
  */
 export class JoinedDatagrams {
   /** The length of the common prefix of foreign datagrams; 0 if they have none. */
   foreignPrefixBytes = 0;
-  /** The length that was found last. The next message probably has datagrams of the same length. */
+  /** The most recently detected datagram size. The next message probably has the same. */
   private lastBytes = 0;
   /** Whether the length of the datagrams in this message is known. */
   private isKnown = false;
 
-  /** Returns the end offset of the datagram that begins at `start`. Call it for the datagrams of a message in order. */
+  /** Returns the end offset of the datagram at `start`. Call it for the datagrams of a message in order. */
   end(message: Buffer, start: number): number {
     if (start === 0) this.isKnown = false;
     if (this.isKnown) return Math.min(start + this.lastBytes, message.length);
@@ -37,8 +37,8 @@ export class JoinedDatagrams {
   }
 
   /**
-   * Returns the end offset of the datagrams that follow the one from `start` to `end` and have a short header with the
-   * same connection id. They can be routed together.
+   * Returns the end offset of the run of short-header datagrams with the same connection id as the one from `start` to
+   * `end`. They can be routed together.
    */
   runEnd(message: Buffer, start: number, end: number): number {
     if (!this.isKnown || !isShortHeader(message[start] as number) || end - start < DATAGRAM_BYTES_MIN) return end;
@@ -66,7 +66,7 @@ export class JoinedDatagrams {
     return start + this.lastBytes;
   }
 
-  /** Whether the `size` bytes at `a` are also found at `b`. */
+  /** Whether the `size` bytes at `a` equal those at `b`. */
   private isRepeated(message: Buffer, a: number, b: number, size: number): boolean {
     if (b === a || b + size > message.length) return false;
     for (let i = 0; i < size; i += 1) if (message[a + i] !== message[b + i]) return false;
@@ -78,7 +78,7 @@ function isShortHeader(first: number): boolean {
   return (first & (LONG_HEADER | FIXED_BIT)) === FIXED_BIT;
 }
 
-/** Returns the offset of the first packet with a short header after the packets with long headers at `start`. */
+/** Returns the offset of the first short-header packet after the long-header packets at `start`. */
 function firstShortHeader(message: Buffer, start: number): number {
   const idBytes = message[start + LONG_ID_AT - 1];
   if (idBytes !== CONNECTION_ID_BYTES) return message.length;
@@ -88,27 +88,27 @@ function firstShortHeader(message: Buffer, start: number): number {
     at = indexOf(message, id, at + idBytes);
     if (at < 0) return message.length;
     const isLong = message[at - 1] === idBytes && ((message[at - LONG_ID_AT] as number) & LONG_HEADER) !== 0;
-    // A packet that nothing follows may share the datagram, because quiche reads it to the end.
+    // A final packet may share the datagram, because quiche reads it to the end.
     if (!isLong) return indexOf(message, id, at + idBytes) < 0 ? message.length : at - 1;
   }
   return message.length;
 }
 
-/** The search ends after the longest datagram that can be followed by another. */
+/** Searches no further than the largest datagram that can be coalesced. */
 function indexOf(message: Buffer, bytes: Buffer, from: number): number {
   if (message.length - from <= JOINED_BYTES_MAX) return message.indexOf(bytes, from);
   const found = message.subarray(from, from + JOINED_BYTES_MAX).indexOf(bytes);
   return found < 0 ? found : from + found;
 }
 
-/** Longer datagrams are not joined. It is the payload of a jumbo frame. */
+/** The payload of a jumbo frame. Larger datagrams are not coalesced. */
 export const JOINED_BYTES_MAX = 9_000;
 const LONG_HEADER = 0x80;
 const FIXED_BIT = 0x40;
 /** In a long header, flags, version and the length of the connection id come before the id. */
 const LONG_ID_AT = 6;
-/** One byte of flags, the connection id, and 20 bytes that an encrypted packet has at least. */
+/** One byte of flags, the connection id, and the minimum of 20 bytes for an encrypted packet. */
 const DATAGRAM_BYTES_MIN = 41;
 const COMPARED_BYTES = 8;
-/** A datagram of a handshake has packets of three kinds, and a few datagrams may be joined. */
+/** A handshake datagram has up to three kinds of packets, and a few datagrams may be coalesced. */
 const PACKETS_MAX = 16;

@@ -5,22 +5,23 @@ import { type NativeConnection, READABLE_NONE, resetCodeIn } from '../native.js'
 import type { YoungGarbage } from '../young-garbage.js';
 
 /**
- * Reads received bytes from quiche and passes them to the handlers of the streams.
+ * Reads received bytes from quiche and passes them to the streams' handlers.
  *
- * With `@matrixai/quic`, `readable()`, which lists the readable streams, costs 12 us even if there is none; a call of
- * `streamReadable(id)` costs 0.1 us. So the streams that were opened first, which are the long-lived lanes, are checked
- * one by one. The list is made only if quiche has other data. Paused streams keep `isReadable()` true, so while there
- * are any, the list is made at most once per event-loop iteration.
+ * With `@matrixai/quic`, listing the readable streams with `readable()` costs 12 us even if there are none, whereas
+ * `streamReadable(id)` costs 0.1 us. So the first streams opened, which are the long-lived lanes, are polled
+ * individually, and the list is requested only if quiche has other data. Paused streams keep `isReadable()` true, so
+ * while there are any, the list is requested at most once per event-loop iteration.
  *
- * Handlers run while the connection reads, and a peer can make megabytes readable at once, for example by filling a gap
- * last. So a connection reads only for a slice of each turn. It goes on in the next turn, with other streams first.
+ * Handlers run while the connection reads, and a peer can make megabytes readable in one step, for example by filling a
+ * gap last. So a connection reads only for a time slice per iteration, and continues in the next one, starting with
+ * other streams.
  */
 export class StreamReader<S extends ReceivingStream> {
-  /** How many bytes of streams have been read. */
+  /** How many stream bytes have been read. */
   readBytes = 0;
   /** Whether there may be more to read in the next turn. */
   isPending = false;
-  /** How many chunks of data the handlers have got so far. */
+  /** How many chunks have been delivered to handlers so far. */
   private chunks = 0;
   private scannedThisTurn = false;
   private pausedCount = 0;
@@ -34,7 +35,7 @@ export class StreamReader<S extends ReceivingStream> {
   isBehind = false;
   /** Where the next scan begins in the list of readable streams, if the last slice was used up. */
   private scanFrom = 0;
-  /** The stream that had more data when the slice was used up. The lanes are read without it in the next turn. */
+  /** The stream that had more data when the slice was used up. The next turn skips it when polling the lanes. */
   private lastRead: S | undefined;
   /** Streams whose handlers have put data back. */
   private readonly held: S[] = [];
@@ -55,12 +56,12 @@ export class StreamReader<S extends ReceivingStream> {
     if (at >= 0) this.lanes.splice(at, 1);
   }
 
-  /** Whether this turn's slice is used up. A handler asks while it reads. */
+  /** Whether this turn's slice is used up. Handlers call it while they read. */
   isTurnOver(): boolean {
     return this.slice.check();
   }
 
-  /** Begins a turn and goes on with what the last one has left. Returns whether another turn is needed. */
+  /** Starts a turn and continues where the last one stopped. Returns whether another turn is needed. */
   runTurn(native: NativeConnection): boolean {
     this.scannedThisTurn = false;
     this.slice.reset();
@@ -68,7 +69,7 @@ export class StreamReader<S extends ReceivingStream> {
     return this.isPending;
   }
 
-  /** Reads as long as there is data and this turn's slice lasts. Returns whether a handler got something. */
+  /** Reads until there is no data or this turn's slice is used up. Returns whether a handler received anything. */
   pump(native: NativeConnection): boolean {
     const { slice, chunks } = this;
     if (slice.isOver) return false;
@@ -83,7 +84,7 @@ export class StreamReader<S extends ReceivingStream> {
     return this.chunks !== chunks;
   }
 
-  /** Returns false if other streams may be readable, but the list was already made in this turn. */
+  /** Returns false if other streams may be readable, but the list was already requested in this turn. */
   private readAll(native: NativeConnection): boolean {
     const { streams, slice } = this;
     if (this.held.length === 0 && this.readSole(native)) return true;
@@ -101,7 +102,7 @@ export class StreamReader<S extends ReceivingStream> {
     return true;
   }
 
-  /** Most datagrams bring data for one open stream, or for none. Returns false if the streams have to be searched. */
+  /** The fast path: most datagrams carry data for one open stream, or none. Returns false if a scan is needed. */
   private readSole(native: NativeConnection): boolean {
     if (this.pausedCount > 0 || this.isBehind) return false;
     const id = native.soleReadable();
@@ -109,7 +110,7 @@ export class StreamReader<S extends ReceivingStream> {
     const stream = this.streams.byId.get(id);
     if (stream === undefined || stream.remoteDone) return false;
     this.read(native, stream);
-    // What a stopped stream still holds is discarded by the scan.
+    // The scan discards the remaining data of a stopped stream.
     return !stream.remoteDone;
   }
 
@@ -118,13 +119,16 @@ export class StreamReader<S extends ReceivingStream> {
     stream.paused = paused;
   }
 
-  /** The handler of the stream gets nothing more. */
+  /** Stops delivering to the stream's handler. */
   drop(stream: S): void {
     this.endRemote(stream);
     stream.held = undefined;
   }
 
-  /** Reads and drops the data of a stream, which returns its part of the connection's window. Returns whether the stream has ended. */
+  /**
+   * Reads and discards a stream's data, which frees its part of the connection window. Returns whether the stream has
+   * ended.
+   */
   discard(native: NativeConnection, id: number): boolean {
     try {
       while (native.streamReadable(id)) {
@@ -141,7 +145,7 @@ export class StreamReader<S extends ReceivingStream> {
 
   private readLanes(native: NativeConnection): void {
     const { streams, lanes, slice } = this;
-    // After a slice that was used up, only the first lane (control) is read here. The others take turns in the scan.
+    // After an exhausted slice, only the first lane (control) is read here. The scan reads the others round-robin.
     const end = this.isBehind ? 1 : LANES_MAX;
     for (let i = 0; i < Math.min(end, lanes.length); i += 1) {
       const stream = lanes[i];
@@ -154,7 +158,7 @@ export class StreamReader<S extends ReceivingStream> {
     }
   }
 
-  /** Reads on where handlers have stopped. Each of them gets one attempt, because it may stop again. */
+  /** Redelivers data that handlers have put back. Each gets one attempt, because it may yield again. */
   private readHeld(native: NativeConnection): void {
     for (let left = this.held.length; left > 0 && this.streams.usable && !this.slice.isOver; left -= 1) {
       const stream = this.held.shift() as S;
@@ -185,7 +189,7 @@ export class StreamReader<S extends ReceivingStream> {
     const stream = this.streams.accept(native, id);
     if (stream === undefined) return undefined;
     if ((id & 2) === 0 && id >= this.nextPeerStream) this.nextPeerStream = id + 4;
-    // A stream with a few bytes takes as long as some hundred bytes on a lane.
+    // Opening a stream costs as much time as several hundred bytes on a lane.
     this.slice.onRead(OPENED_BYTES);
     return this.streams.usable ? stream : undefined;
   }
@@ -193,7 +197,7 @@ export class StreamReader<S extends ReceivingStream> {
   private read(native: NativeConnection, stream: S): void {
     const { streams, context } = this;
     const buffer = context.receiveBuffer;
-    // This comes first, because quiche forgets the code of a STOP_SENDING when a reset of the stream has been read.
+    // Check this first, because quiche forgets the code of a STOP_SENDING once the stream's reset has been read.
     streams.checkStopped(native, stream);
     for (;;) {
       let data: Buffer;
@@ -259,22 +263,22 @@ export interface ReceivingStream {
   readonly id: number;
   readonly trafficClass: TrafficClass;
   readonly handler: StreamHandler;
-  /** The handler will get no more data. */
+  /** The handler will receive no more data. */
   remoteDone: boolean;
   paused: boolean;
-  /** What the handler has put back, to get it again in a later turn. */
+  /** Data that the handler has put back, for redelivery in a later event-loop iteration. */
   held: { readonly data: Buffer; readonly fin: boolean } | undefined;
 }
 
 interface ReadStreams<S> {
   readonly byId: ReadonlyMap<number, S>;
-  /** False once the connection has ended, which any call of a handler may cause. */
+  /** False once the connection has ended, which any handler call may cause. */
   readonly usable: boolean;
-  /** `drain` discards the data of a stream that this side has stopped, and returns whether it is one. */
+  /** `drain` discards a stream's data if this side has stopped it, and returns whether it had. */
   readonly aborts: { drain(native: NativeConnection, id: number): boolean; onResetRead(id: number): void };
-  /** Makes the stream for an unknown id that has data. Returns `undefined` if it is an ended stream of this side. */
+  /** Creates the stream for an unknown id with data. Returns `undefined` for an ended stream of this side. */
   accept(native: NativeConnection, id: number): S | undefined;
-  /** Finds out whether the peer has stopped the sending half. */
+  /** Checks whether the peer has stopped the sending half. */
   checkStopped(native: NativeConnection, stream: S): void;
   retire(stream: S): void;
 }
@@ -285,13 +289,13 @@ export interface ReaderContext {
   readonly budget: LoopBudget;
   readonly counters: EndpointCounters;
   readonly garbage: YoungGarbage | undefined;
-  /** Stream data is read into it and passed to the handlers. One is enough, because handlers may not keep the data. */
+  /** The buffer in which stream data is passed to handlers. One is enough, because handlers may not keep the data. */
   readonly receiveBuffer: Buffer;
 }
 
 /**
- * Limits the time for which a connection reads in one event-loop iteration. It looks at the clock only every
- * few kilobytes, because the handlers of so few bytes are quick. Handlers that know better call `check`.
+ * Limits how long a connection reads per event-loop iteration. It reads the clock only every few kilobytes, because so
+ * few bytes are usually handled quickly. Handlers that did slow work call `check`.
  */
 class ReadSlice {
   /** Whether the time is used up for this turn. */
@@ -314,7 +318,7 @@ class ReadSlice {
     this.bytes = 0;
   }
 
-  /** Reading begins. It may begin and end several times in a turn. */
+  /** Reading starts. It may start and end several times in a turn. */
   begin(): void {
     this.startedMs = this.clock.nowMs();
   }
@@ -325,7 +329,7 @@ class ReadSlice {
     if (this.bytes >= CLOCK_BYTES) this.check();
   }
 
-  /** Looks at the clock, and returns whether the time is used up. */
+  /** Reads the clock, and returns whether the slice is used up. */
   check(): boolean {
     this.bytes = 0;
     this.isOver ||= this.spentMs + this.clock.nowMs() - this.startedMs >= this.budget.sliceMs('streamReads');

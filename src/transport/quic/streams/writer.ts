@@ -8,7 +8,7 @@ import type { YoungGarbage } from '../young-garbage.js';
 
 /** Passes the unsent bytes of the streams to quiche, in the order that the scheduler chooses. */
 export class StreamWriter<S extends SendingStream> {
-  /** Bytes that wait in the buffers of all streams. */
+  /** Pending bytes in the buffers of all streams. */
   unsentBytes = 0;
   /** Bytes that quiche has accepted so far. */
   sentBytes = 0;
@@ -18,17 +18,17 @@ export class StreamWriter<S extends SendingStream> {
   private readonly context: WriterContext;
   private readonly buffers: BufferAccount;
   private readonly scheduler: SendScheduler;
-  /** Streams of which only the FIN has to be sent, which needs no capacity. */
+  /** Streams with only a FIN left to send, which needs no capacity. */
   private readonly ending: S[] = [];
   /**
-   * A stream of class control. quiche tells capacity per stream only, and the window of this one is hardly ever used
-   * up, so its capacity is that of the connection.
+   * A control stream. quiche reports capacity only per stream, and this stream's window is hardly ever exhausted, so
+   * its capacity is the connection's.
    */
   private capacityStream: S | undefined;
-  private windowAskedMs = 0;
+  private windowMeasuredMs = 0;
   /**
-   * How many bytes had been received when a write took nearly all capacity; -1 after a later one with enough. The capacity does not count
-   * the headers of packets, so quiche may still hold some of those bytes.
+   * How many bytes had been received when a write used nearly all capacity; -1 after a later write with enough to
+   * spare. The capacity excludes packet headers, so quiche may still have some of that write queued.
    */
   private tightAtBytes = -1;
 
@@ -39,7 +39,7 @@ export class StreamWriter<S extends SendingStream> {
     this.scheduler = context.scheduler();
   }
 
-  /** Whether bytes may wait for room in a window, here or in quiche. */
+  /** Whether bytes may be waiting for a window to open, here or in quiche. */
   get needsRoom(): boolean {
     return this.unsentBytes > 0 || this.tightAtBytes >= 0;
   }
@@ -60,11 +60,11 @@ export class StreamWriter<S extends SendingStream> {
     try {
       native.streamPriority(stream.id, URGENCY[stream.trafficClass], stream.trafficClass === 'bulk');
     } catch {
-      // The peer has ended the stream. The next write or read learns why.
+      // The peer has ended the stream. The next write or read reports why.
     }
   }
 
-  /** Counts what was written to the stream since the last call. This may close connections, also this one. */
+  /** Accounts for what was written to the stream since the last call. May close connections, including this one. */
   count(stream: S): void {
     const waiting = stream.out.length;
     if (waiting > LIMITS.streamBufferHighWaterBytes) stream.drainOwed = true;
@@ -78,13 +78,13 @@ export class StreamWriter<S extends SendingStream> {
     this.buffers.change(bytes);
   }
 
-  /** Bytes or a FIN wait on the stream. */
+  /** The stream has pending bytes or a pending FIN. */
   markReady(stream: S): void {
     if (stream.countedBytes > 0) this.scheduler.markReady(stream.id, stream.countedBytes);
     else if (stream.ending) this.ending.push(stream);
   }
 
-  /** Drops the unsent bytes of a stream. Nothing more is sent on it. */
+  /** Discards a stream's unsent bytes. Nothing more is sent on it. */
   drop(stream: S): void {
     stream.localDone = true;
     this.changeUnsent(-stream.countedBytes);
@@ -96,13 +96,13 @@ export class StreamWriter<S extends SendingStream> {
   }
 
   /**
-   * Passes to quiche what it accepts now.
+   * Passes quiche as much as it accepts now.
    *
-   * @param hasBacklog whether quiche holds bytes from before. The capacity that it tells does not count them, so with
-   * each acknowledgement it would accept a whole window again. Then only a few bytes are passed, mainly for control
-   * frames, which overtake the backlog.
+   * @param hasBacklog whether quiche has earlier bytes queued. Its reported capacity ignores them, so it would accept
+   *   another whole window with each acknowledgement. In that case only a few bytes are passed, mainly for control
+   *   frames, which overtake the backlog.
    * @param receivedBytes how many bytes the connection has received so far
-   * @returns whether another turn is needed, because only the bulk quantum has held bytes back
+   * @returns whether another turn is needed, because only the bulk quantum held bytes back
    */
   fill(native: NativeConnection, hasBacklog: boolean, receivedBytes: number): boolean {
     if (this.ending.length > 0) this.sendFins(native);
@@ -125,7 +125,7 @@ export class StreamWriter<S extends SendingStream> {
       if (!streams.usable) return false;
       if (accepted >= 0) capacity = capacity === Number.POSITIVE_INFINITY ? capacity : capacity - accepted;
     }
-    this.noteRoom(hasBacklog ? 0 : capacity, unsentBytes - this.unsentBytes, receivedBytes);
+    this.noteHeadroom(hasBacklog ? 0 : capacity, unsentBytes - this.unsentBytes, receivedBytes);
     if (this.unsentBytes > 0 && capacity > 0 && !hasBacklog && !scheduler.turnLimited) this.measureWindow(native);
     return scheduler.turnLimited;
   }
@@ -141,7 +141,7 @@ export class StreamWriter<S extends SendingStream> {
     }
   }
 
-  private noteRoom(leftBytes: number, passedBytes: number, receivedBytes: number): void {
+  private noteHeadroom(leftBytes: number, passedBytes: number, receivedBytes: number): void {
     if (leftBytes < passedBytes * HEADER_SHARE + HEADER_BYTES) this.tightAtBytes = receivedBytes;
     else if (receivedBytes !== this.tightAtBytes) this.tightAtBytes = -1;
   }
@@ -190,7 +190,7 @@ export class StreamWriter<S extends SendingStream> {
     this.ending.length = 0;
   }
 
-  /** The FIN has been handed over. */
+  /** quiche has accepted the FIN. */
   private finish(stream: S): void {
     stream.localDone = true;
     this.scheduler.remove(stream.id);
@@ -210,7 +210,7 @@ export class StreamWriter<S extends SendingStream> {
     this.streams.retire(stream);
   }
 
-  /** Finds the streams that the peer has stopped, also those on which nothing waits. */
+  /** Finds the streams that the peer has stopped, including those with nothing pending. */
   checkAllStopped(native: NativeConnection): void {
     if (!native.mayHaveStops) return;
     for (const stream of this.streams.byId.values()) {
@@ -219,7 +219,7 @@ export class StreamWriter<S extends SendingStream> {
     }
   }
 
-  /** Finds out whether the peer has stopped the stream. */
+  /** Checks whether the peer has stopped the stream. */
   checkStopped(native: NativeConnection, stream: S): void {
     if (!native.mayHaveStops) return;
     try {
@@ -241,8 +241,8 @@ export class StreamWriter<S extends SendingStream> {
 
   private measureWindow(native: NativeConnection): void {
     const now = this.context.clock.nowMs();
-    if (now - this.windowAskedMs < WINDOW_INTERVAL_MS) return;
-    this.windowAskedMs = now;
+    if (now - this.windowMeasuredMs < WINDOW_INTERVAL_MS) return;
+    this.windowMeasuredMs = now;
     const path = native.pathStats();
     if (path !== null) this.scheduler.setWindow(path.cwnd, path.pmtu);
   }
@@ -257,7 +257,7 @@ export interface SendingStream {
   /** `end()` was called. */
   readonly ending: boolean;
   /**
-   * Nothing more will be sent. quiche has got FIN or RESET_STREAM, or the peer has stopped the stream, or it is a
+   * Nothing more will be sent: quiche has accepted a FIN or RESET_STREAM, the peer has stopped the stream, or it is a
    * unidirectional stream of the peer.
    */
   localDone: boolean;
@@ -271,7 +271,7 @@ export interface SendingStream {
 
 interface WrittenStreams<S> {
   readonly byId: ReadonlyMap<number, S>;
-  /** False once the connection has ended, which any call of a handler may cause. */
+  /** False once the connection has ended, which any handler call may cause. */
   readonly usable: boolean;
   retire(stream: S): void;
 }
@@ -291,12 +291,12 @@ function countSent(counters: EndpointCounters, trafficClass: TrafficClass, bytes
 }
 
 const URGENCY: Readonly<Record<TrafficClass, number>> = { control: 0, data: 3, bulk: 7 };
-/** The capacity while quiche has a backlog. It is about the reserve for control, so data and bulk get hardly any. */
+/** The capacity while quiche has a backlog. It roughly equals the control reserve, so data and bulk get hardly any. */
 const BACKLOG_CAPACITY_BYTES = 8_192;
 /** The part of the capacity that only probes use, one byte each. */
 const PROBE_RESERVE_BYTES = 16;
-/** More than the headers of a packet take, in bytes and as a share of a full one. */
+/** Upper bounds for a packet's header overhead, in bytes and as a fraction of a full packet. */
 const HEADER_BYTES = 128;
 const HEADER_SHARE = 1 / 16;
-/** `pathStats` builds an object of fifteen fields, which is too much for each turn. */
+/** `pathStats` builds an object with 15 fields, which is too expensive for every turn. */
 const WINDOW_INTERVAL_MS = 5;
