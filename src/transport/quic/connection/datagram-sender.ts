@@ -264,7 +264,10 @@ export interface PacketSource {
   readonly heardMs: number;
   /** Passes the unsent bytes of the streams to quiche; see `StreamWriter.fill`. */
   fill(native: NativeConnection, hasBacklog: boolean): 'done' | 'more';
-  /** Writes one packet into `buffer`, or several of `segmentBytes`. Returns their size, or 0 if there is nothing to send. */
+  /**
+   * Writes one packet into `buffer`, or several of `segmentBytes`. Returns their size, or 0 if there is nothing to
+   * send.
+   */
   writePacket(native: NativeConnection, buffer: Buffer, segmentBytes?: number): number;
 }
 

@@ -221,8 +221,8 @@ export class ConnectionUpkeep {
 }
 
 /**
- * How many packets of up to `packetBytes` one AES-GCM key may protect (RFC 9001, section 6.6 and appendix B.1.1): 2^23 of 64 KiB, and
- * 2^28 of 2 KiB. The bound depends on the product of both numbers.
+ * How many packets of up to `packetBytes` one AES-GCM key may protect (RFC 9001, section 6.6 and appendix B.1.1): 2^23
+ * of 64 KiB, and 2^28 of 2 KiB. The bound depends on the product of both numbers.
  */
 export function packetsPerKeyMax(packetBytes: number): number {
   return 2 ** 39 / Math.max(2 ** 11, 2 ** Math.ceil(Math.log2(packetBytes)));
