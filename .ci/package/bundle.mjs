@@ -91,11 +91,24 @@ function reachable(graph, roots) {
  */
 const compact = {
   name: 'compact',
-  renderChunk: (code, _chunk, { preserveModules }) =>
-    preserveModules
-      ? null
-      : transform(code, { charset: 'ascii', minifyWhitespace: true, lineLimit: 120, sourcemap: true }),
+  renderChunk: async (code, _chunk, { preserveModules }) => {
+    if (preserveModules) return null;
+    const result = await transform(code, { charset: 'ascii', minifyWhitespace: true, lineLimit: 120, sourcemap: true });
+    return { code: result.code + restoreNames(code, result.code), map: result.map };
+  },
 };
+
+/**
+ * Of two classes with the same name in a chunk, esbuild numbers the one that Rollup has not renamed, such as `RpcServer2`.
+ * Returns the statements that restore their `name`.
+ */
+function restoreNames(before, after) {
+  const shared = new Set([...before.matchAll(/^let \w+\$\d+ = class (\w+)/gm)].map(([, name]) => name));
+  return [...after.matchAll(/\bclass\s+((\w+)2)\b/g)]
+    .filter(([, , name]) => shared.has(name) && new RegExp(`^class ${name}\\b`, 'm').test(before))
+    .map(([, numbered, name]) => `Object.defineProperty(${numbered},"name",{value:"${name}"});\n`)
+    .join('');
+}
 
 /** The licence files of the code in `lib` that comes from other packages. */
 export const LICENSES = {

@@ -223,6 +223,16 @@ describe('the npm package', () => {
     expect(await installed.node('light.mjs')).to.equal('false\ntrue true\n');
   });
 
+  it('keeps the names of the exported classes and functions', async () => {
+    installed.write(
+      'own-names.mjs',
+      `import * as root from 'flotilla-rpc';
+      const renamed = Object.entries(root).filter(([name, value]) => typeof value === 'function' && value.name !== name);
+      console.log(JSON.stringify(renamed.map(([, { name }]) => name)));`,
+    );
+    expect(await installed.node('own-names.mjs')).to.equal('[]\n');
+  });
+
   it('serves the dashboard', async () => {
     installed.write(
       'dashboard.mjs',
