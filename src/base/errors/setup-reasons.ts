@@ -80,7 +80,8 @@ export const SETUP_REASONS = {
   }),
   LOG_DIVERGED: setup({
     meaning: 'the director applied entries that the cluster later lost, so its state differs',
-    remedy: 'remove it and add it again with an empty directory; the persistence mode `diskFirst` prevents this unless disks lose data',
+    remedy:
+      'remove it and add it again with an empty directory; the persistence mode `diskFirst` prevents this unless disks lose data',
   }),
   MEMBER_DATA_LOST: setup({
     meaning: 'the data directory is empty or lacks a log, but the cluster relies on the votes stored there',

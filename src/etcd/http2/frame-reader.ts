@@ -41,7 +41,8 @@ export class FrameReader {
     let at = 0;
     if (!this.hasPreface) {
       const begun = Math.min(bytes.length, PREFACE.length);
-      if (bytes.compare(PREFACE, 0, begun, 0, begun) !== 0) throw protocolError('the connection does not begin with the HTTP/2 preface');
+      if (bytes.compare(PREFACE, 0, begun, 0, begun) !== 0)
+        throw protocolError('the connection does not begin with the HTTP/2 preface');
       this.hasPreface = begun === PREFACE.length;
       at = this.hasPreface ? begun : 0;
     }

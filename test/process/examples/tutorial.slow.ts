@@ -165,9 +165,7 @@ describe('the tutorial', function () {
       const check = Object.entries(PROSE).find(([word]) => heading.includes(word))?.[1];
       expect(blocks.length > 0 || check !== undefined, 'the step has something to check').to.equal(true);
       for (const block of blocks) await reader.follow(block);
-      if (check === undefined) return;
-      if (reader.up === undefined) throw new Error('the cluster was not started');
-      await check(reader.up, reader);
+      await check?.(reader.up ?? expect.fail('the cluster was not started'), reader);
     });
   }
 });

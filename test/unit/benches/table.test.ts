@@ -50,7 +50,7 @@ describe('benchmark goals', () => {
       ROWS,
     );
     expect(outcomes.map(({ reached }) => reached)).to.deep.equal([true, false, true, true]);
-    expect(outcomes[1]?.text).to.equal('goal MISSED   c1 rps / peer: 2.5x (at least 3x)');
+    expect(outcomes[1]?.text).to.equal('goal MISSED   c1 rps of ours / peer: 2.5x (at least 3x)');
   });
 
   it('leave out what did not run', () => {

@@ -26,11 +26,12 @@ const CHECKS = [
   'shellcheck .ci/run .ci/tool',
   'actionlint -shellcheck shellcheck .github/workflows/*.yml',
   'ruff check --no-cache --select B,E4,E7,E9,F examples',
-  'gofmt -d test',
+  'gofmt -d test benches',
   'npm run surface',
   'npm run build',
   'npm run book',
   'cargo fmt --manifest-path src/engine/Cargo.toml --check',
+  'rustfmt --edition 2021 --check benches/peers/rpcnet/src/main.rs',
   'npm run build:engine',
   'cargo clippy --manifest-path src/engine/Cargo.toml --release --locked -- -D warnings',
   ...['matrixai', 'tcp', 'addon', 'mixed'].map(
@@ -40,6 +41,7 @@ const CHECKS = [
   'npm run fuzz -- --seed 1',
   'npm run demo',
   'node dist/examples/demo/main.js',
+  'node --no-addons dist/examples/demo/main.js',
 ];
 
 describe('.ci/run', () => {
@@ -48,7 +50,7 @@ describe('.ci/run', () => {
     folder = mkdtempSync(join(tmpdir(), 'flotilla-ci-'));
     for (const name of ['.ci', 'bin', 'node_modules']) mkdirSync(join(folder, name));
     copyFileSync(join(PROJECT_ROOT, '.ci/run'), join(folder, '.ci/run'));
-    const programs = ['npm', 'npx', 'node', 'cargo', 'shellcheck', 'actionlint', 'ruff', 'gofmt'].map(
+    const programs = ['npm', 'npx', 'node', 'cargo', 'rustfmt', 'shellcheck', 'actionlint', 'ruff', 'gofmt'].map(
       (name) => `bin/${name}`,
     );
     for (const path of ['.ci/tool', ...programs]) writeFileSync(join(folder, path), PROGRAM, { mode: 0o755 });

@@ -330,6 +330,7 @@ interface Arrived {
     readonly datagram: Buffer;
     readonly isLast: boolean;
     readonly isWhole: boolean;
+    readonly segmentBytes: number;
 }
 
 type AskedConsistency = Consistency | 'default';
@@ -984,6 +985,7 @@ interface ClusterStatus {
         readonly watchers: number;
     };
     readonly segmentation?: string | undefined;
+    readonly servesEtcd?: boolean | undefined;
     readonly transport?: NodeActivity['transport'];
     readonly uptimeMs: number;
     readonly version: string;
@@ -1140,7 +1142,7 @@ class ContextClient implements Caller<ClusterCallOptions> {
 class CostAccount {
     constructor(clock: Clock, processor: ProcessorTime);
     begin(): number;
-    end(startMs: number, bytes: number): boolean;
+    end(startMs: number, bytes: number, segmentBytes?: number): boolean;
 }
 
 function createClient(options?: BrowserClientOptions): BrowserClient;
@@ -1190,15 +1192,16 @@ class DatagramBatch {
     add(size: number): boolean;
     flush(): boolean;
     next(host: string, port: number, segmentBytes: number): Buffer;
+    rest(countMax: number): Buffer | undefined;
 }
 
 interface DatagramChannel {
     send(bytes: Uint8Array, to: SocketAddress): void;
 }
 
-type DatagramHandler<Connection> = (connection: Connection, datagram: Buffer, isLast: boolean) => void;
+type DatagramHandler<Connection> = (connection: Connection, datagram: Buffer, isLast: boolean, segmentBytes: number) => void;
 
-type DatagramListener = (datagram: Buffer, host: string, port: number, isLast: boolean) => boolean;
+type DatagramListener = (datagrams: Buffer, host: string, port: number, isLast: boolean, segmentBytes: number) => boolean;
 
 interface DatagramOptions {
     readonly bytesMax: number;
@@ -1658,18 +1661,18 @@ type Frame =
     readonly opens: boolean;
     readonly code: number;
 }
-/** ACK. So many bytes of stream data are no longer in flight. */
+/** ACK. `bytes` of stream data have left the congestion window. */
 | {
     readonly type: 'acknowledged';
     readonly bytes: number;
 }
-/** MAX_STREAM_DATA. The handler has got so many bytes. */
+/** MAX_STREAM_DATA. The handler has consumed `bytes`. */
 | {
     readonly type: 'consumed';
     readonly id: number;
     readonly bytes: number;
 }
-/** MAX_STREAMS. So many streams of the receiver of this frame have ended. */
+/** MAX_STREAMS. `count` streams opened by the frame's receiver have ended. */
 | {
     readonly type: 'streamsEnded';
     readonly kind: StreamKind;
@@ -1681,13 +1684,13 @@ type Frame =
     readonly code: number;
     readonly message: string;
 }
-/** The first flight of the server. `resumed` tells whether it has accepted the ticket. */
+/** The server's first flight. `resumed` is true if it accepted the ticket. */
 | {
     readonly type: 'serverHello';
     readonly resumed: boolean;
     readonly ticket: Uint8Array;
 }
-/** The last flight of the client. */
+/** The client's last flight. */
 | {
     readonly type: 'finished';
 }
@@ -1990,7 +1993,7 @@ class Inbox<Connection extends {
     readonly inboxPlace: InboxPlace;
 }> {
     constructor(clock: Clock, budget: LoopBudget, handle: DatagramHandler<Connection>);
-    add(connection: Connection, datagram: Buffer, isLast: boolean): boolean;
+    add(connection: Connection, datagram: Buffer, isLast: boolean, segmentBytes?: number): boolean;
     isShortTurn: boolean;
     placeOf(fingerprint: string): InboxPlace;
     readonly strangers: InboxPlace;
@@ -2314,6 +2317,7 @@ type JobHandler = (context: JobContext) => unknown;
 class JoinedDatagrams {
     end(message: Buffer, start: number): number;
     foreignPrefixBytes: number;
+    runEnd(message: Buffer, start: number, end: number): number;
 }
 
 interface JoinOptions {
@@ -2382,7 +2386,10 @@ type KvAnswer = TxnOpReply | TxnReply | LeaseReply
     readonly leases: readonly number[];
     readonly more: boolean;
 }
-/** `more`: memory of old states is still to be reclaimed. Later commands do that; repeating this one speeds it up. */
+/**
+* `more`: memory of old states is still to be reclaimed. Later commands do that; proposing this one again speeds it
+* up.
+*/
 | {
     readonly type: 'compacted';
     readonly more: boolean;
@@ -2400,9 +2407,9 @@ type KvCommand = TxnOp | TxnCommand
     readonly nowMs: number;
 }
 /**
-* Creates a lease of a user with the id that the director has drawn (`drawLeaseId`); if that one is in use, with the
-* next one. Clients send `grantLease`, and the director makes this command of it. Directors before command level 2 do
-* not know it; see `COMMAND_LEVEL`.
+* Creates a user's lease with a random id chosen by the director (`drawLeaseId`), or the next one if that is in use.
+* Clients send `grantLease`, which the director converts to this command. Requires command level 2; see
+* `COMMAND_LEVEL`.
 */
 | {
     readonly type: 'openLease';
@@ -2411,8 +2418,8 @@ type KvCommand = TxnOp | TxnCommand
     readonly nowMs: number;
 }
 /**
-* Creates a lease with an id that the user has chosen, which must not be in use. Such a lease belongs to nobody: every
-* user may renew and end it.
+* Creates a lease with an id that the user has chosen, which must not be in use. Such a lease has no owner: any user
+* may renew and revoke it.
 */
 | {
     readonly type: 'createLease';
@@ -2435,12 +2442,15 @@ type KvCommand = TxnOp | TxnCommand
     readonly lease: number;
     readonly withKeys: boolean;
 }
-/** Ends the leases that have expired at `nowMs`, in the order of expiry. If the answer says `more`, repeat it. */
+/**
+* Ends the leases that have expired at `nowMs`, in the order of expiry. Propose it again if the answer has `more`
+* set.
+*/
 | {
     readonly type: 'expireLeases';
     readonly nowMs: number;
 }
-/** Makes the states before a revision unreadable, so that their memory can be reclaimed. */
+/** Discards the history before a revision, so that its memory can be reclaimed. */
 | {
     readonly type: 'compact';
     readonly revision: number;
@@ -3014,6 +3024,7 @@ interface NativeConfig {
 }
 
 interface NativeConnection {
+    readonly batches: boolean;
     close(code: number, reason: Buffer): void;
     destinationId(): Uint8Array;
     dgramMaxWritableLen(): number;
@@ -3034,6 +3045,7 @@ interface NativeConnection {
     isTimedOut(): boolean;
     localError(): NativeConnectionError | null;
     maxSendUdpPayloadSize(): number;
+    readonly mayHaveStops: boolean;
     onTimeout(): boolean;
     pathStats(): NativePathStats | null;
     peerCertChain(): Uint8Array[];
@@ -3042,11 +3054,12 @@ interface NativeConnection {
     peerStreamsLeftUni(): number;
     readonly probedBytesMax: number;
     readable(): number[];
-    recv(datagram: Buffer): void;
-    send(out: Buffer): number;
+    recv(datagrams: Buffer, segmentBytes?: number): number;
+    send(out: Buffer, segmentBytes?: number): number;
     sendAckEliciting(): void;
     session(): Uint8Array | null;
     setSession(session: Uint8Array): void;
+    soleReadable(): number;
     stats(): NativeStats;
     streamCapacity(id: number): number;
     streamEnd(id: number): boolean;
@@ -4050,7 +4063,7 @@ const optionsSchema: v.StrictObjectSchema<{
                 defaultText?: string;
                 kind: "duration" | "integer" | "ratio" | "size";
                 allowed: string;
-            }>]>, 1>;
+            }>]>, 4>;
         }, undefined>, {}>;
         readonly read: v.OptionalSchema<v.StrictObjectSchema<{
             readonly defaultConsistency: v.OptionalSchema<v.SchemaWithPipe<readonly [v.CustomSchema<"eventual" | "lease" | "linearizable", v.ErrorMessage<v.CustomIssue> | undefined>, v.MetadataAction<"eventual" | "lease" | "linearizable", {
@@ -4502,7 +4515,7 @@ interface PacketSource {
     readonly path: Path;
     readonly state: ConnectionState;
     readonly usable: boolean;
-    writePacket(native: NativeConnection, buffer: Buffer): number;
+    writePacket(native: NativeConnection, buffer: Buffer, segmentBytes?: number): number;
 }
 
 function parseAddress(text: string): SocketAddress;
@@ -4652,7 +4665,7 @@ interface ProcessName {
 }
 
 class ProcessorTime {
-    constructor(measure?: () => ProcessorUse);
+    constructor(measure: () => ProcessorUse);
     begin(nowMs: number): void;
     ownMs(nowMs: number): number;
     workOf(tookMs: number, nowMs: number): number;
@@ -4751,7 +4764,7 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
     }): Stream | undefined;
     readonly path: Path;
     get peer(): PeerIdentity | undefined;
-    receive(datagram: Buffer, isLast: boolean, from?: SocketAddress): void;
+    receive(datagrams: Buffer, isLast: boolean, segmentBytes?: number, from?: SocketAddress): void;
     receiveFragments(fragments: Buffer, isLast: boolean): void;
     receiveReset(datagram: Buffer, host: string, port: number): boolean;
     recheckPeer(denied: ReadonlySet<string>, wallMs: number): void;
@@ -4768,7 +4781,7 @@ class QuicConnection implements Connection, StreamCarrier, PacketSource {
     get unsentBytes(): number;
     get usable(): boolean;
     whyNotOpen(waitedMs: number): string;
-    writePacket(native: NativeConnection, buffer: Buffer): number;
+    writePacket(native: NativeConnection, buffer: Buffer, segmentBytes?: number): number;
 }
 
 class QuicEndpoint implements NodeEndpoint, ConnectionHost {
@@ -5636,7 +5649,7 @@ const RPC_REASONS: {
         readonly arrived: 'no';
         readonly againstPeer: false;
         readonly passing: 'yes';
-        readonly meaning: 'rpc.queuedCallsMax calls of the method are already waiting for a slot';
+        readonly meaning: '`rpc.queuedCallsMax` calls of the method are already waiting for a slot';
         readonly remedy: 'add workers, slow down or raise the option';
     };
     readonly FORBIDDEN: {
@@ -6862,7 +6875,8 @@ interface WatchKeysOptions {
 
 type WatchMessage =
 /**
-* The first message: events after `revision` follow. A message comes at least every `heartbeatMs`, if need be empty.
+* The first message: events after `revision` follow. A message is sent at least every `heartbeatMs`, empty if
+* necessary.
 */
     {
     readonly type: 'started';
@@ -6874,7 +6888,7 @@ type WatchMessage =
     readonly revision: number;
     readonly isPartial: boolean;
 }
-/** The last message: the history no longer has the events that the watch needs. */
+/** The last message: the events that the watch needs have been compacted. */
 | {
     readonly type: 'compacted';
     readonly oldestRevision: number;
