@@ -317,7 +317,9 @@ describe('the npm package', () => {
     // npm has installed it as a dependency of prom-client; stricter package managers hide it.
     rmSync(join(project.folder, 'node_modules/@opentelemetry/api'), { recursive: true });
     for (const file of ['traces.mjs', 'traces.cjs']) {
-      expect(await project.node(file).catch(String)).to.match(/PACKAGE_MISSING.*npm install @opentelemetry\/api/s);
+      const output = await project.node(file).catch(String);
+      expect(output).to.match(/FlotillaError: .*npm install @opentelemetry\/api/);
+      expect(output).to.include("code: 'PACKAGE_MISSING'");
     }
   });
 
@@ -388,14 +390,14 @@ describe("the README's program, flotilla up and flotilla call work after an inst
     await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
   });
 
-  it('pnpm from git', async () => {
+  it('pnpm from git @release', async () => {
     const project = new Project();
     await project.run(...pnpm, 'add', `--allow-build=flotilla-rpc@${sources.gitUrl}`, sources.gitUrl);
     await expectWorking(project, NODE, [...pnpm, 'exec', 'flotilla']);
   });
 
   for (const source of ['tarball', 'git'] as const) {
-    it(`Yarn 1 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
+    it(`Yarn 1 from ${source === 'git' ? 'git @release' : 'the tarball'}`, async () => {
       const project = yarnProject();
       // Yarn 1 would build a git dependency without package-lock.json, so the documented line lets npm build it.
       const packed = async () =>
@@ -404,7 +406,7 @@ describe("the README's program, flotilla up and flotilla call work after an inst
       await expectWorking(project, NODE, [...yarn1, '--silent', 'flotilla']);
     });
 
-    it(`Yarn 4 from ${source === 'git' ? 'git' : 'the tarball'}`, async () => {
+    it(`Yarn 4 from ${source === 'git' ? 'git @release' : 'the tarball'}`, async () => {
       const project = yarnProject();
       const url = sources.servedGitUrl;
       if (source === 'git')

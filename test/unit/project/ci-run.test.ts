@@ -14,7 +14,7 @@ case "$command" in
   "$FAIL_ON") exit 1 ;;
   'tool shellcheck' | 'tool actionlint' | 'tool ruff') echo "$(echo "$1" | tr a-z A-Z)=$1" ;;
   'tool h2spec') echo 'H2SPEC=/a folder/h2spec' ;;
-  'npm run test:slow') echo "h2spec is $H2SPEC" ;;
+  'npm run test:slow'*) echo "h2spec is $H2SPEC" ;;
 esac
 `;
 
@@ -71,7 +71,8 @@ describe('.ci/run', () => {
 
   it('runs everything without an argument, and adds the tests to one count per check', () => {
     const { end, commands } = run([], { totals: '20 0 3' });
-    expect(commands).to.include.members([...CHECKS, 'npm test', 'npm run test:engine', 'npm run test:slow']);
+    const tests = ['npm test', 'npm run test:engine', 'npm run test:slow -- --fgrep @release --invert'];
+    expect(commands).to.include.members([...CHECKS, ...tests]);
     expect(end).to.deep.equal([0, `${60 + CHECKS.length} passed, 0 failed, 9 skipped`]);
   });
 
